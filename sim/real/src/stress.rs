@@ -56,6 +56,7 @@ mod tests {
     use std::fs;
     use std::os::unix::process::CommandExt;
     use std::process::Command;
+    use std::time::{Duration, Instant};
 
     use squall_host::Mutex;
 
@@ -92,7 +93,12 @@ mod tests {
         stress.bring(wanted, shell).await.unwrap();
         assert_eq!(groups.lock().len(), 2, "they run already");
         stress.bring(vec![], shell).await.unwrap();
-        assert!(started.iter().all(|group| members(group) == 0));
+        // The kernel may take a moment to end what was killed.
+        let begun = Instant::now();
+        while started.iter().any(|group| members(group) > 0) {
+            assert!(begun.elapsed() < Duration::from_secs(10), "they still run");
+            std::thread::sleep(Duration::from_millis(10));
+        }
     }
 
     #[tokio::test]
