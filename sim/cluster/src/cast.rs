@@ -48,6 +48,8 @@ pub(crate) struct ContainerManifest<'a> {
     pub(crate) is_entered: bool,
     /// Whether others wait until it has ended.
     pub(crate) is_job: bool,
+    /// Whether it has a terminal, or its standard input is open.
+    pub(crate) is_attended: bool,
 }
 
 /// Who plays a container, and what he is told.
@@ -177,6 +179,16 @@ pub(crate) fn cast(
         role.stands_in = false;
         return Ok(role); // its command is what manifest and image say together
     }
+    if part.written.is_empty() && !is_named && !part.is_job && images::prompts(part.base) {
+        // Some stacks want just that: a container that holds a volume, or a tool for `docker compose run`.
+        let command: &[&str] = if part.is_attended { &["sleep", "infinity"] } else { &["true"] };
+        COMMANDS.clone_into(&mut role.program);
+        role.args = command.iter().map(|word| (*word).to_owned()).collect();
+        if !part.is_attended {
+            role.remarks.push(format!("{} has none, so it ends at once", part.base));
+        }
+        return Ok(role);
+    }
     if let [entry] = part.written
         && argv.is_empty()
         && entry.rsplit('/').next().is_some_and(|name| name.starts_with("docker-entrypoint"))
@@ -285,6 +297,18 @@ impl ContainerManifest<'_> {
     fn own(&self, around: &PlanningContext<'_>) -> Result<ChosenProgram, PlayerRefusal> {
         if let Some(program) = around.programs.get(images::ALL_OTHERS) {
             return Ok(program.clone());
+        }
+        let slip = self.image.filter(|_| self.deployed.build.is_none()).and_then(images::meant);
+        if let Some(meant) = slip {
+            let message = format!(
+                "there is no official image {}",
+                images::plain(self.image.unwrap_or_default())
+            );
+            let help = format!(
+                "did you mean `{meant}`? If it is yours, say in a scenario file who plays it: `programs: {{{}: app}}`",
+                self.name
+            );
+            return Err(PlayerRefusal::Image(message, help));
         }
         if let Some(stand_in) = around.stand_in {
             return Ok(stand_in.into());

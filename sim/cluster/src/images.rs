@@ -10,6 +10,7 @@ mod known;
 mod lacking;
 mod local;
 pub(crate) mod postgres;
+pub(crate) mod rights;
 pub(crate) mod shell;
 pub(crate) mod users;
 
@@ -22,9 +23,9 @@ use squall_host::{Facts, Files, Origin};
 use crate::compose::values::plain_words;
 use crate::plan::ChosenProgram;
 use crate::scripts;
-pub(crate) use interpreters::{interprets, siblings};
-pub(crate) use known::{KnownImage, alike, known, known_executable, known_program};
-pub(crate) use lacking::{lacking, missing_tool};
+pub(crate) use interpreters::{interprets, prompts, siblings};
+pub(crate) use known::{KnownImage, alike, known, known_executable, known_program, meant};
+pub(crate) use lacking::{lacking, lookup_in_vain, missing_tool};
 pub use local::{ComposeBuild, ImageSource, LocalImage, WantedImage};
 pub(crate) use squall_host::launch::plain_image as plain;
 

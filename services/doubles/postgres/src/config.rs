@@ -304,6 +304,8 @@ mod tests {
         assert!(
             error.to_string().contains("unrecognized configuration parameter \"max_conections\"")
         );
+        let glued = load(&launch(&["-c max_connections=5"], &[PASSWORD], &[])).unwrap_err();
+        assert!(glued.to_string().contains("parameter \" max_connections\""), "{glued}");
         assert!(load(&launch(&["-c", "port=abc"], &[PASSWORD], &[])).is_err());
         assert!(load(&launch(&["--nonsense"], &[PASSWORD], &[])).is_err());
     }

@@ -110,6 +110,12 @@ pub fn nearest<'k, K: AsRef<str> + ?Sized + 'k>(
     (slips <= 1 + word.len() / 4).then_some(word)
 }
 
+/// Whether a word is one slip of the finger away from another one: a letter too many, missing, wrong or in the wrong place.
+#[must_use]
+pub fn is_slip(wrong: &str, word: &str) -> bool {
+    wrong.len() <= WORD_BYTES_MAX && strsim::osa_distance(wrong, word) == 1
+}
+
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(origin) = &self.origin {

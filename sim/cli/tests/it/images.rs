@@ -359,7 +359,10 @@ fn no_engine_is_asked_for_what_a_double_knows_by_its_name() {
     let compose = "services: {web: {image: 'nginx:1.27', build: ., ports: ['80:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}}";
     for (file, content) in [
         ("docker-compose.yml", compose),
-        ("Dockerfile", "FROM debian\nRUN apt-get install -y nginx\n"),
+        (
+            "Dockerfile",
+            "FROM debian\nRUN apt-get install -y nginx\nCMD [\"nginx\", \"-g\", \"daemon off;\"]\n",
+        ),
         ("nginx.conf", NGINX),
     ] {
         fs::write(folder.join(file), content).unwrap();

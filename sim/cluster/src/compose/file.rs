@@ -78,6 +78,8 @@ mappings! {
 
     Service {
         build: Option<Located<Either<String, Build>>>,
+        cap_add: Option<Located<Vec<String>>>,
+        cap_drop: Option<Located<Vec<String>>>,
         command: Option<Located<CommandWords>>,
         configs: Vec<Located<Either<String, ContentMount>>>,
         container_name: Option<Located<String>>,
@@ -103,20 +105,21 @@ mappings! {
         restart: Option<ComposeRestartPolicy>,
         scale: Option<Located<u32>>,
         secrets: Vec<Located<Either<String, ContentMount>>>,
+        stdin_open: Option<Truth>,
         stop_grace_period: Option<Time>,
         stop_signal: Option<StopSignal>,
         tmpfs: SingleOrMany<Located<String>>,
+        tty: Option<Truth>,
         user: Option<Located<String>>,
         volumes: Vec<Located<ComposeMount>>,
         working_dir: Option<String>,
         // They tune the real kernel, the real daemon or tools.
-        .. blkio_config cap_add cap_drop cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
+        .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
         cpu_rt_runtime cpu_shares cpuset device_cgroup_rules devices dns dns_opt dns_search domainname gpus group_add
         init ipc isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
         oom_score_adj pid pids_limit privileged runtime security_opt shm_size storage_opt sysctls
         ulimits userns_mode uts
-        annotations: Moot attach: Moot develop: Moot label_file: Moot platform: Moot pull_policy: Moot stdin_open: Moot
-        tty: Moot
+        annotations: Moot attach: Moot develop: Moot label_file: Moot platform: Moot pull_policy: Moot
         external_links: ExternalLinks volumes_from: VolumesFrom credential_spec: CredentialSpec
         provider: Provider post_start: PostStart pre_stop: PreStop
     }

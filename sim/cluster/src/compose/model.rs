@@ -91,6 +91,11 @@ pub struct ComposeService {
     pub user: Option<WithOrigin<String>>,
     /// Where it says `read_only: true`.
     pub read_only: Option<Origin>,
+    /// `tty:` or `stdin_open:`, without which prompts end at once.
+    pub is_attended: bool,
+    /// What `cap_add:` and `cap_drop:` say.
+    pub cap_add: Vec<String>,
+    pub cap_drop: Vec<String>,
     pub working_dir: Option<String>,
 }
 

@@ -80,6 +80,13 @@ impl ServiceReader<'_> {
         mounts.extend(in_memory);
         mounts.extend(self.contents(&path, "configs", "/", own.configs));
         mounts.extend(self.contents(&path, "secrets", "/run/secrets/", own.secrets));
+        let [cap_add, cap_drop] =
+            [(own.cap_add, "cap_add"), (own.cap_drop, "cap_drop")].map(|(names, key)| {
+                names.map_or_else(Vec::new, |names| {
+                    self.remark(names.line, key);
+                    names.value
+                })
+            });
         let [command, entrypoint] = [own.command, own.entrypoint]
             .map(|words| words.map(|words| self.at(words.line, words.value.0)));
         let policy = own.deploy.restart_policy;
@@ -119,6 +126,9 @@ impl ServiceReader<'_> {
             extra_hosts: self.hosts(own.extra_hosts),
             user: own.user.map(|user| self.located(user)),
             read_only: own.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
+            is_attended: [own.stdin_open, own.tty].into_iter().flatten().any(|it| it.0),
+            cap_add,
+            cap_drop,
             working_dir: own.working_dir,
         }
     }

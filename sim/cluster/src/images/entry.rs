@@ -3,7 +3,8 @@
 //! It does so only if its first argument is the image's own program. `sh -c 'exec postgres'` goes past it, and so does a
 //! manifest that puts another command in its place.
 
-use super::{NGINX, file_name, is_script, is_wrapper, known, plain, shell};
+use super::rights::is_root;
+use super::{NGINX, file_name, is_script, is_wrapper, known, shell};
 
 /// With these, PostgreSQL only says something.
 const TELLS: [&str; 5] = ["-?", "-V", "--describe-config", "--help", "--version"];
@@ -13,7 +14,7 @@ const MAKES: [&str; 4] = ["initdb", "pg_basebackup", "pg_ctl", "PGDATA"];
 
 /// Whether the script prepares `executable`, which this command line starts; `None` if it does not start it. `is_first`
 /// says that the container begins with the script.
-fn prepares(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
+pub(super) fn prepares(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
     let mut argv = argv;
     while let [word, inner @ ..] = argv
         && is_wrapper(word)
@@ -48,32 +49,6 @@ pub(crate) fn fills(program: &str, is_first: bool, argv: &[String]) -> bool {
     prepared.unwrap_or(is_first && program == NGINX)
 }
 
-/// Why the official nginx does not start as this user, and what to do. `mounted` are the paths of its volumes, and
-/// `installed` what a Dockerfile runs, which may have given it the folder.
-pub(crate) fn locks_out<'a>(
-    image: &str,
-    is_first: bool,
-    argv: &[String],
-    user: Option<&str>,
-    installed: &str,
-    mut mounted: impl Iterator<Item = &'a str>,
-) -> Option<(&'static str, &'static str)> {
-    const CACHE: &str = "/var/cache/nginx";
-    let is_root =
-        matches!(user.and_then(|user| user.split(':').next()), None | Some("" | "0" | "root"));
-    // A configuration of the user's own may name other folders.
-    let helps = |path: &str| {
-        let path = path.trim_end_matches('/');
-        CACHE.starts_with(path) || "/etc/nginx/nginx.conf".starts_with(path)
-    };
-    let has_cache = installed.contains(CACHE) || mounted.any(helps);
-    let is_started = prepares(NGINX, is_first, argv).is_some();
-    (plain(image) == NGINX && is_started && !is_root && !has_cache).then_some((
-        "only root may write to /var/cache/nginx, so nginx does not start as this user",
-        "take the image nginxinc/nginx-unprivileged, or mount a folder there and at /run",
-    ))
-}
-
 /// Why the official PostgreSQL does not start by this command line, and what to write instead.
 pub(crate) fn refuses(
     image: &str,
@@ -85,14 +60,13 @@ pub(crate) fn refuses(
     if !is_official || prepares("postgres", is_first, argv) != Some(false) {
         return None;
     }
-    let user = user.and_then(|user| user.split(':').next());
     let is_made = || MAKES.iter().any(|one| argv.iter().any(|word| word.contains(one)));
-    let why = match user {
-        None | Some("" | "0" | "root") => {
-            "root starts PostgreSQL here, past the image's entry script, and PostgreSQL refuses that"
-        }
-        Some(_) if is_made() => return None,
-        Some(_) => "PostgreSQL starts past the image's entry script, so nobody has made a database",
+    let why = if is_root(user) {
+        "root starts PostgreSQL here, past the image's entry script, and PostgreSQL refuses that"
+    } else if is_made() {
+        return None;
+    } else {
+        "PostgreSQL starts past the image's entry script, so nobody has made a database"
     };
     Some((why, "put `docker-entrypoint.sh` before `postgres`"))
 }
@@ -123,22 +97,6 @@ mod tests {
         ] {
             let argv = crate::compose::values::words(line).unwrap();
             assert_eq!(prepares("postgres", is_first, &argv), expected, "{line}");
-        }
-    }
-
-    #[test]
-    fn nginx_needs_a_folder_that_its_user_may_write_to() {
-        for (image, user, installed, mounted, is_locked_out) in [
-            ("nginx:1.27", Some("101"), "", "/etc/nginx/conf.d", true),
-            ("nginx:1.27", Some("101"), "", "/etc/nginx/nginx.conf", false),
-            ("nginx:1.27", Some("nginx:nginx"), "", "/var/cache/nginx/", false),
-            ("nginx:1.27", Some("nginx"), "chown -R nginx /var/cache/nginx", "/x", false),
-            ("nginx:1.27", Some("0:0"), "", "/x", false),
-            ("nginx:1.27", None, "", "/x", false),
-            ("nginxinc/nginx-unprivileged", Some("101"), "", "/x", false),
-        ] {
-            let found = locks_out(image, true, &[], user, installed, [mounted].into_iter());
-            assert_eq!(found.is_some(), is_locked_out, "{image} {user:?} {installed} {mounted}");
         }
     }
 

@@ -18,6 +18,32 @@ pub(crate) fn interprets(image: &str, command: &[String]) -> bool {
     known.is_some_and(|(_, names)| names.contains(&program))
 }
 
+/// Official images that have nothing of their own to do: without a command they wait for somebody who types, and if nobody
+/// can, they end at once.
+const PROMPTS: [&str; 17] = [
+    "alpine",
+    "amazoncorretto",
+    "bash",
+    "busybox",
+    "debian",
+    "eclipse-temurin",
+    "fedora",
+    "golang",
+    "gradle",
+    "maven",
+    "node",
+    "openjdk",
+    "perl",
+    "python",
+    "ruby",
+    "rust",
+    "ubuntu",
+];
+
+pub(crate) fn prompts(image: &str) -> bool {
+    PROMPTS.contains(&plain(image))
+}
+
 /// Other names of an interpreter, and this one.
 pub(crate) fn siblings(program: &str) -> &'static [&'static str] {
     let mut all = INTERPRETERS.iter().map(|(_, names)| *names);

@@ -3,6 +3,8 @@
 //! An image that is another one in disguise stands beside it: PostGIS is a PostgreSQL. A new row is all that a further
 //! image needs.
 
+use squall_host::diagnostic::is_slip;
+
 use super::{COMMANDS, NGINX, NOBODY, REAL, file_name, plain};
 
 /// Well-known software, and how it is started.
@@ -55,6 +57,14 @@ pub(crate) fn known(image: &str) -> Option<&'static KnownImage> {
         PUBLISHERS.contains(&publisher).then(|| named(name))?
     };
     named(name).or_else(inner)
+}
+
+/// The official image that somebody probably means who writes this name. An own one may well be called `redis2`.
+pub(crate) fn meant(image: &str) -> Option<&'static str> {
+    let wrong = plain(image);
+    let names = KNOWN.iter().flat_map(|known| known.names.iter().copied());
+    let mut names = names.filter(|name| name.len() >= 5 && !name.contains('/'));
+    names.find(|name| is_slip(wrong, name) && !wrong.ends_with(|last: char| last.is_ascii_digit()))
 }
 
 /// What an image of somebody's own registry must be, by its last name: `corp/mirrors/redis`. Software that does nothing
@@ -390,6 +400,20 @@ mod tests {
         }
         for image in ["my-nginx", "mine/nginx", "python:3.12", "node", "golang", "shop/api"] {
             assert!(known(image).is_none(), "{image}");
+        }
+    }
+
+    #[test]
+    fn a_slip_is_known_from_a_name_of_ones_own() {
+        for (image, name) in [
+            ("ngnix:1.27", Some("nginx")),
+            ("postgress", Some("postgres")),
+            ("rediss:7", Some("redis")),
+            ("nginx2", None),
+            ("mine/ngnix", None),
+            ("reads", None),
+        ] {
+            assert_eq!(meant(image), name, "{image}");
         }
     }
 

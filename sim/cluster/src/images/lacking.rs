@@ -84,6 +84,32 @@ pub(crate) fn missing_tool(
     Some((format!("{image} has no `{tool}`"), help.to_owned()))
 }
 
+/// Why a container of a pod waits for ever, and what to do: since version 1.29 busybox's `nslookup` fails if a name is not
+/// found with each of the domains in which the pod looks, or in the first place if it has a dot.
+pub(crate) fn lookup_in_vain(image: &str, command: &[String]) -> Option<(String, String)> {
+    let tag = image.rsplit_once(':').map_or("", |(_, tag)| tag);
+    let mut numbers = tag.split('.').map(|part| part.parse::<u32>().ok());
+    let version = (numbers.next().flatten(), numbers.next().flatten());
+    let is_new = match plain(image) {
+        "busybox" => version >= (Some(1), Some(29)) || version.0.is_none(),
+        "alpine" => version >= (Some(3), Some(12)) || version.0.is_none(),
+        _ => false,
+    };
+    let mut words = command.iter().flat_map(|part| part.split([' ', '\n', ';', '`', '"']));
+    let mut before = ["", ""];
+    let name = words.find(|word| {
+        let is_name = before[1] == "nslookup" && ["until", "!"].contains(&before[0]);
+        before = [before[1], *word];
+        is_name
+    })?;
+    let is_short = !name.contains(['.', '$']) || name.ends_with(".svc");
+    (is_new && is_short).then(|| {
+        let why = format!("`nslookup {name}` always fails in {image}, so this never ends");
+        let help = "write the whole name, NAME.NAMESPACE.svc.cluster.local, or take busybox:1.28";
+        (why, help.to_owned())
+    })
+}
+
 /// The first word of each command in a line, or of the only one.
 fn first_words(command: &[String]) -> Vec<&str> {
     if !is_script(command) {
@@ -166,6 +192,23 @@ mod tests {
         ] {
             let whole = ["sh", "-c", &format!("{line}||exit 1")].map(str::to_owned);
             assert_eq!(lacking(image, installed, &whole), missing, "{image}: {line}");
+        }
+    }
+
+    #[test]
+    fn busybox_finds_only_whole_names_in_a_pod() {
+        for (image, line, is_in_vain) in [
+            ("busybox", "until nslookup db; do sleep 1; done", true),
+            ("busybox:1.36.1", "while ! nslookup db.default.svc; do sleep 1; done", true),
+            ("busybox:1.28", "until nslookup db; do sleep 1; done", false),
+            ("alpine:3.19", "until nslookup db; do sleep 1; done", true),
+            ("busybox", "until nslookup db.default.svc.cluster.local; do sleep 1; done", false),
+            ("busybox", "until nslookup $HOST; do sleep 1; done", false),
+            ("busybox", "nslookup db; true", false),
+            ("corp/tools", "until nslookup db; do sleep 1; done", false),
+        ] {
+            let command = ["sh", "-c", line].map(str::to_owned);
+            assert_eq!(lookup_in_vain(image, &command).is_some(), is_in_vain, "{image}: {line}");
         }
     }
 

@@ -1,5 +1,7 @@
 //! Where PostgreSQL's image has its data, which its entry script insists on.
 
+use std::path::Path;
+
 use super::plain;
 
 /// The volume's place until version 17.
@@ -22,6 +24,35 @@ pub(crate) fn refuses(image: &str, is_told: bool, mounted: &str) -> Option<(Stri
     })
 }
 
+/// What is said of a first start if a volume or a file is mounted here, and what to do. `data` is what `PGDATA` says, and
+/// `is_disk` that the volume may be a file system of its own.
+pub(crate) fn crowds(
+    image: &str,
+    data: Option<&str>,
+    mounted: &str,
+    is_disk: bool,
+) -> Option<(String, &'static str)> {
+    let (data, mounted) = (Path::new(data.unwrap_or(BEFORE)), Path::new(mounted));
+    if plain(image) != "postgres" || !mounted.starts_with(data) {
+        return None;
+    }
+    if mounted != data {
+        let why = format!(
+            "{}: a first start fails, because initdb(1) wants {} to be empty",
+            mounted.display(),
+            data.display()
+        );
+        return Some((
+            why,
+            "mount it elsewhere, and name it on the command line: `-c config_file=FILE`",
+        ));
+    }
+    is_disk.then(|| {
+        let why = "if the volume is a disk of its own, as clouds have them, it begins with a folder `lost+found`, and a first start fails";
+        (why.to_owned(), "set `PGDATA` to a folder in the volume, or mount one with `subPath`")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -41,6 +72,22 @@ mod tests {
             ("postgres:18", true, BEFORE, false),
         ] {
             assert_eq!(refuses(image, is_told, mounted).is_some(), expected, "{image}");
+        }
+    }
+
+    #[test]
+    fn the_folder_of_the_data_is_to_be_empty() {
+        for (image, data, mounted, is_disk, is_doubted) in [
+            ("postgres:16", None, "/var/lib/postgresql/data/postgresql.conf", false, true),
+            ("postgres:16", None, "/var/lib/postgresql/data", false, false),
+            ("postgres:16", None, "/var/lib/postgresql/data/", true, true),
+            ("postgres:16", Some("/var/lib/postgresql/data/own"), BEFORE, true, false),
+            ("postgres:16", Some("/data"), "/data/conf", false, true),
+            ("postgres:16", None, "/etc/postgresql.conf", true, false),
+            ("mine/postgres", None, BEFORE, true, false),
+        ] {
+            let found = crowds(image, data, mounted, is_disk);
+            assert_eq!(found.is_some(), is_doubted, "{image} {data:?} {mounted}");
         }
     }
 }

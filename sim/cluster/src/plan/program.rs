@@ -8,6 +8,7 @@ use super::service::{ServicePlanner, wanted};
 use crate::cast::{self, ContainerManifest, ContainerPlayer, PlayerRefusal};
 use crate::compose::{ComposeService, DependencyCondition, WithOrigin};
 use crate::dockerfile::DockerfileImage;
+use crate::images::rights::ContainerRights;
 use crate::images::{self, COMMANDS};
 use crate::scripts;
 
@@ -74,10 +75,19 @@ impl ServicePlanner<'_> {
         let is_entered = service.entrypoint.is_none() && image.entrypoint.is_none();
         let user = service.user.as_ref().or(image.user.as_ref()).map(|user| &*user.value);
         let copied = image.copies.iter().map(|copy| &*copy.target);
-        let paths = service.mounts.iter().map(|mount| &*mount.value.target).chain(copied);
-        let locked_out =
-            images::entry::locks_out(&image.base, is_entered, line, user, &image.installed, paths);
-        let refused = images::entry::refuses(&image.base, is_entered, line, user).or(locked_out);
+        let mounted = service.mounts.iter().map(|mount| &*mount.value.target);
+        let rights = ContainerRights {
+            user,
+            is_root_forbidden: false,
+            is_read_only: service.read_only.is_some(),
+            dropped: service.cap_drop.iter().map(|name| &**name).collect(),
+            added: service.cap_add.iter().map(|name| &**name).collect(),
+            mounted: mounted.chain(copied).collect(),
+            installed: &image.installed,
+        };
+        let refused = images::entry::refuses(&image.base, is_entered, line, user);
+        let refused = refused.map(|(why, help)| (why.to_owned(), help.to_owned()));
+        let refused = refused.or_else(|| rights.refuse(&image.base, is_entered, line));
         if let Some((why, help)) = refused {
             notes.complain(&origin, format!("{path}: {why}"), help);
             return None;
@@ -96,6 +106,7 @@ impl ServicePlanner<'_> {
             text: &|path| Some(file(path)?.text),
             is_entered,
             is_job: self.is_waited_out(&service.name),
+            is_attended: service.is_attended,
         };
         let role = match cast::cast(&part, self.around) {
             Ok(role) => role,

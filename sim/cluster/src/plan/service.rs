@@ -68,6 +68,13 @@ impl ServicePlanner<'_> {
             self.notes.complain(&mount.origin, message, help);
             return None;
         }
+        for mount in &service.mounts {
+            let data = env.get("PGDATA").map(String::as_str);
+            let doubt = postgres::crowds(&image.base, data, &mount.value.target, false);
+            if let Some((why, help)) = doubt {
+                self.notes.warn(&mount.origin, format!("{}.volumes: {why}", service.path()), help);
+            }
+        }
         self.doubt_owners(service, &image);
         for name in bitnami::unread(&image.base, service.environment.keys()) {
             let what = format!("environment: {name}");

@@ -94,13 +94,22 @@ fn well_known_software_is_never_played_by_the_stand_in() {
     for (image, program) in [
         ("nginx", "nginx -g daemon off;"),
         ("mine/api", "app "),
-        ("python:3.12", "app "),
         ("redis:7", "run redis-server --protected-mode no"),
         ("adminer", "nobody "),
     ] {
         let found = played(image, &[], &["redis-server"]);
         assert_eq!(found.as_deref(), Ok(program), "{image}");
     }
+}
+
+#[test]
+fn what_has_nothing_to_do_ends_at_once() {
+    for image in ["python:3.12", "docker.io/library/ubuntu", "busybox"] {
+        assert_eq!(played(image, &[], &[]).as_deref(), Ok("shell true"), "{image}");
+        assert_eq!(played(image, &[("x", "worker")], &[]).as_deref(), Ok("worker "));
+    }
+    let attended = compose("services: {x: {image: ubuntu, tty: true}}", &[], &[]).unwrap();
+    assert_eq!(attended.services[0].launch.args, ["sleep", "infinity"]);
 }
 
 #[test]

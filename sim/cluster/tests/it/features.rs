@@ -391,7 +391,7 @@ fn what_has_no_effect_is_accepted_everywhere() {
         "services:\n  s:\n    image: nginx\n    labels: [a=b]\n    logging: {driver: none}\n    user: root\n    ulimits: {nofile: 1}\n    cap_add: [ALL]\n    dns: 1.1.1.1\n    expose: ['80']\n    init: true\n    x-anything: {a: [b]}\nx-top: 1\n",
     );
     let keys: Vec<&str> = plan.without_effect.iter().map(|(what, _)| what.as_str()).collect();
-    assert_eq!(keys, ["logging", "ulimits", "cap_add", "dns", "init", "user"]);
+    assert_eq!(keys, ["logging", "ulimits", "dns", "init", "cap_add", "user"]);
     assert!(plan.without_effect.iter().all(|(_, origin)| origin.line > 3));
 }
 

@@ -80,7 +80,7 @@ impl PostmasterOptions {
             match (pair.strip_prefix(DATA), pair.split_once('=')) {
                 (Some(folder), _) => read.data = Some(folder.to_owned()),
                 (None, Some((name, value))) => {
-                    let name = name.trim().replace('-', "_");
+                    let name = name.replace('-', "_"); // with the spaces that it has
                     let at = Origin::new(format!("postgres {arg}"), 0);
                     set(&name, value, &at, &mut read.settings, found);
                 }

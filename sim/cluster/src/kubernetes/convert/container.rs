@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use squall_host::launch::ServiceSurroundings;
-use squall_yaml::YamlNode;
+use squall_yaml::{YamlNode, YamlValue};
 
 use super::template::PodContext;
 use super::volumes::{PodVolumes, VolumeFiles};
 use super::{deployed, env, probes, values};
 use crate::cast::{self, ContainerManifest, ContainerPlayer, PlayerRefusal};
+use crate::images::rights::ContainerRights;
 use crate::images::{self, KnownImage, NOBODY, WantedImage, alpine};
 use crate::kubernetes::api;
 use crate::kubernetes::place::FieldPath;
-use crate::kubernetes::plan::{FileValue, PodContainer, ProbeCheck};
+use crate::kubernetes::plan::{EnvValue, FileValue, PodContainer, ProbeCheck};
 use crate::kubernetes::quantity::ResourceQuantity;
 use crate::kubernetes::{expand, names};
 use crate::scripts::{self, ScriptFile};
+
+/// What shells are told to write for the namespace of their pod, as in kubernetes.io, "Init Containers".
+const OWN_NAMESPACE: &str = "$(cat /var/run/secrets/kubernetes.io/serviceaccount/namespace)";
 
 /// The plan of a container; `None` after a complaint.
 pub(super) fn container(
@@ -33,7 +37,9 @@ pub(super) fn container(
     }
     let ports = ports(container, place);
     let (mounted, mounts) = disks.mounts(container, place, seen);
-    let written = [&container.command[..], &container.args].concat();
+    let written = container.command.iter().chain(&container.args);
+    let written: Vec<String> =
+        written.map(|word| word.replace(OWN_NAMESPACE, seen.namespace)).collect();
     let file = |path: &str| disks.file(container, &mounted, path);
     if let Some((message, help)) = scripts::refused(image, "", &written, &file) {
         place.key("command").complain_with(message, help);
@@ -42,21 +48,20 @@ pub(super) fn container(
     let script = scripts::unfolded(&written, |path| Some(file(path)?.text));
     let line = script.as_ref().unwrap_or(&written);
     let stopped = images::missing_tool(image, "", line)
+        .or_else(|| images::lookup_in_vain(image, line))
         .or_else(|| scripts::writes_in_vain(line, &disks.read_only(container)));
     if let Some((message, help)) = stopped {
         place.key("command").complain_with(message, help);
         return None;
     }
     let is_first = container.command.is_empty();
-    let security = [&seen.security, &place.key("securityContext")];
-    let user = security.map(|security| security.key("runAsUser").node());
-    let user = user.into_iter().flatten().filter_map(YamlNode::text).next_back();
-    let paths = container.volumeMounts.iter().map(|mount| &*mount.mountPath);
-    let locked_out = images::entry::locks_out(image, is_first, line, user, "", paths);
-    if let Some((message, help)) =
-        images::entry::refuses(image, is_first, line, user).or(locked_out)
-    {
+    let rights = rights(container, place, seen);
+    if let Some((message, help)) = images::entry::refuses(image, is_first, line, rights.user) {
         place.key("command").complain_with(message, help);
+        return None;
+    }
+    if let Some((message, help)) = rights.refuse(image, is_first, line) {
+        place.key("securityContext").complain_with(message, help);
         return None;
     }
     let role = role(container, image, &written, script.as_deref(), &file, place, seen);
@@ -142,12 +147,22 @@ pub(super) fn container(
     }
     let fills_templates = deployed.is_none() && images::entry::fills(&program, is_first, line);
     if deployed.is_none() {
-        let is_told = env.iter().any(|(name, _)| name == "PGDATA");
+        let data = env.iter().find(|(name, _)| name == "PGDATA").map(|(_, value)| value);
+        let own = match data {
+            Some(EnvValue::Literal(path)) => Some(path.as_str()),
+            _ => None,
+        };
         for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
-            let refused = images::postgres::refuses(image, is_told, &mount.mountPath);
+            let place = place.key("mountPath");
+            let refused = images::postgres::refuses(image, data.is_some(), &mount.mountPath);
             if let Some((message, help)) = refused {
-                place.key("mountPath").complain_with(message, help);
+                place.complain_with(message, help);
                 return None;
+            }
+            let is_disk = mount.subPath.is_empty() && seen.is_claimed(&mount.name);
+            let doubt = images::postgres::crowds(image, own, &mount.mountPath, is_disk);
+            if let Some((message, help)) = doubt {
+                place.warn_with(message, help);
             }
         }
     }
@@ -189,6 +204,31 @@ pub(super) fn container(
     })
 }
 
+/// What its manifest lets it do.
+fn rights<'a>(
+    container: &'a api::Container,
+    place: &FieldPath<'a>,
+    seen: &PodContext<'a>,
+) -> ContainerRights<'a> {
+    let security = |name| seen.security(place, name);
+    let is_set = |name| security(name).and_then(YamlNode::text) == Some("true");
+    let capabilities = |name| match security("capabilities").and_then(|node| node.get(name)) {
+        Some(YamlNode { value: YamlValue::List(names), .. }) => {
+            names.iter().filter_map(YamlNode::text).collect()
+        }
+        _ => Vec::new(),
+    };
+    ContainerRights {
+        user: security("runAsUser").and_then(YamlNode::text),
+        is_root_forbidden: is_set("runAsNonRoot"),
+        is_read_only: is_set("readOnlyRootFilesystem"),
+        dropped: capabilities("drop"),
+        added: capabilities("add"),
+        mounted: container.volumeMounts.iter().map(|mount| &*mount.mountPath).collect(),
+        installed: "",
+    }
+}
+
 /// Who plays it; `None` after a complaint.
 fn role(
     container: &api::Container,
@@ -219,6 +259,9 @@ fn role(
         text: &|path| Some(file(path)?.text),
         is_entered: container.command.is_empty(),
         is_job: ends(container, seen),
+        is_attended: ["stdin", "tty"]
+            .iter()
+            .any(|key| place.key(key).node().and_then(YamlNode::text) == Some("true")),
     };
     // `command` takes the place of the entry point, `args` that of the image's command
     // (kubernetes.io, "Define a Command and Arguments for a Container").

@@ -28,11 +28,7 @@ pub(super) fn container(
             return None;
         }
     };
-    let own = place.key("securityContext");
-    let security = |name| {
-        let node = own.key(name).node().or_else(|| seen.security.key(name).node());
-        node.and_then(YamlNode::text)
-    };
+    let security = |name| seen.security(place, name).and_then(YamlNode::text);
     let [user, group] = ["runAsUser", "runAsGroup"].map(security);
     let user = user.map(str::to_owned);
     let user = user.or(image.user.map(|user| user.value)).map(|user| match group {

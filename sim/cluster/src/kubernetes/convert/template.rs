@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use squall_yaml::YamlValue;
+use squall_yaml::{YamlNode, YamlValue};
 
 use super::volumes::PodVolumes;
 use super::workloads::required;
@@ -53,6 +53,12 @@ pub(super) struct PodContext<'a> {
 }
 
 impl<'a> PodContext<'a> {
+    /// A field of the `securityContext` of the container at `place`, or else of its pod's.
+    pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> Option<&'a YamlNode> {
+        let own = place.key("securityContext").key(name).node();
+        own.or_else(|| self.security.key(name).node())
+    }
+
     fn all(&self) -> impl Iterator<Item = &'a api::Container> {
         self.spec.initContainers.iter().chain(&self.spec.containers)
     }
@@ -81,6 +87,13 @@ impl<'a> PodContext<'a> {
         let names = [&self.spec.serviceAccountName, &self.spec.serviceAccount];
         let given = names.into_iter().find(|name| !name.is_empty());
         given.map_or("default", String::as_str)
+    }
+
+    /// Whether a volume is one that the cluster provides for a claim.
+    pub(super) fn is_claimed(&self, volume: &str) -> bool {
+        // Those of a StatefulSet's `volumeClaimTemplates` are not among the pod's.
+        let named = self.spec.volumes.iter().find(|own| own.name == volume);
+        named.is_none_or(|own| own.persistentVolumeClaim.is_some())
     }
 
     /// Whether a volume is mounted elsewhere in the pod by another part of it.
