@@ -54,6 +54,7 @@ use squall_host::Host;
 use crate::birth::{self, ProcessNamespaces};
 use crate::clock::{GuestClock, S};
 use crate::config::Config;
+use crate::processor::SameCounterMode;
 use crate::room::{self, MachineFolder, MachineSetup};
 use crate::run::Error;
 use crate::settings::{GuestLimits, GuestUser};
@@ -387,10 +388,12 @@ impl GuestMachine {
         self.guard.watch();
         self.wake_sleepers();
         self.wake_polled();
+        let mut mode = None;
         for _ in 0..STOPS_PER_TURN {
             let Some(thread) = self.next_thread() else {
                 break;
             };
+            mode.get_or_insert_with(SameCounterMode::new);
             self.step(thread);
             self.wake_sleepers();
             if self.exit.is_some() || self.clock.now_ns - begun_ns > TURN_MAX_NS {
@@ -401,6 +404,7 @@ impl GuestMachine {
                 self.wake_spinners();
             }
         }
+        drop(mode);
         self.exchange(cx);
         self.finish_jobs(cx); // it also learns whom to wake for new ones
         self.pass_output();
