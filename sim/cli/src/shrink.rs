@@ -55,13 +55,15 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     // What the file says of its end would tie the search to what it names.
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.fails.clear();
+    scenario.seed = Some(seed);
+    let played = |plan: &ScenarioPlan| play(plan, plan.scenario.seed.unwrap_or(seed));
     let shrunk = search(
         &scenario,
         &goal,
         &mut |candidate| {
             // What cannot be planned is not a failure.
             let plan = explore::of(candidate.clone(), &args.file, programs);
-            plan.map_or(Vec::new(), |plan| play(&plan, seed).breaches)
+            plan.map_or(Vec::new(), |plan| played(&plan).breaches)
         },
         &mut |statistics| {
             if statistics.runs.is_multiple_of(SAY_EVERY) {
@@ -77,7 +79,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     let smallest = explore::of(shrunk.scenario.clone(), &args.file, programs).map_err(refused)?;
     // Real programs can see in their folder that there is a new file, so it has to be there from here on.
     files::write(&path, |out| writeln!(out, "{}", files::SHRUNK.0))?;
-    finish(args, &shrunk, breach, seed, &play(&smallest, seed), programs)
+    finish(args, &shrunk, breach, seed, &played(&smallest), programs)
 }
 
 fn after(statistics: &ShrinkStatistics) -> String {
@@ -106,7 +108,6 @@ fn finish(
     scenario.about =
         Some(format!("What is left of {} at seed {seed}: {breach} does not hold.", scenario.name));
     scenario.name = explore::file_stem(&scenario.name, variant) + "-shrunk";
-    scenario.seed = Some(seed);
     scenario.verdict = Verdict::Failed;
     // A testbed that breaks is not a judgement that a file could name.
     let judged = smallest.breaches.iter().filter(|_| !trace_hash.is_empty());
@@ -126,7 +127,8 @@ fn finish(
     );
     let text = write(&scenario, &comment);
     files::write(&path, |out| out.write_all(text.as_bytes()))?;
-    let again = play(&ScenarioPlan::open(&path, programs).map_err(refused)?, seed);
+    let written = ScenarioPlan::open(&path, programs).map_err(refused)?;
+    let again = play(&written, scenario.seed.unwrap_or(seed));
     if again.trace_hash != *trace_hash || !again.breaches.contains(breach) {
         say(format_args!(
             "error: {shown} does not replay: its trace is {}, and was {trace_hash}",

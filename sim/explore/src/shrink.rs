@@ -64,7 +64,7 @@ pub struct ShrunkScenario {
     pub statistics: ShrinkStatistics,
 }
 
-/// Reduces `scenario`, which must fail as the goal says. `run` runs a candidate and says all that
+/// Reduces `scenario`, which must fail as the goal says. `run` runs a candidate with its `seed`, and says all that
 /// does not hold then. `progress` is told after each run and may end the search.
 pub fn shrink(
     scenario: &Scenario,

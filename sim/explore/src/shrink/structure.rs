@@ -103,7 +103,7 @@ fn services(search: &mut ShrinkSearch<'_>) {
 /// Which threads of real programs have to lose the processor while they compute.
 fn switches(search: &mut ShrinkSearch<'_>) {
     const SWITCHES_MAX: u32 = 1_000; // more are not in a run that somebody waits for
-    const ALONE_MAX: u32 = 64;
+    const OTHERS_MAX: usize = 100;
     if !search.goal.facts.has_threads {
         return;
     }
@@ -114,11 +114,14 @@ fn switches(search: &mut ShrinkSearch<'_>) {
             scenario.system.switches = Some(some.iter().map(|at| all[*at]).collect());
         })
     });
-    if search.best.system.switches.as_ref().is_some_and(|left| left.len() > 1) {
-        // With fewer before it, a number stands for another place.
-        (1..=ALONE_MAX).any(|number| {
+    if let Some([_, .., last]) = search.best.system.switches.as_deref() {
+        // One may do in a better place. With fewer before it, a number stands for another place, and so it does with another seed.
+        let (numbers, own) = (1..=*last, search.best.seed);
+        let seeds = [own].into_iter().chain((0..).map(Some).filter(|seed| *seed != own));
+        let others = seeds.flat_map(|seed| numbers.clone().map(move |number| (seed, number)));
+        others.take(OTHERS_MAX).any(|(seed, number)| {
             search.keep("switches of threads in one's place", |scenario| {
-                scenario.system.switches = Some(vec![number]);
+                (scenario.seed, scenario.system.switches) = (seed, Some(vec![number]));
             })
         });
     }

@@ -210,6 +210,18 @@ fn of_all_switches_between_threads_the_one_that_matters_is_left() {
 }
 
 #[test]
+fn another_seed_may_have_one_switch_that_does_what_two_did() {
+    let text = "scenario: race\nseed: 4\nsystem: {compose: c.yml}\nphases: [{phase: one, for: 1s}]";
+    let scenario = Scenario::read("race.yaml".into(), text).unwrap();
+    let facts = SystemFacts { has_threads: true, ..SystemFacts::default() };
+    let found = search_in(&facts, &scenario, 300, |candidate| {
+        let has = |number| candidate.system.switches.as_ref().is_none_or(|it| it.contains(&number));
+        has(2) && (candidate.seed == Some(9) || has(3))
+    });
+    assert_eq!((found.scenario.seed, found.scenario.system.switches), (Some(9), Some(vec![2])));
+}
+
+#[test]
 fn a_failure_that_faults_cause_stays_one() {
     let text = "
 scenario: x
