@@ -74,6 +74,7 @@ impl HostProcessor {
         self.charge_stress(now_ns);
         self.stress =
             stressors.iter().map(|stressor| f64::from(stressor.workers) * stressor.load).sum();
+        self.beside.set_contended(self.stress > 0.0);
     }
 
     pub(crate) fn has_free_core(&self) -> bool {

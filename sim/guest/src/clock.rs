@@ -19,6 +19,8 @@ pub(crate) const S: u64 = 1_000_000_000;
 /// Where the two pages are in every guest: code, then the clock.
 const PLACE: u64 = 0x1000_0000_0000;
 const PAGE: usize = 4096;
+/// The rest of the second page, where code of ours can stand for a moment.
+pub(crate) const SPARE: u64 = PLACE + PAGE as u64 + 64;
 /// The file with the pages, as guests see it.
 pub(crate) const FILE: &str = "/dev/squall-clock";
 /// Reads of a clock between two stops.

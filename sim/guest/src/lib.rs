@@ -110,7 +110,7 @@ pub use config::Config;
 pub use console::Console;
 pub use exec::exec;
 pub use kept::{bring, keep};
-pub use machine::choose_switches;
+pub use machine::{choose_switches, switches_by_host};
 pub use package::version;
 pub use run::{Error, run};
 pub use settings::Guest;

@@ -66,8 +66,8 @@ use crate::tracee::{Registers, RunUntil, SystemCall};
 
 use guard::ThreadGuard;
 pub(crate) use numbers::KernelNumbers;
-use switch::SwitchSearch;
-pub use switch::choose_switches;
+use switch::{NextSearch, SwitchSearch};
+pub use switch::{choose_switches, switches_by_host};
 use timer::{SignalTimer, TimerFd};
 pub(crate) use visit::GuestVisitor;
 pub(crate) use wait::{FutexKey, ThreadWait};
@@ -181,8 +181,7 @@ pub(crate) struct GuestThread {
     is_in_loop: bool,
     /// How many instructions its last such loop had.
     loop_length: usize,
-    /// It lost the processor while it computed, and has done nothing since.
-    was_aside: bool,
+    next_search: NextSearch,
 }
 
 pub(crate) struct GuestProcess {

@@ -66,6 +66,9 @@ pub(crate) enum ThreadStop {
     },
 }
 
+/// After a single step, or at an `int3`.
+const TRAP: ThreadStop = ThreadStop::Signal(libc::SIGTRAP);
+
 const OPTIONS: i32 = libc::PTRACE_O_TRACESYSGOOD
     | libc::PTRACE_O_TRACECLONE
     | libc::PTRACE_O_TRACEFORK
@@ -167,19 +170,21 @@ pub(crate) fn refused_call(thread: i32, signal: i32) -> Option<(u32, u32)> {
     if signal != libc::SIGSYS {
         return None;
     }
-    let mut about = [0_u32; size_of::<libc::siginfo_t>() / 4];
-    let place = (&raw mut about) as usize;
-    ptrace(libc::PTRACE_GETSIGINFO, thread, 0, place).ok()?;
     // struct siginfo: `si_code` at 8, `si_syscall` at 24, `si_arch` at 28.
-    (about[2] == SYS_SECCOMP).then_some((about[6], about[7]))
+    let [_, code, _, call, ..] = signal_info(thread)?;
+    (code as u32 == SYS_SECCOMP).then_some((call as u32, (call >> 32) as u32))
 }
 
 /// The memory that a thread has asked for in vain, if it is about to get SIGSEGV for that.
 pub(crate) fn fault_address(thread: i32) -> Option<u64> {
-    let mut about = [0_u64; size_of::<libc::siginfo_t>() / 8];
-    let place = (&raw mut about) as usize;
-    ptrace(libc::PTRACE_GETSIGINFO, thread, 0, place).ok()?;
-    Some(about[2]) // struct siginfo: `si_addr` at 16
+    Some(signal_info(thread)?[2]) // struct siginfo: `si_addr` at 16
+}
+
+/// What the kernel tells of the signal for which a thread stands still.
+fn signal_info(thread: i32) -> Option<[u64; size_of::<libc::siginfo_t>() / 8]> {
+    let mut about = [0; _];
+    ptrace(libc::PTRACE_GETSIGINFO, thread, 0, (&raw mut about) as usize).ok()?;
+    Some(about)
 }
 
 /// Leaves a thread where SIGSTOP has stopped it. SIGCONT brings it to its next stop.
@@ -195,8 +200,14 @@ pub(crate) fn interrupt(thread: i32) -> ThreadStop {
 
 /// Has a thread make one instruction. `Some` if something else stopped it.
 pub(crate) fn step(thread: i32) -> Option<ThreadStop> {
-    let _ = ptrace(libc::PTRACE_SINGLESTEP, thread, 0, 0);
-    Some(next_stop(thread)).filter(|stop| *stop != ThreadStop::Signal(libc::SIGTRAP))
+    loop {
+        let _ = ptrace(libc::PTRACE_SINGLESTEP, thread, 0, 0);
+        match next_stop(thread) {
+            TRAP => return None,
+            ThreadStop::Other => {}
+            stop => return Some(stop),
+        }
+    }
 }
 
 /// How many words a processor watches.
@@ -242,13 +253,18 @@ fn stop(thread: i32, status: i32) -> ThreadStop {
     }
 }
 
-/// Lets a thread run to the entry or the end of its next call, whatever it is. Signals on the way are sent once more.
+/// Lets a thread run to the entry or the end of its next call, whatever it is.
 pub(crate) fn to_next_call(thread: i32) -> io::Result<()> {
+    run_to(thread, RunUntil::AnyCall, ThreadStop::AnyCall)
+}
+
+/// Lets a thread run to such a stop. Signals on the way are sent once more.
+fn run_to(thread: i32, until: RunUntil, wanted: ThreadStop) -> io::Result<()> {
     let mut signals = Vec::new();
     loop {
-        go_on(thread, RunUntil::AnyCall, 0);
+        go_on(thread, until, 0);
         match next_stop(thread) {
-            ThreadStop::AnyCall => break,
+            stop if stop == wanted => break,
             ThreadStop::Ended { .. } | ThreadStop::Vanished => {
                 return Err(io::Error::other("the program ended"));
             }
@@ -267,10 +283,13 @@ pub(crate) fn to_next_call(thread: i32) -> io::Result<()> {
 /// The signals of a thread that stands still, a bit for each: pending for itself and for its process, and blocked.
 pub(crate) fn signals(thread: i32) -> Option<[u64; 3]> {
     let (own, shared) = (pending(thread, 0)?, pending(thread, libc::PTRACE_PEEKSIGINFO_SHARED)?);
+    Some([own, shared, blocked_signals(thread).ok()?])
+}
+
+pub(crate) fn blocked_signals(thread: i32) -> io::Result<u64> {
     let mut blocked = 0_u64;
-    let place = (&raw mut blocked) as usize;
-    ptrace(libc::PTRACE_GETSIGMASK, thread, 8, place).ok()?;
-    Some([own, shared, blocked])
+    ptrace(libc::PTRACE_GETSIGMASK, thread, 8, (&raw mut blocked) as usize)?;
+    Ok(blocked)
 }
 
 fn pending(thread: i32, flags: u32) -> Option<u64> {
@@ -298,11 +317,28 @@ pub(crate) fn inject<const N: usize>(
     number: i64,
     args: [u64; N],
 ) -> io::Result<i64> {
-    let (mut blocked, all) = (0_u64, u64::MAX);
-    // Signals that are pending have to wait.
-    ptrace(libc::PTRACE_GETSIGMASK, thread, 8, (&raw mut blocked) as usize)?;
-    ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const all) as usize)?;
-    let result = make_call(thread, gate, number, six(args));
+    undisturbed(thread, u64::MAX, || make_call(thread, gate, number, six(args)))
+}
+
+/// Has a thread run code of ours that ends with `int3`, with the registers that `at` makes of its own. Afterwards it stands where it
+/// stood, but outside of any call, and a signal that it was about to get can still be delivered.
+pub(crate) fn run_aside(thread: i32, at: impl FnOnce(Registers) -> Registers) -> io::Result<()> {
+    let (before, signal) = (registers(thread)?, signal_info(thread));
+    set_registers(thread, &Registers { orig_rax: u64::MAX, ..at(before) });
+    let all_but_trap = !(1 << (libc::SIGTRAP - 1));
+    undisturbed(thread, all_but_trap, || run_to(thread, RunUntil::PlayedCall, TRAP))?;
+    set_registers(thread, &before);
+    if let Some(signal) = signal {
+        ptrace(libc::PTRACE_SETSIGINFO, thread, 0, (&raw const signal) as usize)?;
+    }
+    Ok(())
+}
+
+/// Does something with a thread while these signals have to wait.
+fn undisturbed<T>(thread: i32, waiting: u64, act: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    let blocked = blocked_signals(thread)?;
+    ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const waiting) as usize)?;
+    let result = act();
     ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const blocked) as usize)?;
     result
 }

@@ -198,10 +198,11 @@ fn play(
             seed,
             may_miss,
         };
-        match shell {
+        let played = match shell {
             Some(shell) => shell.within(director, world).await,
             None => (director.direct().await, None),
-        }
+        };
+        (played, squall_guest::switches_by_host())
     })
     .map_err(|broken| RunError::Broken {
         host: broken.host,
@@ -216,14 +217,14 @@ fn play(
         trace_hash: format!("{:016x}", outcome.trace_hash),
         epoch,
     };
-    let (told, without_shell) = outcome.value;
+    let ((told, without_shell), switches) = outcome.value;
     let mut record = told.into_record(measured, &journal);
     if let Some(why) = without_shell {
         record.summary.invariants.push(why);
         record.summary.verdict = record.summary.judged();
     }
     let wrong_ports = outcome.wrong_ports.iter().map(told_of);
-    record.summary.remarks.extend(wrong_ports);
+    record.summary.remarks.extend(wrong_ports.chain(searched(&switches)));
     let not_played = plan.outline.without_effect.iter();
     record.summary.not_played = not_played
         .map(|(what, origin)| NotPlayed {
@@ -245,16 +246,34 @@ fn told_of(wrong: &WrongPort) -> String {
     });
     let listens: Vec<String> = listens.collect();
     let WrongPort { host, port, times, .. } = wrong;
-    let times = match times {
-        1 => "once".to_owned(),
-        times => format!("{times} times"),
-    };
+    let times = how_often(*times);
     let listens = if listens.is_empty() {
         String::new()
     } else {
         format!("; it listens on {}", listens.join(", "))
     };
     format!("{host}: nothing listens on port {port}, where it was asked {times}{listens}")
+}
+
+/// How the threads of real programs were searched for races, if there were any.
+fn searched(switches: &BTreeMap<String, u32>) -> Option<String> {
+    let each =
+        switches.iter().map(|(host, times)| format!("{} in {host}", how_often((*times).into())));
+    let each = each.collect::<Vec<_>>().join(", ");
+    (!each.is_empty()).then(|| {
+        format!(
+            "a race shows only where a thread loses the processor while it computes, which was {each}; \
+             each seed has other places, and `stress` has more"
+        )
+    })
+}
+
+fn how_often(times: u64) -> String {
+    match times {
+        0 => "never".to_owned(),
+        1 => "once".to_owned(),
+        times => format!("{times} times"),
+    }
 }
 
 fn open_trace(path: &std::path::Path) -> Result<Box<dyn Write + Send>, RunError> {

@@ -188,8 +188,10 @@ invariants: [no-failed-request]
     let text = std::fs::read_to_string(folder.join(shrunk)).unwrap();
     let (_, switches) = text.split_once("switches: [").unwrap();
     let (switches, _) = switches.split_once(']').unwrap();
-    assert!((1..=2).contains(&switches.split(',').count()), "{text}");
+    assert_eq!(switches.split(',').count(), 1, "{text}");
     let replayed = squall(&folder, &["run", shrunk]);
     assert!(text.contains(&trace(&replayed)), "{text}{}", out(&replayed));
-    assert!(out(&replayed).contains("500 after"), "{}", out(&replayed));
+    for told in ["500 after", "loses the processor while it computes, which was once in"] {
+        assert!(out(&replayed).contains(told), "{}", out(&replayed));
+    }
 }

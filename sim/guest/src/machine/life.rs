@@ -70,7 +70,7 @@ impl GuestMachine {
             written: None,
             is_in_loop: false,
             loop_length: 0,
-            was_aside: false,
+            next_search: super::NextSearch::default(),
         });
         self.living.push(thread);
         self.ready.push_back(thread);
@@ -91,6 +91,9 @@ impl GuestMachine {
             self.add_process(child, Some(parent))
         };
         let child = self.add_thread(child, process);
+        if process == parent {
+            self.plan_searches(thread, child);
+        }
         if flags & libc::CLONE_CHILD_CLEARTID != 0 {
             self.threads[child].clear_tid = registers.r10;
         }
@@ -114,6 +117,8 @@ impl GuestMachine {
         handled.for_each(|action| *action = (0, 0));
         let program = proc::read(format_args!("{tid}/comm")).unwrap_or_default();
         own.program = program.trim().to_owned();
+        self.threads[thread].next_search = super::NextSearch::None;
+        self.switches.forget(process);
         self.set_up_program(tid);
         self.release_vfork(process);
     }
@@ -165,6 +170,7 @@ impl GuestMachine {
     /// A thread ends itself. The first of a process stays until the others are gone.
     pub(crate) fn end_thread(&mut self, thread: ThreadId, _: &SystemCall) -> CallOutcome {
         let process = self.threads[thread].process;
+        self.switches.thread_ends();
         let is_first = self.threads[thread].tid == self.processes[process].pid;
         if !is_first || self.threads_of(process).len() == 1 {
             return CallOutcome::Kernel;

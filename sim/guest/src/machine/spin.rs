@@ -18,7 +18,7 @@ use crate::tracee::{self, Registers, ThreadStop};
 const PATIENCE: u64 = 1_000;
 
 /// The instruction that calls the kernel.
-pub(super) const SYSCALL: [u8; 2] = [0x0f, 0x05];
+const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
 /// Why a thread is not followed any further.
 enum Left {
@@ -131,9 +131,7 @@ impl GuestMachine {
     }
 
     fn spins(&mut self, thread: ThreadId, length: usize) {
-        if self.switches.follows(thread) {
-            self.end_search(thread); // others need their memory
-        }
+        self.put_off(thread); // others need their memory
         let thread = &mut self.threads[thread];
         thread.status = ThreadStatus::Spins(self.runs);
         (thread.is_in_loop, thread.loop_length) = (true, length);

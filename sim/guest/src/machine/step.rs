@@ -58,8 +58,8 @@ impl GuestMachine {
                 thread.until_ns = None;
             }
         }
-        if is_between_calls && until == RunUntil::PlayedCall {
-            self.may_search(thread);
+        if until == RunUntil::PlayedCall {
+            self.may_search(thread, is_between_calls);
         }
         self.go_on(thread, until, 0);
         self.wait_for(thread);
@@ -139,13 +139,18 @@ impl GuestMachine {
     /// What a stop means. True if the scheduler is to take over, false if the thread goes on by itself.
     pub(super) fn stopped(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
         self.clock.take_back();
+        if stop == ThreadStop::Other {
+            // It may come from a look of ours, and real time decides when we look.
+            tracee::go_on(self.threads[thread].tid, self.until(thread), 0);
+            return false;
+        }
         if let Some(is_over) = self.search(thread, stop) {
             return is_over;
         }
         self.clock.advance(STOP_NS);
         let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
         match stop {
-            ThreadStop::PlayedCall if self.is_at_call(thread, |_| true) => return true,
+            ThreadStop::PlayedCall if self.is_at_call(thread, |_, _| true) => return true,
             ThreadStop::PlayedCall | ThreadStop::Other => {}
             ThreadStop::AnyCall => match self.threads[thread].after.take() {
                 Some(after) => {
@@ -153,13 +158,9 @@ impl GuestMachine {
                         self.wait(thread, wait);
                         return true;
                     }
+                    self.may_search(thread, true);
                 }
-                None if self.is_disk_disturbed && self.is_at_call(thread, is_file_call) => {
-                    return true;
-                }
-                None if self.is_crowded() && self.is_at_call(thread, makes_thread) => {
-                    return true;
-                }
+                None if self.is_at_call(thread, Self::is_played_now) => return true,
                 None => {}
             },
             ThreadStop::Clone { child, is_vfork } => {
@@ -211,6 +212,7 @@ impl GuestMachine {
 
     /// Lets a thread go on with a signal. True if that ends its process.
     fn deliver(&mut self, thread: ThreadId, signal: i32) -> bool {
+        self.give_back(thread); // the kernel writes to its stack
         let process = self.threads[thread].process;
         let signal = match signal {
             libc::SIGSTOP if !self.is_halted_by(process, signal) => 0,
@@ -232,9 +234,9 @@ impl GuestMachine {
     }
 
     /// Notes the call at whose entry a thread stands, if it is one that `is_wanted`.
-    fn is_at_call(&mut self, thread: ThreadId, is_wanted: fn(&Registers) -> bool) -> bool {
+    fn is_at_call(&mut self, thread: ThreadId, is_wanted: fn(&Self, &Registers) -> bool) -> bool {
         let registers = tracee::registers(self.threads[thread].tid);
-        let Some(registers) = registers.ok().filter(is_wanted) else {
+        let Some(registers) = registers.ok().filter(|at| is_wanted(self, at)) else {
             return false;
         };
         let call = SystemCall::at(&registers);
@@ -242,6 +244,14 @@ impl GuestMachine {
         let thread = &mut self.threads[thread];
         (thread.registers, thread.call) = (registers, Some(call));
         true
+    }
+
+    /// Whether a thread stands at the entry of a call that is played only at times, and now is one.
+    pub(super) fn is_played_now(&self, registers: &Registers) -> bool {
+        let number = registers.orig_rax as i64;
+        is_at_entry(registers)
+            && (self.is_disk_disturbed && calls::concerns_files(number)
+                || self.is_crowded() && calls::makes_threads(number))
     }
 
     /// The kernel has made a call that was to be looked at.
@@ -294,12 +304,4 @@ impl GuestMachine {
 /// Whether a call stands at its entry, where the kernel shows this error.
 pub(super) fn is_at_entry(registers: &Registers) -> bool {
     registers.rax as i64 == -i64::from(libc::ENOSYS)
-}
-
-fn is_file_call(registers: &Registers) -> bool {
-    is_at_entry(registers) && calls::concerns_files(registers.orig_rax as i64)
-}
-
-fn makes_thread(registers: &Registers) -> bool {
-    is_at_entry(registers) && calls::makes_threads(registers.orig_rax as i64)
 }

@@ -38,6 +38,7 @@ pub(crate) struct ThreadWait {
 
 impl GuestMachine {
     pub(super) fn wait(&mut self, thread: ThreadId, wait: ThreadWait) {
+        self.put_off(thread);
         for (file, events) in &wait.files {
             let data = epoll::EventData::new_u64(thread as u64);
             // What cannot be polled is always ready, and nobody waits for that.

@@ -183,7 +183,7 @@ fn written(harm: Harm) -> [String; 2] {
     [said(first.lines.first()), said(first.lines.last())]
 }
 
-fn disturb(control: &Control, host: HostId, effect: DiskEffect) -> bool {
+pub(crate) fn disturb(control: &Control, host: HostId, effect: DiskEffect) -> bool {
     let rule = DiskRule {
         path: Some("/tmp/*".to_owned()),
         operations: vec![DiskOperation::Append, DiskOperation::Read],

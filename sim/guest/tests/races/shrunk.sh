@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Each program here loses an update within 20 seeds, and `shrink` leaves one switch of threads.
+# SQUALL names the program; the arguments name languages, if not all are wanted.
+set -euo pipefail
+squall=$(realpath "${SQUALL:-target/release/squall}")
+project=$(mktemp -d)
+trap 'rm -rf "$project"' EXIT
+cp "$(dirname "$0")"/[lL]ost.* "$project"
+cd "$project"
+echo 'services: {one: {image: mine}}' >docker-compose.yml
+
+status=0
+for language in ${*:-c rust python go java}; do
+    command=./lost
+    case $language in
+    c) cc -O2 -pthread -o lost lost.c ;;
+    rust) rustc -O lost.rs ;;
+    go) go build lost.go ;;
+    java) javac Lost.java && command='java -cp . Lost' ;;
+    python) command='python3 lost.py' ;;
+    esac
+    cat >race.yaml <<END
+scenario: $language
+system:
+  compose: docker-compose.yml
+  programs: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
+phases: [{phase: all, for: 5s}]
+invariants: [{never-restarts: {of: one}}]
+END
+    "$squall" sweep race.yaml --seeds 0..20 --until-failure --shrink >sweep.txt 2>&1 || true
+    shrunk=$(echo "$language"-seed-*-shrunk.yaml)
+    "$squall" run "$shrunk" --logs >run.txt 2>&1 || true
+    if grep -qE 'switches: \[[0-9]+\]' "$shrunk" && grep -qE '\| total (1?[0-9]{1,3})$' run.txt; then
+        echo "${shrunk%-shrunk.yaml}: $(grep -o 'total .*' run.txt | head -n 1), $(grep -o 'thread .* stands aside.*' run.txt)"
+    else
+        echo "$language: no lost update with one switch"
+        cat sweep.txt "$shrunk" run.txt || true
+        status=1
+    fi
+done
+exit $status
