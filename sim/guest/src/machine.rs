@@ -435,12 +435,16 @@ impl GuestMachine {
         }
         self.ready.extend(last);
         self.share = self.random.between(1, self.share_max);
-        while let Some(next) = self.ready.pop_front() {
-            if self.threads[next].status == ThreadStatus::Ready {
-                self.current = Some(next);
-                break;
-            }
-        }
+        self.ready.retain(|thread| self.threads[*thread].status == ThreadStatus::Ready);
+        // Processes take turns. Which of its threads is next, nobody has promised a program.
+        let process = self.threads[*self.ready.front()?].process;
+        let is_own = |place: &usize| self.threads[self.ready[*place]].process == process;
+        let place = match Vec::from_iter((0..self.ready.len()).filter(is_own))[..] {
+            [only] => only,
+            ref places => self.random.choose(places),
+        };
+        self.ready.swap(0, place);
+        self.current = self.ready.pop_front();
         self.current
     }
 
