@@ -3,7 +3,7 @@ about: >
   The database is restarted. The pool of a service in Node.js loses a connection that nobody uses at that moment,
   nobody handles that error, and the service ends.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, programs: {api: app}}
 
 clients:
   - {name: users, get: 'http://localhost:3000/', rate: 10/s, timeout: 5s}
