@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use squall_fault::SeededRandom;
 use squall_host::pattern;
+use squall_story::OutlineUnit;
 use squall_story::file::explore::{ExploreBudget, ExploreFault};
 use squall_story::file::{Scenario, ScenarioStep};
 
@@ -78,9 +79,10 @@ fn schedule(
         let mut patterns = budget.services.iter();
         budget.services.is_empty() || patterns.any(|pattern| pattern::text(&pattern.value, name))
     };
-    let services = facts.services.iter().filter(|s| wanted(&s.name));
-    // A role is drawn only by its name: `*` speaks of services.
+    // Roles and jobs are drawn only by their names: `*` speaks of services, and a job is over by then as a rule.
     let is_named = |name: &str| budget.services.iter().any(|wanted| wanted.value == name);
+    let is_drawn = |s: &&OutlineUnit| if s.is_job { is_named(&s.name) } else { wanted(&s.name) };
+    let services = facts.services.iter().filter(is_drawn);
     let roles = facts.roles.iter().filter(|role| is_named(&role.name));
     let victims = services.map(FaultVictim::Service).chain(roles.map(FaultVictim::Role));
     let victims: Vec<FaultVictim<'_>> = victims.collect();

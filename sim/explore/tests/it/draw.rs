@@ -21,6 +21,7 @@ fn facts() -> SystemFacts {
         name: name.to_owned(),
         programs: vec![],
         runs_images: false,
+        is_job: false,
         pods: containers.iter().map(|&c| c.to_owned()).collect(),
         peers: peers.iter().map(|&p| p.to_owned()).collect(),
     };
@@ -206,6 +207,20 @@ fn seeds_differ_in_kinds_and_in_services() {
     }
     assert!(sets.len() > 50, "{} sets of kinds", sets.len());
     assert!((300..3000).contains(&count), "{count} faults in 100 schedules");
+}
+
+#[test]
+fn a_job_is_left_alone_unless_it_is_named() {
+    let mut facts = facts();
+    facts.services[3].is_job = true;
+    let is_killed = |services: &str| {
+        let budget = format!("explore: {{faults: [kill], services: {services}}}");
+        let scenario =
+            Scenario::read("x.yaml".into(), &FILE.replace("explore: {}", &budget)).unwrap();
+        (0..50).any(|seed| write(&draw(&scenario, &facts, seed), "").contains("kill: db2"))
+    };
+    assert!(!is_killed("['*']"));
+    assert!(is_killed("[db2]"));
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! is. Deliberately absent: anything that a run needs.
 
 use squall_chaos::SelectablePod;
+use squall_cluster::compose::DependencyCondition::CompletedSuccessfully;
 use squall_cluster::kubernetes::plan as kubernetes;
 use squall_cluster::plan as compose;
 use squall_host::{Diagnostic, Origin};
@@ -40,6 +41,8 @@ pub struct OutlineUnit {
     pub programs: Vec<String>,
     /// Whether commands beside its programs are those of their images.
     pub runs_images: bool,
+    /// Whether it ends when its work is done: a Job, or a service whose end others wait for.
+    pub is_job: bool,
     /// What a step calls each of its pods, or containers.
     pub pods: Vec<String>,
     /// The units that it depends on, and that depend on it; not itself.
@@ -118,7 +121,15 @@ impl SystemOutline {
             let numbers: Vec<u32> = of.map(|container| container.number).collect();
             let programs = vec![service.program.clone()];
             let runs_images = service.launch.image.is_some();
-            OutlineUnit { runs_images, ..OutlineUnit::new(&service.name, programs, &numbers) }
+            let mut needs =
+                plan.services.iter().flat_map(|other| &other.depends_on).map(|d| &d.value);
+            let is_job =
+                needs.any(|d| d.service == service.name && d.condition == CompletedSuccessfully);
+            OutlineUnit {
+                runs_images,
+                is_job,
+                ..OutlineUnit::new(&service.name, programs, &numbers)
+            }
         });
         let published = containers.iter().flat_map(|container| &container.published);
         let names = containers.iter().flat_map(|container| &container.names);
@@ -152,7 +163,8 @@ impl SystemOutline {
             let first = workload.kind.first_number();
             let numbers: Vec<u32> = (first..first + workload.replicas).collect();
             let unit = OutlineUnit::new(&workload.name, programs.collect(), &numbers);
-            OutlineUnit { runs_images, ..unit }
+            let is_job = matches!(workload.kind, kubernetes::WorkloadKind::Job(_));
+            OutlineUnit { runs_images, is_job, ..unit }
         });
         let node_ports = services.iter().flat_map(|service| &service.ports);
         let node_ports = node_ports.filter_map(|port| port.node_port.filter(|_| !port.udp));
