@@ -48,7 +48,7 @@ const ASIDE_NS: u64 = 25 * MS;
 /// does not.
 const CONTENDED_EVERY_NS: u64 = 3 * ASIDE_NS;
 /// A search is given up after so many calls: around each, all memory is given back and taken again.
-const CALLS_MAX: u32 = 64;
+const CALLS_MAX: u32 = 32;
 /// The last writes of a search are counted one by one, so that it can end before any of them.
 const EXACT_WRITES: u64 = 16;
 /// More writes are not there to ask for a turn, those to the lock around it included.

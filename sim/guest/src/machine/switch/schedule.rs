@@ -13,10 +13,11 @@ use squall_fault::SeededRandom;
 
 use super::SearchEnd;
 
-/// The share of the first threads of a machine that are searched from their beginning, and of those who make the very first one.
-const BEGINNINGS_SHARE: f64 = 0.75;
-/// So many threads are the first ones: the JVM has about a dozen of its own. For later ones the share falls.
-const FIRST_THREADS: u32 = 12;
+/// The share of new threads that are searched from their beginning, and for how many threads of a machine that holds. For later
+/// ones it falls. The JVM has about a dozen of its own.
+const NEW_THREADS: (f64, u32) = (0.75, 12);
+/// The same for those who make them: Go's `main` runs on the thread that has made three. In a server this search only takes time.
+const MAKERS: (f64, u32) = (0.25, 3);
 /// Among how many writes a thread that begins stands aside. Go makes thousands of them before its `main`.
 const FIRST_WRITES: [u64; 3] = [1 << 10, 6 << 10, 6 << 10];
 /// The same at a call. These and all below are the least and the most, as powers of two.
@@ -52,13 +53,14 @@ impl SwitchSchedule {
     /// Whether the maker of a new thread is searched, and whether the new one is.
     pub(super) fn birth(&mut self) -> [bool; 2] {
         self.age = self.age.saturating_add(1);
-        let share = |first| BEGINNINGS_SHARE * (f64::from(first) / f64::from(self.age)).min(1.0);
-        [1, FIRST_THREADS].map(|first| self.random.chance(share(first)))
+        [MAKERS, NEW_THREADS].map(|(share, first)| {
+            self.random.chance(share * (f64::from(first) / f64::from(self.age)).min(1.0))
+        })
     }
 
     /// A thread ends. Where they come and go, as with one for each request, the beginning is over.
     pub(super) fn death(&mut self) {
-        self.age = self.age.saturating_add(FIRST_THREADS + self.age / 4);
+        self.age = self.age.saturating_add(NEW_THREADS.1 + self.age / 4);
     }
 
     /// Where the search of one of these ends. `can_look` says that the looks of its process are known.

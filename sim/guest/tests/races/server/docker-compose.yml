@@ -1,0 +1,1 @@
+services: {one: {image: python, ports: ['8000:8000']}}

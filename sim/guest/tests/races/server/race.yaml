@@ -1,0 +1,16 @@
+scenario: race
+about: Threads of a server lose an update. `--explore` draws busy loops, beside which that happens more often.
+
+system: {compose: docker-compose.yml, programs: {one: {run: [python3, count.py]}}}
+
+clients:
+  - {name: writer, post: 'http://localhost:8000/', rate: 50/s}
+  - {name: reader, get: 'http://localhost:8000/', rate: 2/s, value: $.count}
+
+phases:
+  - {phase: well, for: 2s}
+  - {phase: all, for: 3s, explore: {faults: [stress], last: 1s..3s}}
+  - {phase: after, for: 1s}
+
+invariants:
+  - no-lost-write: {writes: writer, reads: reader}
