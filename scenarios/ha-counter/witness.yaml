@@ -29,10 +29,11 @@ phases:
       - {at: 18s, isolate: leader, for: 5s}
       - {at: 25s, pause: leader, for: 3s}
 
+  # Each new leader gives all leases their whole time again. So it may be only now that one runs out.
   - phase: it reads everything back
-    for: 25s
+    for: 30s
     steps:
-      - {at: 5s, stop: witness}
+      - {at: 10s, stop: witness}
 
 invariants:
   - one-leader-a-term
