@@ -90,11 +90,15 @@ pub(super) fn stat(_: &mut GuestMachine, _: ThreadId, call: &SystemCall) -> Call
             about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(gid);
         }
         let (user, group) = ((about[owner_at] >> 32) as u32, about[owner_at + 1] as u32);
-        let [user, group] = [user, group].map(|it| u64::from(machine.numbers.owner(it)));
-        about[owner_at] = about[owner_at] & LOW | user << 32;
-        about[owner_at + 1] = about[owner_at + 1] & !LOW | group;
-        let is_mounted = is_mounted(machine, thread, &call, system);
         let made = machine.volumes_made.get(&system).copied().unwrap_or(machine.store.made);
+        let owners = [user, group].map(|it| machine.numbers.owner(it));
+        // What was made or given away in this run may really be nobody's. The third time is that of the last such change.
+        let is_new = about[times[2]] as i64 >= made.real_s;
+        if owners != [user, group] && (!is_new || is_of_kernel(machine, thread, system)) {
+            about[owner_at] = about[owner_at] & LOW | u64::from(owners[0]) << 32;
+            about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(owners[1]);
+        }
+        let is_mounted = is_mounted(machine, thread, &call, system);
         let shown = touched_ns.map_or((made.shown_s, 0), |at_ns| (at_ns / S, at_ns % S));
         for at in times {
             if about[*at] as i64 >= made.real_s {
@@ -109,6 +113,12 @@ pub(super) fn stat(_: &mut GuestMachine, _: ThreadId, call: &SystemCall) -> Call
 }
 
 const DAY_S: u64 = 24 * 60 * 60;
+
+/// Whether a file system is /proc, where the kernel makes files when somebody looks.
+fn is_of_kernel(machine: &GuestMachine, thread: ThreadId, system: u64) -> bool {
+    let pid = machine.process(thread).pid;
+    fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|about| about.dev() == system)
+}
 
 /// Whether a file that a call names is in a folder that people have mounted into its image. All files of a system are alike.
 fn is_mounted(
