@@ -15,7 +15,7 @@ const OFTEN: u32 = 6;
 
 #[derive(Default)]
 pub(super) struct PassingWrites {
-    /// How often that was, by the address of the instruction.
+    /// How often threads went on to another page, by the address of the instruction that came first to the one before.
     left: BTreeMap<(ProcessId, u64), u32>,
     /// The page of the last write, and the instruction that came there first.
     last: Option<(MemoryRange, (ProcessId, u64))>,

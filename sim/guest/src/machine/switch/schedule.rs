@@ -20,7 +20,7 @@ const NEW_THREADS: (f64, u32) = (0.75, 12);
 const MAKERS: (f64, u32) = (0.25, 3);
 /// Among how many writes a thread that begins stands aside. Go makes thousands of them before its `main`.
 const FIRST_WRITES: [u64; 3] = [1 << 10, 6 << 10, 6 << 10];
-/// The same at a call. These and all below are the least and the most, as powers of two.
+/// The same at a call. These pairs and those below are the least and the most, as powers of two.
 const WRITES: (u64, u64) = (4, 11);
 const LOOKS: (u64, u64) = (4, 10);
 /// How often it is the looks that count, where they are known.
@@ -35,7 +35,7 @@ const CONTENDED_STEPS: u64 = 1 << 11;
 
 pub(super) struct SwitchSchedule {
     random: SeededRandom,
-    /// How many threads have begun, where one that has ended counts as many.
+    /// Makes searches of new threads rarer. It grows by one when a thread begins, and by much more when one ends.
     age: u32,
     /// So many calls pass, then a search begins at so many.
     calm: u64,
@@ -142,6 +142,7 @@ mod tests {
         let mut schedule = schedule();
         let [early, late] = [1_000, 100_000]
             .map(|calls| (0..calls).filter_map(|_| schedule.at_call(false, false)).count());
-        assert!(late > 10 && late < 100 * early, "{early} {late}");
+        // At an even rate it would be a hundred times as many.
+        assert!(late > 10 && late < 25 * early, "{early} {late}");
     }
 }
