@@ -10,7 +10,7 @@ system:
 # Between two zones of a provider, so that there is always something on its way.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 4
+seed: 0
 
 clients:
   - name: increments

@@ -10,7 +10,7 @@ system:
 # Between two zones of a provider, so that there is always something on its way.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 6
+seed: 3
 
 clients:
   - name: increments

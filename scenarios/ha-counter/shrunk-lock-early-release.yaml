@@ -6,10 +6,10 @@
 
 scenario: shrunk-lock-early-release
 about: >
-  The smallest run in which the original loses an increment. There is no fault in it. Two counters read 19
-  within ten milliseconds, and both write 20. Two clients get the answer 20. The README has a picture of it.
+  The smallest run in which the original loses an increment. There is no fault in it. Two counters read 32
+  within ten milliseconds, and both write 33. Two clients get the answer 33. The README has a picture of it.
 
-seed: 1
+seed: 7
 fails: [increments-linearizable]
 
 system:

@@ -9,7 +9,7 @@ system:
 # Between two zones of a provider, so that there is always something on its way.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 0
+seed: 5
 
 clients:
   - name: transfers
