@@ -135,6 +135,11 @@ impl Deref for ServicePlace {
 }
 
 impl ServicePlan {
+    /// What the file says of it.
+    pub fn as_written(&self) -> &ComposeService {
+        self
+    }
+
     /// The network that gives the address.
     fn network(&self) -> &str {
         self.networks.first().map_or("default", String::as_str)

@@ -100,6 +100,15 @@ pub struct ComposeService {
 }
 
 impl ComposeService {
+    /// Whether it is a job: one of these services starts only when this one has ended well.
+    pub fn is_job_among<'a>(&self, services: impl IntoIterator<Item = &'a Self>) -> bool {
+        let mut dependencies = services.into_iter().flat_map(|service| &service.depends_on);
+        dependencies.any(|WithOrigin { value, .. }| {
+            value.service == self.name
+                && value.condition == DependencyCondition::CompletedSuccessfully
+        })
+    }
+
     /// The program that plays its image, if that is a well-known one; none for a service of the user's own.
     pub fn known_program(&self) -> Option<&'static str> {
         let image = self.image.as_ref().filter(|_| self.build.is_none())?;

@@ -6,7 +6,7 @@ use squall_host::launch::ProgramLoader;
 use super::mounts;
 use super::service::{ServicePlanner, wanted};
 use crate::cast::{self, ContainerManifest, ContainerPlayer, PlayerRefusal};
-use crate::compose::{ComposeService, DependencyCondition, WithOrigin};
+use crate::compose::ComposeService;
 use crate::dockerfile::DockerfileImage;
 use crate::images::rights::ContainerRights;
 use crate::images::{self, COMMANDS};
@@ -105,7 +105,7 @@ impl ServicePlanner<'_> {
             script: script.as_deref(),
             text: &|path| Some(file(path)?.text),
             is_entered,
-            is_job: self.is_waited_out(&service.name),
+            is_job: service.is_job_among(&self.project.services),
             is_attended: service.is_attended,
         };
         let role = match cast::cast(&part, self.around) {
@@ -144,15 +144,6 @@ impl ServicePlanner<'_> {
             command: line.join(" "),
             role,
             load,
-        })
-    }
-
-    /// Whether another service starts only when this one has ended well.
-    fn is_waited_out(&self, name: &str) -> bool {
-        let services = self.project.services.iter();
-        let mut dependencies = services.flat_map(|service| &service.depends_on);
-        dependencies.any(|WithOrigin { value, .. }| {
-            value.service == name && value.condition == DependencyCondition::CompletedSuccessfully
         })
     }
 }

@@ -8,9 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_cluster::NOBODY;
-use squall_cluster::compose::{
-    self, ComposeOptions, ComposeProject, ComposeService, DependencyCondition,
-};
+use squall_cluster::compose::{self, ComposeOptions, ComposeProject, ComposeService};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlValue, nearest, parse};
 
@@ -72,10 +70,7 @@ fn scenario(
     };
     let name = &project.name;
     let compose = path.file_name().unwrap_or_default().display();
-    let is_job = |service: &&ComposeService| {
-        needs(project, service)
-            .any(|condition| condition == DependencyCondition::CompletedSuccessfully)
-    };
+    let is_job = |service: &&ComposeService| service.is_job_among(&project.services);
     let programs = project.services.iter().map(ComposeService::known_program);
     let programs: Vec<Option<&str>> = programs.collect();
     let mut answers = String::new();
@@ -150,7 +145,7 @@ fn published(project: &ComposeProject) -> impl Iterator<Item = (String, u16)> {
 fn entry(project: &ComposeProject, listens: Vec<(String, u16)>) -> Option<(String, u16)> {
     let rank = |name: &String| {
         let service = project.services.iter().find(|service| service.name == *name)?;
-        Some((is_tool(service), needs(project, service).next().is_some()))
+        Some((is_tool(service), is_needed(project, service)))
     };
     listens.into_iter().min_by_key(|(name, _)| rank(name))
 }
@@ -159,14 +154,10 @@ fn is_tool(service: &ComposeService) -> bool {
     service.known_program() == Some(NOBODY)
 }
 
-/// What the other services wait for in this one.
-fn needs(
-    project: &ComposeProject,
-    service: &ComposeService,
-) -> impl Iterator<Item = DependencyCondition> {
-    let needed = project.services.iter().flat_map(|other| &other.depends_on);
-    let this = needed.filter(|dependency| dependency.value.service == service.name);
-    this.map(|dependency| dependency.value.condition)
+/// Whether another service waits for this one.
+fn is_needed(project: &ComposeProject, service: &ComposeService) -> bool {
+    let mut needed = project.services.iter().flat_map(|other| &other.depends_on);
+    needed.any(|dependency| dependency.value.service == service.name)
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@
 //! is. Deliberately absent: anything that a run needs.
 
 use squall_chaos::SelectablePod;
-use squall_cluster::compose::DependencyCondition::CompletedSuccessfully;
 use squall_cluster::kubernetes::plan as kubernetes;
 use squall_cluster::plan as compose;
 use squall_host::{Diagnostic, Origin};
@@ -121,10 +120,7 @@ impl SystemOutline {
             let numbers: Vec<u32> = of.map(|container| container.number).collect();
             let programs = vec![service.program.clone()];
             let runs_images = service.launch.image.is_some();
-            let mut needs =
-                plan.services.iter().flat_map(|other| &other.depends_on).map(|d| &d.value);
-            let is_job =
-                needs.any(|d| d.service == service.name && d.condition == CompletedSuccessfully);
+            let is_job = service.is_job_among(plan.services.iter().map(|other| other.as_written()));
             OutlineUnit {
                 runs_images,
                 is_job,
