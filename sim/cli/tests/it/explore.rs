@@ -78,6 +78,73 @@ fn a_compose_file_needs_no_scenario_and_the_one_that_is_made_can_be_kept() {
     assert_eq!(trace(&made), trace(&kept));
 }
 
+/// The two servers, and a container that runs this command.
+fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
+    let folder = web(
+        name,
+        &format!("  - {{phase: p, for: 9s, steps: [{steps}], expect: {{requests: '> 0'}}}}\n"),
+    );
+    let compose = folder.join("docker-compose.yml");
+    let servers = std::fs::read_to_string(&compose).unwrap();
+    let task = format!("  task: {{image: busybox, command: '{command}'}}\n");
+    std::fs::write(compose, servers + &task).unwrap();
+    folder
+}
+
+#[test]
+fn a_container_that_has_done_its_work_leaves_the_verdict_to_the_others() {
+    let folder = web_with_task("finished-made", "echo done", "");
+    let made = squall(&folder, &["run", "docker-compose.yml"]);
+    let text = out(&made);
+    assert_eq!(made.status.code(), Some(0), "{text}");
+    assert!(text.contains("nothing shown of task: it had ended by itself"), "{text}");
+}
+
+#[test]
+fn a_fault_that_comes_too_late_shows_nothing_and_is_not_undone() {
+    for fault in ["kill", "pause"] {
+        let steps = format!("{{at: 3s, {fault}: task, for: 1s}}");
+        let folder = web_with_task(&format!("finished-{fault}"), "echo done", &steps);
+        let run = squall(&folder, &["run", "scenario.yaml"]);
+        let text = out(&run);
+        assert_eq!(run.status.code(), Some(2), "{text}");
+        assert!(text.contains("faults-are-noticed"), "{text}");
+        assert!(!text.contains("task: started") && !text.contains("task: unpaused"), "{text}");
+    }
+}
+
+#[test]
+fn a_container_that_still_starts_may_be_missed_only_where_faults_are_drawn() {
+    let phases = "  - {phase: it goes, for: 2s, steps: [{at: 1s, kill: web}]}
+  - phase: it comes, first without a network
+    for: 5s
+    steps: [{start: web}, {at: 20ms, kill: web, for: 10ms}, {at: 150ms, pause: web, for: 100ms}]
+  - {phase: drawn, for: 5s, explore: {services: [spare], faults: [latency]}, expect: {success: 100%}}
+";
+    let folder = web("still-starts", phases);
+    let by_hand = squall(&folder, &["run", "scenario.yaml"]);
+    assert_eq!(by_hand.status.code(), Some(2), "{}", out(&by_hand));
+    let drawn = squall(&folder, &["run", "scenario.yaml", "--explore"]);
+    let text = out(&drawn);
+    assert_eq!(drawn.status.code(), Some(0), "{text}");
+    assert!(text.contains("nothing shown of web: it was still starting"), "{text}");
+}
+
+#[test]
+fn a_kill_of_who_has_failed_or_was_stopped_is_still_a_step_that_is_not_done() {
+    let kills = |whom: &str| format!("{{at: 3s, kill: {whom}}}, {{at: 4s, kill: web}}");
+    let stopped = format!("{{at: 1s, stop: spare}}, {}", kills("spare"));
+    for (name, steps) in [("finished-failed", kills("task")), ("finished-stopped", stopped)] {
+        let run = squall(
+            &web_with_task(name, r#"sh -c "sleep 2; false""#, &steps),
+            &["run", "scenario.yaml"],
+        );
+        let text = out(&run);
+        assert_eq!(run.status.code(), Some(2), "{text}");
+        assert!(text.contains("every-step-is-done"), "{text}");
+    }
+}
+
 #[test]
 fn a_failure_is_shrunk_to_a_file_that_replays() {
     let phases = "  - {phase: before, for: 4s, expect: {success: 100%}}

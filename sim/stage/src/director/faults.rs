@@ -1,9 +1,10 @@
 //! Steps, done: what a step means for each service and each link. What a fault of a document means
 //! is in `inject`.
 
+mod absent;
 mod inject;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
@@ -17,7 +18,7 @@ use super::Director;
 use super::cast::RoleBindings;
 use super::choose::TargetChooser;
 use super::force::{ActiveFault, ActiveFaults, FaultEffect, LinkEffect, LinkSet};
-use super::trials::FaultTrials;
+use super::trials::{AT_ONCE, FaultTrials};
 use crate::journal::micros;
 use crate::world::SystemFuture;
 use squall_story::file::{
@@ -43,9 +44,6 @@ const COMMANDS: &str = "scenario";
 /// The most lines of each of a command's outputs that the record keeps.
 const LINES_MAX: usize = 200;
 
-/// The number of what no event ends; events count from 1.
-const AT_ONCE: usize = 0;
-
 /// A step that takes its time: what it is, and how it ends.
 pub(super) type RunningStep = (String, SystemFuture);
 
@@ -60,6 +58,8 @@ pub(super) struct FaultInjector<'a> {
     /// What lasts, by its number in the record.
     lasting: BTreeMap<Lasting, u32>,
     numbers: u32,
+    /// Targets that had no process when an event came for them, with its number.
+    missed: BTreeSet<(usize, String)>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +87,7 @@ impl<'a> FaultInjector<'a> {
             cast: RoleBindings::default(),
             lasting: BTreeMap::new(),
             numbers: 0,
+            missed: BTreeSet::new(),
         };
         faults.machines_changed();
         faults
@@ -133,7 +134,7 @@ impl<'a> FaultInjector<'a> {
     fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {
         match act {
             StepAction::Process(process, services) => {
-                return self.process(*process, undo, services);
+                return self.process(id, *process, undo, services);
             }
             StepAction::Power(services, on) => return self.power(services, *on != undo),
             StepAction::Kubectl(commands) => return self.kubectl(commands, undo),
@@ -299,6 +300,7 @@ impl<'a> FaultInjector<'a> {
 
     fn process(
         &mut self,
+        id: usize,
         process: ProcessAction,
         undo: bool,
         services: &[Located<String>],
@@ -317,9 +319,19 @@ impl<'a> FaultInjector<'a> {
             ProcessAction::Restart => ("restart", Event::ToldToRestart, true),
             ProcessAction::Recreate => ("recreate", Event::ToldToRestart, true),
         };
+        let needs_process = matches!(process, ProcessAction::Kill | ProcessAction::Pause);
         let mut doing: Vec<RunningStep> = Vec::new();
         for service in services {
             let what = format!("{command} {}", service.value);
+            if needs_process && let Some(why) = self.why_absent(service) {
+                self.trials.lock().missed(service, why, self.director.world.now());
+                self.missed.insert((id, service.value.clone()));
+                continue;
+            }
+            // What has not begun is not undone: a job would do its work once more.
+            if undo && self.missed.remove(&(id, service.value.clone())) {
+                continue;
+            }
             if starts && self.is_dark(service) {
                 // When a kill is over, its container starts with the machine.
                 if !undo {

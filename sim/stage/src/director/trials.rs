@@ -14,6 +14,9 @@ use crate::world::WorldControl;
 /// How long before a fault somebody may have been of use last.
 const SHORTLY: Duration = Duration::from_secs(10);
 
+/// The number of what no event ends; events count from 1.
+pub(super) const AT_ONCE: usize = 0;
+
 pub(super) struct FaultTrials {
     may_miss: bool,
     all: Vec<Trial>,
@@ -35,6 +38,8 @@ enum Tried {
         /// Whether one of them worked without being asked.
         is_busy: bool,
     },
+    /// A target that had no process when its fault came.
+    Nothing(Unnoticed),
 }
 
 impl FaultTrials {
@@ -63,6 +68,12 @@ impl FaultTrials {
         self.begin(id, from, of);
     }
 
+    /// A fault finds no process of its target, for this reason.
+    pub(super) fn missed(&mut self, name: &str, why: &str, now: Duration) {
+        let of = Tried::Nothing(Unnoticed { what: name.to_owned(), why: why.to_owned() });
+        self.all.push(Trial { id: AT_ONCE, from: now, to: Some(now), of });
+    }
+
     fn begin(&mut self, id: usize, from: Duration, of: Tried) {
         self.all.push(Trial { id, from, to: None, of });
     }
@@ -87,7 +98,7 @@ impl FaultTrials {
     pub(super) fn mended(&mut self, target: &str, now: Duration) {
         self.end_if(now, |trial| match &trial.of {
             Tried::Machines { name, .. } => name == target,
-            Tried::Force(_) => false,
+            Tried::Force(_) | Tried::Nothing(_) => false,
         });
     }
 
@@ -136,6 +147,7 @@ impl Trial {
                     why: "nobody asked it for anything".to_owned(),
                 })
             }
+            Tried::Nothing(unnoticed) => Some(unnoticed.clone()),
         }
     }
 }
