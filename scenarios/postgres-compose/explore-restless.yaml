@@ -4,6 +4,12 @@ about: >
   fault comes only a second after the last. Is one of each always enough? With --explore, some seeds say no: see
   shrunk-restless.yaml.
 
+may_fail:
+  share: 20%
+  in: success in "one at a time"
+  because: >
+    After one failure nginx leaves a backend alone for 10 s. If the other one fails in that time, it answers 502 by itself.
+
 system:
   compose: docker-compose.yml
   programs: {squall/users-api: users-api}

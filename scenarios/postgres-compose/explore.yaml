@@ -3,6 +3,17 @@ about: >
   Whatever happens to one database or one instance of the application, the others are enough. Nearly every
   request succeeds, and all of them do once everything is mended. Without --explore there is no fault.
 
+may_fail:
+  share: 2%
+  in:
+    - backend backend1 in "all well"
+    - backend backend2 in "all well"
+    - database postgres-slave1 in "all well"
+    - database postgres-slave2 in "all well"
+  because: >
+    A container that starts gets the lowest address that is free. If a database goes down while a backend comes back, or the other way
+    round, they may swap addresses. nginx and HAProxy resolved the names once, so they never find these two again.
+
 system:
   compose: docker-compose.yml
   programs: {squall/users-api: users-api}

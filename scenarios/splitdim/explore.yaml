@@ -53,6 +53,18 @@ invariants:
 variants:
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
+    may_fail:
+      share: 35%
+      in: [balances-sum-to-zero, acknowledged-exactly-once, unknown-at-most-once, bounded-retries, success in "all well"]
+      because: >
+        A transfer is two puts. A fault between them leaves half of it, and a put whose answer is lost is done twice. `clear` then
+        answers 500. While the store is away, this mode asks again without a pause.
   resilientkvstore:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
+    may_fail:
+      share: 35%
+      in: [balances-sum-to-zero, acknowledged-exactly-once, unknown-at-most-once, success in "all well"]
+      because: >
+        A transfer is two puts. A fault between them leaves half of it, and a put whose answer is lost is done twice. `clear` then
+        answers 500.
   transactionalkvstore: {}

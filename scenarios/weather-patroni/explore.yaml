@@ -5,6 +5,12 @@ about: >
   same-timeline.yaml shows, and a few seeds of a thousand find it. `asynchronous` and `synchronous` do not have
   it. `whole` also has the proxy and the API, under load.
 
+may_fail:
+  share: 1%
+  in: [one-primary, loss-bounded]
+  because: >
+    Two members may each begin a timeline with the same number. The old leader is then not rewound: see same-timeline.yaml.
+
 system:
   compose: docker-compose.yml
   profiles: [witness, three]
@@ -47,8 +53,10 @@ invariants:
 
 variants:
   asynchronous:
+    may_fail: {share: 0%}
     system: {environment: {PATRONI_YML: unique.yml}}
   synchronous:
+    may_fail: {share: 0%}
     system: {environment: {PATRONI_YML: synchronous.yml}}
     invariants:
       - one-primary
@@ -56,6 +64,7 @@ variants:
       - acknowledged-kept
       - writes-go-on: {within: 130s}
   whole:
+    may_fail: {share: 0%}
     system:
       without: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
       environment: {PATRONI_YML: unique.yml}

@@ -34,6 +34,7 @@ pub(crate) fn draw(args: &DrawArgs, programs: &ProgramRegistry) -> CommandResult
     // What the file says of its own end is not said of these faults.
     scenario.verdict = Verdict::Passed;
     scenario.fails.clear();
+    scenario.may_fail = None;
     let file = args.file.display();
     let command = command("run", &args.file, &chance);
     let from = if chance.explore {

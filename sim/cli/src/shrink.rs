@@ -55,6 +55,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     // What the file says of its end would tie the search to what it names.
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.fails.clear();
+    scenario.may_fail = None;
     scenario.seed = Some(seed);
     let played = |plan: &ScenarioPlan| play(plan, plan.scenario.seed.unwrap_or(seed));
     let shrunk = search(

@@ -27,8 +27,8 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::isolated::ChildLimits;
 use squall_explore::sweep::{
-    self, PlayedRun, SweepGrid, SweepOutcome, SweepSettings, SweepSummary, SweepTally, SweepUpdate,
-    SweepVerdict,
+    self, FailureAllowance, PlayedRun, SweepGrid, SweepOutcome, SweepSettings, SweepSummary,
+    SweepTally, SweepUpdate, SweepVerdict,
 };
 use squall_host::Diagnostics;
 use squall_record::Player;
@@ -237,6 +237,8 @@ fn play_all(
                     SweepOutcome::of(&plan.scenario.name, file, item.seed, ended, wall);
                 outcome.variant.clone_from(&args.variant);
                 outcome.explored = args.explore;
+                let known = plan.scenario.may_fail.as_ref();
+                outcome.may_fail = known.and_then(|known| FailureAllowance::of(known, ended));
                 teller.tell(&outcome)
             }
             SweepUpdate::Tick => {

@@ -7,6 +7,7 @@
 //! | `distribution` | how a figure is spread over many runs |
 //! | `tally` | what came of many, on one machine or on several |
 //! | `confidence` | what that says about all runs that there could be |
+//! | `allowance` | failures that a scenario knows of |
 //!
 //! Outcomes come in the order of the [`SweepGrid`], whoever is ready first: the result of a sweep follows
 //! from its scenarios and seeds, not from the number of its jobs. An outcome waits for those before
@@ -14,6 +15,7 @@
 //!
 //! Deliberately absent: how a run is made (the closure that is passed in knows), files, terminals.
 
+mod allowance;
 mod confidence;
 mod distribution;
 mod grid;
@@ -28,6 +30,7 @@ use std::time::{Duration, Instant};
 
 use crate::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
 
+pub use allowance::{FailureAllowance, KnownFailures};
 pub use confidence::FailingShare;
 pub use distribution::{FigureDistribution, HistogramBin, is_meant};
 pub use grid::{BadGrid, SeedRange, SweepGrid, SweepRun, SweepShard};

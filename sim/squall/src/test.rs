@@ -72,6 +72,7 @@ impl Test {
             seed: None,
             verdict: Verdict::Passed,
             fails: Vec::new(),
+            may_fail: None,
             network: network(),
             links: Vec::new(),
             cpu: CpuSettings::default(),

@@ -7,6 +7,7 @@
 //! | part of the file | module |
 //! |---|---|
 //! | `scenario`, `about`, `seed`, `verdict`, `fails` | `form` |
+//! | `may_fail` | `may_fail` |
 //! | `system` | [`system`] |
 //! | `variants` | `variant` |
 //! | `programs` of a system | [`program`] |
@@ -39,6 +40,7 @@ pub mod length;
 pub mod link;
 pub mod load;
 pub mod manifests;
+mod may_fail;
 pub mod phase;
 pub mod program;
 pub mod role;
@@ -70,6 +72,7 @@ pub use length::PhaseLength;
 pub use link::LinkBaseline;
 pub use load::LoadChange;
 pub use manifests::{KubernetesManifests, PortForward, SystemManifests};
+pub use may_fail::KnownFailure;
 pub use phase::ScenarioPhase;
 pub use program::ScenarioProgram;
 pub use role::{RoleRule, ScenarioRole};
@@ -97,6 +100,8 @@ pub struct Scenario {
     /// The names of the judgements that do not hold with that seed, and of no others, as a
     /// [`Breach`](squall_record::Breach) shows itself; empty when the file does not say.
     pub fails: Vec<Located<String>>,
+    /// The failure that a share of all seeds shows, if the file knows of one.
+    pub may_fail: Option<KnownFailure>,
     /// Any link when nothing is wrong with it.
     pub network: Link,
     /// Links that are normally different; of several entries for one link the last counts.

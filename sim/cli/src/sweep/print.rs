@@ -8,8 +8,8 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Style};
 use serde_json::json;
 use squall_explore::sweep::{
-    DistinctFailure, FailingShare, FindingKind, SweepEnding, SweepOutcome, SweepSummary,
-    SweepVerdict, VerdictCounts, is_meant, label,
+    DistinctFailure, FailingShare, FindingKind, KnownFailures, SweepEnding, SweepOutcome,
+    SweepSummary, SweepVerdict, VerdictCounts, is_meant, label,
 };
 
 use super::progress::per_minute;
@@ -32,12 +32,12 @@ const BAR: u64 = 40;
 /// The most lines of one failure's text.
 const TEXT_LINES_MAX: usize = 6;
 
-/// What a sweep has shown. A failure that was seen stays one, whatever broke beside it; runs whose
+/// What a sweep has shown. A failure that nobody knew of stays one, whatever broke beside it; runs whose
 /// testbed broke show nothing, which is worse than a run that ended and showed nothing.
 pub(super) fn exit(summary: &SweepSummary) -> CommandExit {
     let counts = &summary.counts;
     let mut broken = SweepVerdict::ALL.iter().filter(|it| it.is_of_the_testbed());
-    if counts.failed > 0 {
+    if summary.has_failed() {
         CommandExit::Failed
     } else if broken.any(|verdict| counts.of(*verdict) > 0) {
         CommandExit::BrokenTestbed
@@ -99,8 +99,25 @@ pub(super) fn summary(
     if more > 0 {
         writeln!(out, "\n  {QUIET}and {more} more; --format json has them all{QUIET:#}")?;
     }
+    known_failures(out, summary)?;
     last_line(out, summary, wall)?;
     out.flush()
+}
+
+/// What scenarios say of the failures that they know of.
+fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+    for (label, KnownFailures { runs, allowance }) in &summary.may_fail {
+        let (style, word) =
+            if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
+        let all = summary.scenarios.get(label).map_or(0, |counts| counts.runs);
+        let percent = number(allowance.share * 100.0);
+        writeln!(
+            out,
+            "\n  {style}{word}{style:#} {label}: {runs} of {all} runs failed in a way in which {percent} % may\n    {}",
+            allowance.because
+        )?;
+    }
+    Ok(())
 }
 
 /// A failure that some of so many runs showed.
@@ -237,6 +254,9 @@ fn last_line(
         let (seconds, rate) = (wall.as_secs_f64(), per_minute(runs, wall));
         write!(out, " in {seconds:.1} s, {rate:.0} seeds a minute")?;
     }
+    if summary.counts.failed > 0 && !summary.has_failed() {
+        write!(out, "; {} of them failed, as `may_fail` allows", summary.counts.failed)?;
+    }
     writeln!(out)
 }
 
@@ -280,6 +300,7 @@ mod tests {
                     trace_hash: None,
                     figures: BTreeMap::new(),
                     findings: Vec::new(),
+                    may_fail: None,
                 });
             }
         }

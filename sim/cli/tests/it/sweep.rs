@@ -66,6 +66,68 @@ fn sweep_json(folder: &Path, args: &[&str]) -> (Vec<Value>, Value) {
     lines(&out(&output))
 }
 
+/// `lossy`, which also has an invariant, and knows that a share of its runs fails in something.
+fn with_known_failure(name: &str, share: &str, judgement: &str) -> PathBuf {
+    let folder = folder(name);
+    let lossy = fs::read_to_string(folder.join("lossy.yaml")).unwrap();
+    let known = format!(
+        "invariants: [no-failed-request]\nmay_fail: {{share: {share}, in: '{judgement}', because: A lost packet is sent again late.}}\n"
+    );
+    fs::write(folder.join("lossy.yaml"), lossy + &known).unwrap();
+    folder
+}
+
+const STALL: &str = "longest stall in \"all\"";
+
+#[test]
+fn a_known_failure_fails_its_run_and_not_the_sweep() {
+    let folder = with_known_failure("known", "90%", STALL);
+    let sweep = ["sweep", "lossy.yaml", "--seeds", "0..12"];
+    let swept = squall(&folder, &[&sweep[..], &["--output", "all.jsonl"]].concat());
+    let merged = squall(&folder, &["merge", "all.jsonl"]);
+    for output in [&swept, &merged] {
+        let text = out(output);
+        assert_eq!(output.status.code(), Some(0), "{text}{}", err(output));
+        for said in
+            ["in which 90 % may", "A lost packet is sent again late.", "as `may_fail` allows"]
+        {
+            assert!(text.contains(said), "{text}");
+        }
+    }
+    let (runs, _) = lines(&fs::read_to_string(folder.join("all.jsonl")).unwrap());
+    let seed = runs.iter().find(|run| run["verdict"] == "failed").unwrap()["seed"].to_string();
+    assert_eq!(squall(&folder, &["run", "lossy.yaml", "--seed", &seed]).status.code(), Some(1));
+    let first = squall(&folder, &[&sweep[..], &["--until-failure"]].concat());
+    assert_eq!(first.status.code(), Some(1), "{}", out(&first));
+}
+
+#[test]
+fn a_sweep_fails_if_the_failure_is_another_one_or_too_frequent() {
+    for (name, share, judgement, is_too_often) in [
+        ("known-other", "90%", "no-failed-request", false),
+        ("known-often", "1%", STALL, true),
+        ("known-none", "0%", STALL, false),
+    ] {
+        let folder = with_known_failure(name, share, judgement);
+        let output = squall(&folder, &["sweep", "lossy.yaml", "--seeds", "0..12"]);
+        let text = out(&output);
+        assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
+        assert_eq!(text.contains("too often lossy.yaml"), is_too_often, "{text}");
+    }
+}
+
+#[test]
+fn a_known_failure_names_something_that_is_judged_and_leaves_runs_that_pass() {
+    for (name, share, judgement, complaint) in [
+        ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
+        ("known-all", "100%", STALL, "allows all runs to fail"),
+    ] {
+        let output = squall(&with_known_failure(name, share, judgement), &["sweep", "lossy.yaml"]);
+        assert_eq!(output.status.code(), Some(254));
+        assert!(err(&output).contains(complaint), "{}", err(&output));
+    }
+}
+
 #[test]
 fn a_seed_in_a_sweep_is_the_seed_of_a_run() {
     let folder = folder("run");

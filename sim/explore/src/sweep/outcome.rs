@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use squall_record::Summary;
 use squall_stage::RunError;
 
+use super::allowance::FailureAllowance;
 use super::distribution::figures;
 use crate::isolated::{ChildFailure, ChildOutcome};
 
@@ -142,6 +143,9 @@ pub struct SweepOutcome {
     /// What speaks against it; empty when it passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SweepFinding>,
+    /// What its scenario says of its failure, if it knows of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub may_fail: Option<FailureAllowance>,
 }
 
 impl SweepOutcome {
@@ -183,6 +187,7 @@ impl SweepOutcome {
             trace_hash: summary.map(|summary| summary.trace_hash.clone()),
             figures: summary.map(figures).unwrap_or_default(),
             findings,
+            may_fail: None,
         }
     }
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::allowance::KnownFailures;
 use super::distribution::FigureDistribution;
 use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
 
@@ -92,9 +93,29 @@ pub struct SweepSummary {
     pub scenarios: BTreeMap<String, VerdictCounts>,
     /// Each distinct failure; those of the testbed last.
     pub failures: Vec<DistinctFailure>,
+    /// For each scenario, by its [`label`], those of its failed runs that it knows of.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub may_fail: BTreeMap<String, KnownFailures>,
     /// For each scenario, by its [`label`], what its runs measured, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub distributions: BTreeMap<String, BTreeMap<String, FigureDistribution>>,
+}
+
+impl SweepSummary {
+    /// Whether a run has failed in a way that its scenario does not know of, or too many have in the known way. Whoever looked
+    /// for the first failure has found one in any case.
+    pub fn has_failed(&self) -> bool {
+        let known: u64 = self.may_fail.values().map(|known| known.runs).sum();
+        self.counts.failed > known
+            || (known > 0 && self.ended == SweepEnding::Failure)
+            || self.may_fail.keys().any(|label| self.fails_too_often(label))
+    }
+
+    /// Whether the known failure of the scenario with this [`label`] is more frequent than it may be.
+    pub fn fails_too_often(&self, label: &str) -> bool {
+        let passed = self.scenarios.get(label).map_or(0, |counts| counts.passed);
+        self.may_fail.get(label).is_some_and(|known| known.are_too_many(passed))
+    }
 }
 
 /// What identifies a distinct failure. The kind of verdict first, so that failures of the testbed
@@ -115,6 +136,7 @@ pub struct SweepTally {
     counts: VerdictCounts,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
+    may_fail: BTreeMap<String, KnownFailures>,
     /// By scenario and figure: a number for each run.
     figures: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
     seen: BTreeSet<String>,
@@ -135,6 +157,10 @@ impl SweepTally {
         self.counts.add(outcome.verdict);
         let label = label(&outcome.file, outcome.variant.as_deref());
         self.scenarios.entry(label.clone()).or_default().add(outcome.verdict);
+        if let Some(allowance) = outcome.may_fail.clone() {
+            let none = KnownFailures { runs: 0, allowance };
+            self.may_fail.entry(label.clone()).or_insert(none).runs += 1;
+        }
         if !outcome.figures.is_empty() {
             let figures = self.figures.entry(label.clone()).or_default();
             for (name, value) in &outcome.figures {
@@ -228,6 +254,7 @@ impl SweepTally {
             counts: self.counts,
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
+            may_fail: self.may_fail.clone(),
             distributions: self.distributions(),
         }
     }

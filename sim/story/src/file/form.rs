@@ -11,6 +11,7 @@ use squall_yaml::{FileProblems, Located, MergedFields, OrderedMap, SingleOrMany,
 
 use super::client::{self, ScenarioClient};
 use super::link::{self, LinkBaseline, LinkForm};
+use super::may_fail::{self, KnownFailure};
 use super::phase::{self, ScenarioPhase};
 use super::step::links::LinkEndsForm;
 use super::values::{unless, usual};
@@ -32,6 +33,8 @@ pub(super) struct Form {
     /// What does not hold then, and nothing else: invariants, and expectations of a phase as in `success in "NAME"`.
     /// Implies `verdict: failed`.
     fails: Option<Located<Fails>>,
+    /// A failure that comes by chance, and does not fail a sweep.
+    may_fail: Option<Located<KnownFailure>>,
     /// What is put under test.
     system: Located<system::SystemForm>,
     /// The same story with parts replaced, each a scenario of its own. Mappings are merged, phases and clients by their
@@ -92,6 +95,7 @@ pub(super) fn read(form: Form, file: Arc<str>, problems: &mut FileProblems) -> O
         let help = "what fails makes the verdict failed: leave one of them out";
         problems.complain(fails.line, message, help);
     }
+    let may_fail = form.may_fail.and_then(|known| may_fail::read(known, problems));
     let system = system::read(form.system, problems);
     let network = form.network.value.over(link::network());
     let network = problems.check(form.network.line, network)?;
@@ -121,6 +125,7 @@ pub(super) fn read(form: Form, file: Arc<str>, problems: &mut FileProblems) -> O
             Verdict::Failed
         },
         fails: fails.value.0,
+        may_fail,
         network,
         links,
         cpu: form.cpu,
@@ -185,6 +190,7 @@ pub(super) fn form(scenario: &Scenario) -> Form {
         seed: scenario.seed,
         verdict: unless(Verdict::Passed, scenario.verdict, |is| is).filter(|_| fails.is_none()),
         fails: fails.map(Into::into),
+        may_fail: scenario.may_fail.clone().map(Into::into),
         system: system::form(&scenario.system).into(),
         variants: OrderedMap::default(),
         network: LinkForm::of(&network, &link::network()).into(),

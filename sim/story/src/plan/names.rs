@@ -259,7 +259,8 @@ fn judgements(scenario: &Scenario, problems: &mut FileProblems) {
     });
     let known = invariants.chain(expectations);
     let known: Vec<String> = known.map(|breach| breach.to_string()).collect();
-    for name in &scenario.fails {
+    let by_chance = scenario.may_fail.iter().flat_map(|failure| &failure.judgements.0);
+    for name in scenario.fails.iter().chain(by_chance) {
         if !known.contains(&name.value) {
             let message = format!("nothing that is judged is called `{}`", name.value);
             problems.complain(name.line, message, suggestion(&name.value, &known));

@@ -22,8 +22,8 @@ use squall_story::Scenario;
 use squall_story::file::explore::{ExploreBudget, ExploreFault, KINDS};
 use squall_story::file::{
     AnswerExtractor, CpuSettings, DrawnValues, DrawnVariable, ExpectedQuantity, HttpUrl,
-    KubernetesManifests, LoadChange, Located, PhaseExpectation, PhaseLength, PortForward,
-    RequestDraws, RequestPace, RequestRun, RoleRule, ScenarioClient, ScenarioPhase,
+    KnownFailure, KubernetesManifests, LoadChange, Located, PhaseExpectation, PhaseLength,
+    PortForward, RequestDraws, RequestPace, RequestRun, RoleRule, ScenarioClient, ScenarioPhase,
     ScenarioProgram, ScenarioRole, ScenarioStep, ServingLayer, StepAction, SystemBeginning,
     SystemManifests, SystemSpec, ToleranceSettings,
 };
@@ -47,7 +47,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
             text(),
             about,
             option::of(any::<u64>()),
-            (0..3_usize, vec(name(), 0..3)),
+            (0..3_usize, vec(name(), 0..3), option::of(known_failure())),
             system(),
             (fault::network_link(), vec(fault::normal(), 0..2), (cpu(), tolerance()), roles()),
         );
@@ -58,7 +58,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     name,
                     about,
                     seed,
-                    (verdict, fails),
+                    (verdict, fails, may_fail),
                     system,
                     (network, links, (cpu, tolerance), roles),
                 ),
@@ -94,6 +94,7 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                         Verdict::Failed
                     },
                     fails,
+                    may_fail,
                     system,
                     network,
                     links,
@@ -149,6 +150,7 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     }
     let nowhere = |name: &mut Located<String>| name.line = 0;
     scenario.fails.iter_mut().for_each(nowhere);
+    scenario.may_fail.iter_mut().flat_map(|known| &mut known.judgements.0).for_each(nowhere);
     let system = &mut scenario.system;
     system.manifests.paths_mut().iter_mut().for_each(nowhere);
     if let SystemManifests::Kubernetes(kubernetes) = &mut system.manifests {
@@ -318,6 +320,16 @@ fn manifests() -> impl Strategy<Value = SystemManifests> {
             }))
         }),
     ]
+}
+
+fn known_failure() -> impl Strategy<Value = KnownFailure> {
+    (1..100_u32, vec(name(), 1..3), "[a-z]{1,9}").prop_map(|(percent, names, because)| {
+        KnownFailure {
+            share: Share(f64::from(percent) / 100.0),
+            judgements: SingleOrMany(names),
+            because,
+        }
+    })
 }
 
 fn tolerance() -> impl Strategy<Value = ToleranceSettings> {
