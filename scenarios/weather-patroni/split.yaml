@@ -7,7 +7,7 @@ about: >
 system:
   compose: docker-compose.yml
   profiles: [witness, three]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  without: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
   environment: {MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}
   up_within: 120s
 
@@ -35,6 +35,7 @@ clients:
 roles:
   leader: {of: 'pg*', last_said: the leader with the lock}
   replica: {of: 'pg*', not: leader}
+  third: {of: 'pg*', not: [leader, replica]}
 
 phases:
   - phase: it comes up
@@ -50,7 +51,7 @@ phases:
   - phase: fault
     for: 80s
     steps:
-      - {at: 5s, partition: {between: [leader, etcd0], and: [replica, pg2, etcd1, etcd2, haproxy, nginx, weather1, weather2, weather3]}, for: 60s}
+      - {at: 5s, partition: {between: [leader, etcd0], and: [replica, third, etcd1, etcd2, haproxy, nginx, weather1, weather2, weather3]}, for: 60s}
 
   - phase: all well
     for: 40s
@@ -76,4 +77,4 @@ variants:
     phases:
       fault:
         steps:
-          - {at: 5s, partition: {between: [replica, etcd0], and: [leader, pg2, etcd1, etcd2, haproxy, nginx, weather1, weather2, weather3]}, for: 60s}
+          - {at: 5s, partition: {between: [replica, etcd0], and: [leader, third, etcd1, etcd2, haproxy, nginx, weather1, weather2, weather3]}, for: 60s}

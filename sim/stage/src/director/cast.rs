@@ -62,17 +62,20 @@ fn played_by(role: &ScenarioRole, director: &Director) -> Result<String, String>
                 format!("nobody is `{name}`: none of {of} has written `{said}`")
             })
         }),
-        RoleRule::Not(other) => {
-            let taken = match self::role(&director.scenario.roles, other) {
-                Some(other) => played_by(other, director)?,
-                None => return Err(format!("no role `{}`", other.value)),
-            };
+        RoleRule::Not(other_roles) => {
+            let taken = other_roles.0.iter().map(|other| {
+                match self::role(&director.scenario.roles, other) {
+                    Some(other) => played_by(other, director),
+                    None => Err(format!("no role `{}`", other.value)),
+                }
+            });
+            let taken: Vec<String> = taken.collect::<Result<_, _>>()?;
             let mut others = director.system.members().into_iter().filter(|pod| {
                 let SelectablePod { name, containers, .. } = &pod.member;
-                *name != taken && containers.iter().chain([name]).any(|name| is_one(name))
+                !taken.contains(name) && containers.iter().chain([name]).any(|name| is_one(name))
             });
             let first = others.next().map(|pod| pod.member.name);
-            first.ok_or_else(|| format!("nobody is `{name}`: there is only {taken}"))
+            first.ok_or_else(|| format!("nobody is `{name}`: there is only {}", taken.join(", ")))
         }
     }
 }

@@ -694,6 +694,23 @@ phases:
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_role_can_exclude_several_others() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+roles:
+  leader: {{of: [a, b], last_said: I lead}}
+  second: {{of: [a, b], not: leader}}
+  third: {{of: [a, b], not: [leader, second]}}
+phases: [{{phase: one, for: 3s, steps: [{{at: 1s, start: b}}, {{at: 2s, kill: third}}]}}]
+"
+    );
+    let (record, _) = direct(&fake, &text).await;
+    let why = &record.summary.invariants[0];
+    assert_eq!(why.detail, "a step: nobody is `third`: there is only b, a");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_role_that_nobody_has_leaves_the_step_undone() {
     let fake = Arc::new(Fake::new());
     let text = format!(

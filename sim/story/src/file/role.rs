@@ -5,7 +5,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_yaml::{FileProblems, MergedFields, OrderedMap};
+use squall_yaml::{FileProblems, MergedFields, OrderedMap, SingleOrMany};
 
 use super::Located;
 use super::values::{NamesForm, NonEmptyList};
@@ -25,8 +25,8 @@ pub struct ScenarioRole {
 pub enum RoleRule {
     /// The one that was the last to write a line with this in it.
     LastSaid(String),
-    /// The first, in the order of the manifest, that does not have this other role.
-    Not(Located<String>),
+    /// The first, in the order of the manifest, that has none of these other roles.
+    Not(SingleOrMany<Located<String>>),
 }
 
 /// Who can have a role.
@@ -48,21 +48,27 @@ pub(super) fn read_all(
         who: form.own,
     });
     let roles: Vec<ScenarioRole> = roles.collect();
-    let is_said = |name: &str| {
-        let mut said = roles.iter().filter(|role| matches!(role.who, RoleRule::LastSaid(_)));
-        said.any(|role| role.name.value == name)
-    };
-    for role in &roles {
+    for (place, role) in roles.iter().enumerate() {
+        // So no role is defined by itself.
+        let is_usable = |name: &str| {
+            let mut named = roles.iter().enumerate().filter(|(_, one)| one.name.value == name);
+            named.any(|(at, one)| at < place || matches!(one.who, RoleRule::LastSaid(_)))
+        };
         match &role.who {
-            RoleRule::Not(other) if !is_said(&other.value) => {
-                let message = format!("`{}` is not a role with `last_said`", other.value);
-                let help = "`not` names another role of this scenario: `not: etcd-leader`";
-                problems.complain(other.line, message, help);
+            RoleRule::Not(SingleOrMany(others)) => {
+                for other in others.iter().filter(|other| !is_usable(&other.value)) {
+                    let message = format!(
+                        "`{}` is neither a role with `last_said` nor one above",
+                        other.value
+                    );
+                    let help = "`not` names other roles of this scenario: `not: etcd-leader`";
+                    problems.complain(other.line, message, help);
+                }
             }
             RoleRule::LastSaid(text) if text.trim().is_empty() => {
                 problems.add(role.name.line, "every line has an empty text in it");
             }
-            _ => {}
+            RoleRule::LastSaid(_) => {}
         }
     }
     roles

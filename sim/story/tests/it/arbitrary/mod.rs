@@ -121,7 +121,7 @@ fn roles() -> impl Strategy<Value = Vec<ScenarioRole>> {
         let other = ScenarioRole {
             name: located(format!("not-{name}")),
             of: of.clone(),
-            who: RoleRule::Not(located(name.clone())),
+            who: RoleRule::Not(SingleOrMany(vec![located(name.clone())])),
         };
         let leader = ScenarioRole { name: located(name), of, who: RoleRule::LastSaid(said) };
         [Some(leader), with_other.then_some(other)].into_iter().flatten().collect()
@@ -172,8 +172,8 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     for role in &mut scenario.roles {
         nowhere(&mut role.name);
         role.of.iter_mut().for_each(nowhere);
-        if let RoleRule::Not(other) = &mut role.who {
-            nowhere(other);
+        if let RoleRule::Not(others) = &mut role.who {
+            others.0.iter_mut().for_each(nowhere);
         }
     }
     for phase in &mut scenario.phases {
