@@ -29,15 +29,16 @@ HEAD = "| sweep | seeds played | failed as they may | did not pass otherwise | m
 @dataclass
 class Row:
     name: str  # a scenario, and the options of its sweep
-    run_ms: int
     fingerprint: str
     failed: list
+    run_ms: int = 0  # of the last runs
     played: int = 0
     known: int = 0
     may_percent: float = 0
 
     def add(self, runs):
         self.played += len(runs)
+        self.run_ms = sum(run["wall_ms"] for run in runs) // len(runs)
         for run in runs:
             if "may_fail" in run:
                 self.known += 1
@@ -114,7 +115,7 @@ def first_row(name):
     [run] = sweep(name, 0, 1)
     text = (ROOT / run["file"]).read_text()
     fingerprint = hashlib.sha256(f"{run.get('trace_hash')}{text}".encode()).hexdigest()[:8]
-    row = Row(name, run["wall_ms"], fingerprint, failed=[])
+    row = Row(name, fingerprint, failed=[])
     row.add([run])
     return row
 
@@ -127,7 +128,7 @@ def read_page():
         if name != "all":
             known, may_percent = re.findall(r"[\d.]+", known) or (0, 0)
             failed = list(map(int, re.findall(r"\d+", seeds)))
-            rows[name] = Row(name, int(run_ms), fingerprint, failed, int(played), int(known), float(may_percent))
+            rows[name] = Row(name, fingerprint, failed, int(run_ms), int(played), int(known), float(may_percent))
     return story, rows
 
 
