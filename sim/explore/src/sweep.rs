@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 
 use crate::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
 
-pub use allowance::{FailureAllowance, KnownFailures};
+pub use allowance::{AllowedRuns, FailureAllowance};
 pub use confidence::FailingShare;
 pub use distribution::{FigureDistribution, HistogramBin, is_meant};
 pub use grid::{BadGrid, SeedRange, SweepGrid, SweepRun, SweepShard};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Style};
 use serde_json::json;
 use squall_explore::sweep::{
-    DistinctFailure, FailingShare, FindingKind, KnownFailures, SweepEnding, SweepOutcome,
+    AllowedRuns, DistinctFailure, FailingShare, FindingKind, SweepEnding, SweepOutcome,
     SweepSummary, SweepVerdict, VerdictCounts, is_meant, label,
 };
 
@@ -106,7 +106,7 @@ pub(super) fn summary(
 
 /// What scenarios say of the failures that they know of.
 fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
-    for (label, KnownFailures { runs, allowance }) in &summary.may_fail {
+    for (label, AllowedRuns { runs, allowance }) in &summary.may_fail {
         let (style, word) =
             if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
         let all = summary.scenarios.get(label).map_or(0, |counts| counts.runs);

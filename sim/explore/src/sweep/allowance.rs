@@ -26,13 +26,13 @@ impl FailureAllowance {
 
 /// The runs of one scenario that show its known failure.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct KnownFailures {
+pub struct AllowedRuns {
     pub runs: u64,
     #[serde(flatten)]
     pub allowance: FailureAllowance,
 }
 
-impl KnownFailures {
+impl AllowedRuns {
     /// Whether they show with 95 % confidence that more runs fail than may, beside so many that passed.
     ///
     /// Their own share does not decide: if 1 % of all runs fail, every fourth sweep of a hundred seeds has two of them.
@@ -49,7 +49,7 @@ mod tests {
     fn bad_luck_is_not_too_much_and_a_larger_share_is() {
         let are_too_many = |runs, of: u64| {
             let allowance = FailureAllowance { share: 0.01, because: String::new() };
-            KnownFailures { runs, allowance }.are_too_many(of - runs)
+            AllowedRuns { runs, allowance }.are_too_many(of - runs)
         };
         assert!(!are_too_many(2, 100) && are_too_many(3, 100));
         assert!(!are_too_many(16, 1_000) && are_too_many(17, 1_000));

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::allowance::KnownFailures;
+use super::allowance::AllowedRuns;
 use super::distribution::FigureDistribution;
 use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
 
@@ -95,7 +95,7 @@ pub struct SweepSummary {
     pub failures: Vec<DistinctFailure>,
     /// For each scenario, by its [`label`], those of its failed runs that it knows of.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub may_fail: BTreeMap<String, KnownFailures>,
+    pub may_fail: BTreeMap<String, AllowedRuns>,
     /// For each scenario, by its [`label`], what its runs measured, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub distributions: BTreeMap<String, BTreeMap<String, FigureDistribution>>,
@@ -136,7 +136,7 @@ pub struct SweepTally {
     counts: VerdictCounts,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
-    may_fail: BTreeMap<String, KnownFailures>,
+    may_fail: BTreeMap<String, AllowedRuns>,
     /// By scenario and figure: a number for each run.
     figures: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
     seen: BTreeSet<String>,
@@ -158,7 +158,7 @@ impl SweepTally {
         let label = label(&outcome.file, outcome.variant.as_deref());
         self.scenarios.entry(label.clone()).or_default().add(outcome.verdict);
         if let Some(allowance) = outcome.may_fail.clone() {
-            let none = KnownFailures { runs: 0, allowance };
+            let none = AllowedRuns { runs: 0, allowance };
             self.may_fail.entry(label.clone()).or_insert(none).runs += 1;
         }
         if !outcome.figures.is_empty() {

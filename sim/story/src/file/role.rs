@@ -48,6 +48,7 @@ pub(super) fn read_all(
         who: form.own,
     });
     let roles: Vec<ScenarioRole> = roles.collect();
+    let help = "`not` names other roles of this scenario: `not: etcd-leader`";
     for (place, role) in roles.iter().enumerate() {
         // So no role is defined by itself.
         let is_usable = |name: &str| {
@@ -55,13 +56,15 @@ pub(super) fn read_all(
             named.any(|(at, one)| at < place || matches!(one.who, RoleRule::LastSaid(_)))
         };
         match &role.who {
+            RoleRule::Not(SingleOrMany(others)) if others.is_empty() => {
+                problems.complain(role.name.line, "`not` names no role", help);
+            }
             RoleRule::Not(SingleOrMany(others)) => {
                 for other in others.iter().filter(|other| !is_usable(&other.value)) {
                     let message = format!(
                         "`{}` is neither a role with `last_said` nor one above",
                         other.value
                     );
-                    let help = "`not` names other roles of this scenario: `not: etcd-leader`";
                     problems.complain(other.line, message, help);
                 }
             }
@@ -81,4 +84,25 @@ pub(super) fn form(roles: &[ScenarioRole]) -> RolesForm {
         (role.name.clone(), MergedFields { common, own })
     };
     OrderedMap(roles.iter().map(form).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Scenario;
+
+    #[test]
+    fn not_names_a_role_that_does_not_depend_on_this_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("x.yaml");
+        for (roles, complaint) in [
+            ("{a: {of: x, not: []}}", "`not` names no role"),
+            ("{a: {of: x, not: a}}", "`a` is neither"),
+            ("{a: {of: x, not: b}, b: {of: x, not: a}}", "`b` is neither"),
+        ] {
+            let text = format!("scenario: x\nsystem: {{compose: c.yml}}\nroles: {roles}\n");
+            std::fs::write(&path, text).unwrap();
+            let errors = Scenario::open(&path).unwrap_err().to_string();
+            assert!(errors.contains(complaint), "{errors}");
+        }
+    }
 }
