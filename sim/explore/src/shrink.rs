@@ -7,6 +7,7 @@
 //! | `structure` | judgements, steps, phases, clients, services: left out |
 //! | `numbers` | times, rates, shares: shorter, fewer, rounder |
 //! | `act` | simpler forms of what happens in a step |
+//! | `timing` | how faults lie in time, which no candidate may make harsher |
 //!
 //! A candidate is written and read again before it runs, so what was found can be written as a file
 //! that replays. A candidate that is not a good scenario, or that cannot be planned, is not a failure.
@@ -14,7 +15,8 @@
 //! A failure that faults cause must stay one: what fails without any step as well has become another
 //! failure (a service was left out that the others need, say), so a candidate that fails is tried
 //! without its steps, too. For the same reason there are never more faults at once than before: two
-//! databases that die one after the other are not two that die together.
+//! databases that die one after the other are not two that die together. Nor is there less
+//! time to recover: a system that stays broken is not one that has yet to come back.
 //!
 //! The search knows no clock and no chance: the same scenario and the same answers give the same
 //! result. It knows no run either; whoever calls it says how a candidate fails.
@@ -24,6 +26,7 @@ mod numbers;
 pub mod size;
 mod structure;
 mod subset;
+mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -80,6 +83,7 @@ pub fn shrink(
         best: scenario.clone(),
         seen: BTreeSet::new(),
         controls: BTreeMap::new(),
+        time_to_recover: timing::time_to_recover(scenario, goal.breach),
         is_caused_by_steps: false,
         is_ended: false,
         statistics: ShrinkStatistics {
@@ -112,6 +116,8 @@ struct ShrinkSearch<'a> {
     seen: BTreeSet<String>,
     /// Whether these fail, by their texts: candidates without their steps.
     controls: BTreeMap<String, bool>,
+    /// What the scenario had before the search.
+    time_to_recover: Option<Duration>,
     is_caused_by_steps: bool,
     is_ended: bool,
     statistics: ShrinkStatistics,
@@ -126,7 +132,7 @@ impl ShrinkSearch<'_> {
         let mut candidate = self.best.clone();
         change(&mut candidate);
         let size = ScenarioSize::of(&candidate, self.goal.facts);
-        if size >= self.statistics.size || at_once(&candidate) > at_once(&self.best) {
+        if size >= self.statistics.size || self.is_harsher(&candidate) {
             return false;
         }
         let text = write(&candidate, "");
@@ -160,6 +166,12 @@ impl ShrinkSearch<'_> {
         while keeps_one(self) {}
     }
 
+    fn is_harsher(&self, candidate: &Scenario) -> bool {
+        let left = timing::time_to_recover(candidate, self.goal.breach);
+        timing::at_once(candidate) > timing::at_once(&self.best)
+            || left.zip(self.time_to_recover).is_some_and(|(left, had)| left < had)
+    }
+
     fn fails_without_steps(&mut self, scenario: &Scenario) -> bool {
         let mut control = scenario.clone();
         for phase in &mut control.phases {
@@ -185,23 +197,4 @@ impl ShrinkSearch<'_> {
         self.is_ended = (self.progress)(&self.statistics).is_break();
         fails
     }
-}
-
-/// For so long after its end a fault is still there: what was killed is starting.
-const RECOVERY: Duration = Duration::from_secs(1);
-
-/// The most faults that are there at the same time, of those that say how long they last.
-fn at_once(scenario: &Scenario) -> usize {
-    let mut start = Duration::ZERO;
-    let mut faults = Vec::new();
-    for (phase, longest) in scenario.phases.iter().zip(scenario.at_most()) {
-        let steps = phase.steps.iter().map(|step| (start + step.at, step.lasts));
-        faults.extend(steps.filter_map(|(from, lasts)| Some((from, from + lasts?))));
-        start += longest;
-    }
-    let there = |(at, _): &(Duration, Duration)| {
-        let now = |(from, to): &&(Duration, Duration)| from <= at && *at < *to + RECOVERY;
-        faults.iter().filter(now).count()
-    };
-    faults.iter().map(there).max().unwrap_or(0)
 }

@@ -264,3 +264,34 @@ invariants: [no-failed-request]
     let times = (steps[0].at, steps[1].at);
     assert_eq!(times, (Duration::ZERO, Duration::from_secs(2)));
 }
+
+#[test]
+fn what_stays_broken_does_not_become_what_has_yet_to_recover() {
+    let text = "
+scenario: x
+system: {compose: c.yml}
+clients: [{name: load, get: 'http://x/', rate: 1/s}]
+phases:
+  - {phase: faults, for: 20s, steps: [{at: 2s, kill: x, for: 3s}, {at: 12s, pause: y, for: 3s}]}
+  - {phase: mended, for: 15s}
+  - {phase: well, for: 10s, expect: {success: 100%}}
+";
+    let scenario = Scenario::read("x.yaml".into(), text).unwrap();
+    let breach = Breach { what: "success".to_owned(), phase: Some("well".to_owned()) };
+    let goal = ShrinkGoal { breach: &breach, facts: &SystemFacts::default(), runs_max: 1_000 };
+    // Both faults break it for good. Any one does for 10 s.
+    let mut run = |candidate: &Scenario| {
+        let judged = candidate.phases.iter().position(|phase| phase.name.value == "well");
+        let Some(judged) = judged else { return vec![] };
+        let begins: Duration = candidate.at_most()[..judged].iter().sum();
+        let faults = [process(ProcessAction::Kill, "x"), process(ProcessAction::Pause, "y")];
+        let ends = faults.map(|act| when(candidate, &act).map(|(_, end)| end));
+        let is_recent = |end: &Duration| begins < *end + Duration::from_secs(10);
+        let fails = ends.iter().all(Option::is_some) || ends.iter().flatten().any(is_recent);
+        if fails { vec![breach.clone()] } else { vec![] }
+    };
+    let found = shrink(&scenario, &goal, &mut run, &mut |_| ControlFlow::Continue(()));
+    let size = found.statistics.size;
+    assert_eq!(size.steps, 2, "{size}");
+    assert!(size.story_ns < Duration::from_secs(25).as_nanos(), "{size}");
+}
