@@ -18,6 +18,15 @@ pub struct Breach {
 impl Breach {
     /// Everything that does not hold, invariants first.
     pub fn all_of(summary: &Summary) -> Vec<Self> {
+        Self::judged_as(Some(false), summary)
+    }
+
+    /// Everything that may not hold, since the run shows nothing about it.
+    pub fn possible_in(summary: &Summary) -> Vec<Self> {
+        Self::judged_as(None, summary)
+    }
+
+    fn judged_as(wanted: Option<bool>, summary: &Summary) -> Vec<Self> {
         let invariants = summary.invariants.iter();
         let invariants = invariants.map(|one| (one.holds, &one.name, None));
         let expectations = summary.phases.iter().flat_map(|phase| {
@@ -27,7 +36,7 @@ impl Breach {
         let mut all = Vec::new();
         for (holds, what, phase) in invariants.chain(expectations) {
             let breach = Self { what: what.clone(), phase: phase.cloned() };
-            if holds == Some(false) && !all.contains(&breach) {
+            if holds == wanted && !all.contains(&breach) {
                 all.push(breach);
             }
         }

@@ -117,6 +117,19 @@ fn a_sweep_fails_if_the_failure_is_another_one_or_too_frequent() {
 }
 
 #[test]
+fn a_known_failure_does_not_cover_a_step_that_was_not_done() {
+    let folder = with_known_failure("known-undone", "90%", STALL);
+    let file = folder.join("lossy.yaml");
+    let undone = fs::read_to_string(&file).unwrap().replace("steps: [", "steps: [{unpause: web}, ");
+    fs::write(&file, undone).unwrap();
+    let output = squall(&folder, &["sweep", "lossy.yaml", "--seeds", "0..12", "--format", "json"]);
+    let (runs, _) = lines(&out(&output));
+    assert!(runs.iter().any(|run| run["verdict"] == "failed"), "{runs:?}");
+    assert!(runs.iter().all(|run| run.get("may_fail").is_none()), "{runs:?}");
+    assert_eq!(output.status.code(), Some(1));
+}
+
+#[test]
 fn a_known_failure_names_something_that_is_judged_and_leaves_runs_that_pass() {
     for (name, share, judgement, complaint) in [
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),

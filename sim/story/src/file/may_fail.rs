@@ -14,7 +14,7 @@ use crate::units::Share;
 pub struct KnownFailure {
     /// The share of runs that may fail so. In a variant, `0%` takes back what the file says.
     pub share: Share,
-    /// What does not hold in them, named as in `fails`. A run in which anything else does not hold fails the sweep.
+    /// What does not hold in them, named as in `fails`. Everything else must hold in these runs, too.
     #[serde(rename = "in")]
     pub judgements: SingleOrMany<Located<String>>,
     /// Why these runs fail.
@@ -22,12 +22,12 @@ pub struct KnownFailure {
 }
 
 impl KnownFailure {
-    /// Whether a run has failed in this way, and in no other.
+    /// Whether a run has failed in this way, and has shown that everything else holds.
     pub fn explains(&self, summary: &Summary) -> bool {
         let breaches = Breach::all_of(summary);
         let is_known =
             |breach: &Breach| self.judgements.0.iter().any(|name| name.value == breach.to_string());
-        !breaches.is_empty() && breaches.iter().all(is_known)
+        !breaches.is_empty() && breaches.iter().chain(&Breach::possible_in(summary)).all(is_known)
     }
 }
 
