@@ -2,7 +2,7 @@
 //! needed.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -20,6 +20,7 @@ const NAMES_PORT: u16 = 53;
 pub(crate) struct UseTimes {
     asked_ns: AtomicU64,
     answered_ns: AtomicU64,
+    was_server: AtomicBool,
 }
 
 /// The uses of all hosts. Looked up, never iterated.
@@ -33,6 +34,8 @@ pub struct HostUse {
     pub asked: Option<Duration>,
     /// They sent something over a connection that it had asked for: an answer, or what it follows.
     pub answered: Option<Duration>,
+    /// Whether it had listened on a port when a process of it ended.
+    pub was_server: bool,
 }
 
 impl AllUses {
@@ -63,11 +66,16 @@ impl UseTimes {
         }
     }
 
+    pub(crate) fn server_ended(&self) {
+        self.was_server.store(true, Ordering::Relaxed);
+    }
+
     pub(crate) fn last(&self) -> HostUse {
         let time = |ns: &AtomicU64| match ns.load(Ordering::Relaxed) {
             0 => None,
             ns => Some(Duration::from_nanos(ns)),
         };
-        HostUse { asked: time(&self.asked_ns), answered: time(&self.answered_ns) }
+        let was_server = self.was_server.load(Ordering::Relaxed);
+        HostUse { asked: time(&self.asked_ns), answered: time(&self.answered_ns), was_server }
     }
 }

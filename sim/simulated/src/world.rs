@@ -539,6 +539,7 @@ impl WorldControl for SimulatedWorld {
             asked: used.asked,
             // What it writes, others read at any time.
             answered: if shares_files { Some(self.now()) } else { used.answered },
+            was_server: self.control.used(host(node)).was_server,
         }
     }
 

@@ -81,6 +81,8 @@ pub trait WorldControl: Send + Sync + 'static {
 pub struct MachineUsage {
     pub asked: Option<Duration>,
     pub answered: Option<Duration>,
+    /// Whether it had listened on a port when its process ended.
+    pub was_server: bool,
 }
 
 /// Something that is done to a system, and takes its time. The error is a sentence for the user.

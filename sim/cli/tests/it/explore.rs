@@ -98,6 +98,28 @@ fn a_container_that_has_done_its_work_leaves_the_verdict_to_the_others() {
     let text = out(&made);
     assert_eq!(made.status.code(), Some(0), "{text}");
     assert!(text.contains("nothing shown of task: it had ended by itself"), "{text}");
+    assert!(!text.contains("task: started"), "its work is done once:\n{text}");
+}
+
+#[test]
+fn a_server_that_ends_with_status_0_has_not_done_its_work() {
+    if !has_program("python3") {
+        return;
+    }
+    let folder =
+        web_with_task("finished-server", "true", "{at: 3s, kill: task}, {at: 4s, kill: web}");
+    std::fs::write(folder.join("ends.py"), "import socket\nsocket.create_server(('', 5000))\n")
+        .unwrap();
+    let file = folder.join("scenario.yaml");
+    let real = ".yml, programs: {task: {run: [python3, ends.py]}}}";
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(".yml}", real)).unwrap();
+    let run = squall(&folder, &["run", "scenario.yaml"]);
+    if !had_real_programs(&run) {
+        return;
+    }
+    let text = out(&run);
+    assert_eq!(run.status.code(), Some(2), "{text}");
+    assert!(text.contains("every-step-is-done") && text.contains("kill task"), "{text}");
 }
 
 #[test]

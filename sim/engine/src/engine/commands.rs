@@ -134,6 +134,9 @@ impl Engine {
         if let Some(cpu) = &mut host.cpu {
             cpu.abandon(self.now_ns);
         }
+        if host.kernel.lock().has_listened(id.0) {
+            host.uses.server_ended();
+        }
         host.kernel.lock().close_all(id.0);
         host.disk.abandon();
         drop(process);

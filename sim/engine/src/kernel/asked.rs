@@ -9,14 +9,17 @@ use super::ports::EPHEMERAL;
 #[derive(Debug, Default)]
 pub(super) struct PortHistory {
     listened: BTreeSet<SocketAddr>,
+    /// Whose processes these were: several hosts may share a kernel.
+    servers: BTreeSet<u32>,
     refused: BTreeMap<SocketAddr, u64>,
 }
 
 impl PortHistory {
-    /// A process listens there from now on.
-    pub(super) fn listens(&mut self, at: SocketAddr) {
+    /// A process of `owner` listens there from now on.
+    pub(super) fn listens(&mut self, at: SocketAddr, owner: u32) {
         if !EPHEMERAL.contains(&at.port()) {
             self.listened.insert(at);
+            self.servers.insert(owner);
         }
     }
 
@@ -38,9 +41,13 @@ pub struct WrongPort {
 }
 
 impl Kernel {
+    pub(crate) fn has_listened(&self, owner: u32) -> bool {
+        self.asked.servers.contains(&owner)
+    }
+
     /// Such ports, where there is another one that could be meant.
     pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
-        let PortHistory { listened, refused } = &self.asked;
+        let PortHistory { listened, refused, .. } = &self.asked;
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
         let is_heard = |at: &SocketAddr| {
             listened.contains(at) || listened.contains(&SocketAddr::new(any, at.port()))

@@ -36,7 +36,7 @@ impl Kernel {
         self.sockets.insert(KernelSocket::Listener(listener));
         self.listeners.insert((local.port(), local.ip()), id);
         if backlog > 0 {
-            self.asked.listens(local);
+            self.asked.listens(local, self.caller);
         }
         Ok((id, local))
     }

@@ -95,8 +95,7 @@ fn scenario(
                 "  - phase: without {one}
     for: 25s
     steps:
-      - {{at: 5050ms, kill: '{one}'}}
-      - {{at: 15s, start: '{one}'}}
+      - {{at: 5050ms, kill: '{one}', for: 9950ms}}
   - phase: {one} is back
     for: 5s
     expect: {{success: 100%}}

@@ -15,11 +15,13 @@ impl FaultInjector<'_> {
         let nodes = self.named(target);
         let mut pods = self.director.system.members();
         pods.retain(|pod| nodes.contains(&pod.node));
+        // A server is not there for one task, whatever its status.
+        let is_server = nodes.iter().any(|node| self.director.world.used(*node).was_server);
         self.director.journal.with(|happenings, _| {
             let all = |is: fn(&PodMachines, &[Happening]) -> bool| {
                 !pods.is_empty() && pods.iter().all(|pod| is(pod, happenings))
             };
-            if all(has_finished) {
+            if !is_server && all(has_finished) {
                 Some("it had ended by itself, with status 0")
             } else {
                 (self.director.may_miss && all(is_coming_back)).then_some("it was still starting")
