@@ -150,6 +150,9 @@ impl<'a> FaultInjector<'a> {
             // The timeline has taken it apart.
             StepAction::Chaos(_) => {}
             StepAction::Link(links, fault) => {
+                if *fault == LinkFault::Cut {
+                    self.remark_on_both_sides(links);
+                }
                 let place = format!(": {}", describe(links));
                 let effect = self.on_links(self.between(links), vec![*fault], place);
                 self.begin(id, Event::Fault(fault.to_string()), effect, self.ends(links));
@@ -447,6 +450,27 @@ impl<'a> FaultInjector<'a> {
         self.director.journal.tell(Happening { ends, ..told });
         let recovered = ended.iter().flat_map(|fault| self.recover(&fault.effect));
         recovered.collect()
+    }
+
+    /// Roles can put a container on both sides of a cut with some seeds only. The same on each side is a way to cut all from all.
+    fn remark_on_both_sides(&self, links: &Links) {
+        let LinkSet { from: Some(from), towards: Some(towards), both_ways: true } =
+            self.between(links)
+        else {
+            return;
+        };
+        let [from, towards] = [from, towards].map(BTreeSet::from_iter);
+        if from == towards {
+            return;
+        }
+        let is_on_both = |node: &NodeId| from.contains(node) && towards.contains(node);
+        for pod in self.director.system.members().iter().filter(|pod| is_on_both(&pod.node)) {
+            let (name, sides) = (&pod.name, describe(links));
+            let what = format!(
+                "{name} is on both sides of the partition between {sides}, and so reaches neither"
+            );
+            self.director.journal.remark(what);
+        }
     }
 
     fn between(&self, links: &Links) -> LinkSet {

@@ -711,6 +711,20 @@ phases: [{{phase: one, for: 3s, steps: [{{at: 1s, start: b}}, {{at: 2s, kill: th
 }
 
 #[tokio::test(start_paused = true)]
+async fn who_is_on_both_sides_of_a_partition_is_worth_a_look() {
+    for (sides, is_told) in
+        [("[a, b], and: b", true), ("a, and: b", false), ("[a, b], and: [b, a]", false)]
+    {
+        let steps = format!("[{{partition: {{between: {sides}}}}}]");
+        let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, steps: {steps}}}]");
+        let (record, _) = direct(&Arc::new(Fake::new()), &text).await;
+        let told = record.summary.remarks.iter().filter(|it| it.contains("on both sides"));
+        let told: Vec<&str> = told.filter_map(|it| it.split(' ').next()).collect();
+        assert_eq!(told, if is_told { &["b"][..] } else { &[] }, "{sides}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_role_that_nobody_has_leaves_the_step_undone() {
     let fake = Arc::new(Fake::new());
     let text = format!(
