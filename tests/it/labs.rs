@@ -2,11 +2,12 @@
 //! at the seed that `squall run` takes. Every test run plays some of each lab, and the slow test all, with their variants
 //! and more seeds.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use squall_record::RunRecord;
-use squall_story::{ScenarioPlan, file};
-use squall_tests::{plan_as, play, root, scenarios};
+use squall_record::{RunRecord, Verdict};
+use squall_story::{Scenario, ScenarioPlan, file};
+use squall_tests::{plan_as, play, root, scenarios, texts};
 
 /// What to say of a run that did not pass.
 fn complaint(path: &Path, variant: Option<&str>, seed: u64, record: &RunRecord) -> String {
@@ -79,6 +80,45 @@ fn the_book_has_every_outage() {
             assert!(picture.exists(), "{name} has no picture: docs/gallery.sh {name}");
         }
     }
+}
+
+/// `tests/sweeps.py` finds the sweeps by patterns in the files. This finds them as Squall reads the files.
+#[test]
+fn the_book_has_every_sweep_of_the_labs() {
+    let page = std::fs::read_to_string(root().join("docs/src/swept.md")).unwrap();
+    let names = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim);
+    let listed: BTreeSet<String> =
+        names.filter(|name| name.contains('/')).map(str::to_owned).collect();
+    let labs =
+        texts(&["yaml"]).into_iter().filter(|path| path.starts_with(root().join("scenarios")));
+    let wanted: BTreeSet<String> = labs.flat_map(|path| sweeps_of(&path)).collect();
+    let differ: Vec<&String> = listed.symmetric_difference(&wanted).collect();
+    assert!(differ.is_empty(), "run `tests/sweeps.py --check` for {differ:#?}");
+}
+
+/// As docs/src/swept.md names them.
+fn sweeps_of(path: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(path).unwrap();
+    if !file::is_scenario(&text) {
+        return Vec::new();
+    }
+    let story = |variant| {
+        let scenario = Scenario::open_as(path, variant, &|_| Ok(Vec::new())).unwrap();
+        Scenario { name: String::new(), ..scenario }
+    };
+    let base = story(None);
+    let name = path.strip_prefix(root().join("scenarios")).unwrap().with_extension("");
+    let name = name.display();
+    if base.verdict != Verdict::Passed || !base.fails.is_empty() {
+        return Vec::new();
+    }
+    if base.phases.iter().all(|phase| phase.explore.is_none()) {
+        return vec![name.to_string()];
+    }
+    let variants = file::title(&base.file, &text).unwrap().variants;
+    let others = variants.iter().filter(|variant| story(Some(variant)) != base);
+    let others = others.map(|variant| format!("{name} --explore --variant {variant}"));
+    others.chain([format!("{name} --explore")]).collect()
 }
 
 #[test]
