@@ -9,6 +9,7 @@ may_fail:
   in: success in "one at a time"
   because: >
     After one failure nginx leaves a backend alone for 10 s. If the other one fails in that time, it answers 502 by itself.
+    Far more rarely a backend and a database swap their addresses, as in explore.yaml, and then the other database goes.
 
 system:
   compose: docker-compose.yml
