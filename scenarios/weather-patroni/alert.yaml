@@ -7,6 +7,7 @@ system:
   compose: docker-compose.yml
   profiles: [witness]
   up_within: 120s
+  switches: []   # Prometheus and its helpers only watch, and the search for their races would double the time
 
 network: {latency: 200us, jitter: 50us}
 
@@ -69,3 +70,7 @@ invariants:
   - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
   - writes-go-on: {within: 5s}
   - alerts: {expect: [{alert: pg_down, phase: fault, fires_within: 60s, resolves_within: 60s}]}
+
+variants:
+  races:
+    system: {switches: null}

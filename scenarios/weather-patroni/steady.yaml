@@ -6,6 +6,7 @@ system:
   compose: docker-compose.yml
   profiles: [witness]
   up_within: 120s
+  switches: []   # Prometheus and its helpers only watch, and the search for their races would double the time
 
 network: {latency: 200us, jitter: 50us}
 

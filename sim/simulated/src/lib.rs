@@ -223,8 +223,9 @@ fn play(
         record.summary.invariants.push(why);
         record.summary.verdict = record.summary.judged();
     }
+    let searched = searched(&switches, plan.scenario.system.switches.is_some());
     let wrong_ports = outcome.wrong_ports.iter().map(told_of);
-    record.summary.remarks.extend(wrong_ports.chain(searched(&switches)));
+    record.summary.remarks.extend(wrong_ports.chain(searched));
     let not_played = plan.outline.without_effect.iter();
     record.summary.not_played = not_played
         .map(|(what, origin)| NotPlayed {
@@ -256,14 +257,18 @@ fn told_of(wrong: &WrongPort) -> String {
 }
 
 /// How the threads of real programs were searched for races, if there were any.
-fn searched(switches: &BTreeMap<String, u32>) -> Option<String> {
+fn searched(switches: &BTreeMap<String, u32>, are_chosen: bool) -> Option<String> {
     let each =
         switches.iter().map(|(host, times)| format!("{} in {host}", how_often((*times).into())));
     let each = each.collect::<Vec<_>>().join(", ");
+    let more = if are_chosen {
+        "`switches` allows no other places"
+    } else {
+        "each seed has other places, and `stress` has more"
+    };
     (!each.is_empty()).then(|| {
         format!(
-            "a race shows only where a thread loses the processor while it computes, which was {each}; \
-             each seed has other places, and `stress` has more"
+            "a race shows only where a thread loses the processor while it computes, which was {each}; {more}"
         )
     })
 }

@@ -283,4 +283,11 @@ invariants: [no-failed-request]
     for told in ["500 after", "loses the processor while it computes, which was once in"] {
         assert!(out(&replayed).contains(told), "{}", out(&replayed));
     }
+    write("none.yaml", &text.replace(&format!("switches: [{switches}]"), "switches: []"));
+    let none = out(&squall(&folder, &["run", "none.yaml"]));
+    for told in
+        ["holds   no-failed-request", "which was never in", "`switches` allows no other places"]
+    {
+        assert!(none.contains(told), "{none}");
+    }
 }

@@ -196,12 +196,12 @@ fn an_alert_of_the_real_prometheus_reaches_the_phone() {
     }
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let scenario = "scenarios/weather-patroni/alert.yaml";
-    let output = squall(root.as_ref(), &["run", scenario, "--twice"]);
+    let output = squall(root.as_ref(), &["run", scenario, "--variant", "races", "--twice"]);
     if !had_real_programs(&output) {
         return;
     }
     let text = out(&output) + &err(&output);
-    for said in ["1 alerts told and taken back in time", "twice the same"] {
+    for said in ["1 alerts told and taken back in time", "times in prometheus", "twice the same"] {
         assert!(text.contains(said), "no `{said}` in\n{text}");
     }
 }

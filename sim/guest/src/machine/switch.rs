@@ -157,7 +157,7 @@ impl GuestMachine {
         let is_busy =
             self.switches.now.as_ref().is_some_and(|other| self.living.contains(&other.thread));
         let is_alone = self.living.len() < 2; // most programs are, at most of their calls
-        if is_alone || is_busy || !self.has_rivals(thread) {
+        if is_alone || is_busy || ledger::is_complete() || !self.has_rivals(thread) {
             return;
         }
         let Some(goal) = self.next_goal(thread) else { return };

@@ -88,7 +88,7 @@ pub(super) struct More {
     /// Services of the manifests that are left out; nobody waits for them.
     without: Option<NamesForm>,
     /// At which places a thread of a real program loses the processor while it computes, by their numbers in the run; at all
-    /// that the seed chooses unless said otherwise. `squall shrink` writes it.
+    /// that the seed chooses unless said otherwise. `squall shrink` writes it. With `[]` no race is searched for, which is faster.
     switches: Option<Vec<u32>>,
     /// `warm` if the system was up the day before, so that databases have their tables, and runs begin faster; `cold`, which
     /// is usual, for a first start.

@@ -41,6 +41,13 @@ pub(super) fn has_threads(host: &str) {
     });
 }
 
+/// Whether all that are chosen are over, so that a search can lead to none.
+pub(super) fn is_complete() -> bool {
+    LEDGER.with_borrow(|SwitchLedger { last, chosen, .. }| {
+        chosen.as_ref().is_some_and(|chosen| chosen.last().is_none_or(|number| number <= last))
+    })
+}
+
 /// `None` if it is left out.
 pub(super) fn next_switch(host: &str) -> Option<ThreadSwitch> {
     LEDGER.with_borrow_mut(|ledger| {
