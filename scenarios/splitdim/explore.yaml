@@ -63,8 +63,8 @@ variants:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
     may_fail:
       share: 35%
-      in: [balances-sum-to-zero, acknowledged-exactly-once, unknown-at-most-once, success in "all well"]
+      in: [balances-sum-to-zero, acknowledged-exactly-once, refused-not-at-all, unknown-at-most-once, success in "all well"]
       because: >
         A transfer is two puts. A fault between them leaves half of it, and a put whose answer is lost is done twice. `clear` then
-        answers 500.
+        answers 500. This mode gives up at last, and then calls a transfer refused although its put may be done.
   transactionalkvstore: {}
