@@ -10,6 +10,7 @@ may_fail:
   because: >
     After one failure nginx leaves a backend alone for 10 s. If the other one fails in that time, it answers 502 by itself.
     Far more rarely a backend and a database swap their addresses, as in explore.yaml, and then the other database goes.
+    Or the databases are paused so often that too many requests wait in one until HAProxy's `timeout server`.
 
 system:
   compose: docker-compose.yml
