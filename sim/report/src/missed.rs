@@ -2,7 +2,7 @@
 //!
 //! Only of those who were away as a whole. Whatever else was wrong in that time counts, too.
 
-use squall_record::{Happening, RunRecord, Sample};
+use squall_record::{Event, Happening, RunRecord, Sample};
 
 use crate::time::span;
 
@@ -29,8 +29,7 @@ pub(crate) fn missed(record: &RunRecord) -> Vec<Missed> {
 
 fn of(record: &RunRecord, place: usize, fault: &Happening) -> Missed {
     let later = &record.happenings[place + 1..];
-    let is_return = |one: &&Happening| one.host == fault.host && one.is_repair();
-    let back_us = later.iter().find(is_return).map(|one| one.at_us);
+    let back_us = later.iter().find(|one| brings_back(one, fault)).map(|one| one.at_us);
     let who = match back_us {
         Some(_) => format!("without {}", fault.host),
         // It may have come back by itself.
@@ -44,6 +43,16 @@ fn of(record: &RunRecord, place: usize, fault: &Happening) -> Missed {
         effect(record, fault.at_us, back_us, next.map(|one| one.at_us))
     };
     Missed { who, what, is_shown }
+}
+
+/// Whether a step brings back those whom this fault took away. Not every repair of the same host does.
+fn brings_back(step: &Happening, fault: &Happening) -> bool {
+    step.host == fault.host
+        && match step.event {
+            Event::Started | Event::ToldToRestart | Event::Scaled(_) => true,
+            Event::Uncordoned => fault.event == Event::Drained,
+            _ => step.is_repair() && fault.begins.is_some_and(|it| step.ends.contains(&it)),
+        }
 }
 
 fn is_unnoticed(record: &RunRecord, fault: &Happening) -> bool {

@@ -149,6 +149,33 @@ fn a_run_reads_without_colours() {
 }
 
 #[test]
+fn an_absence_ends_with_the_step_that_undoes_it() {
+    // The only request that fails is sent after 6.5 s.
+    let told = |steps: &[(u64, Event)]| {
+        let mut record = record();
+        record.samples = vec![sample(6_100, 2, Some(200), 0), sample(7_000, 2, None, 1)];
+        let step = |(at_ms, event): &(u64, Event)| Happening::new(at_ms * 1000, "a", event.clone());
+        record.happenings = steps.iter().map(step).collect();
+        let mut text = TextReport::new(Vec::new());
+        text.summary(&record).unwrap();
+        String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
+    };
+    let drain = told(&[
+        (5_000, Event::Drained),
+        (6_500, Event::Uncordoned),
+        (6_600, Event::PowerGone),
+        (8_000, Event::PowerBack),
+    ]);
+    assert!(drain.contains("no request fails, the slowest takes 2.0 ms"), "{drain}");
+    let kill = told(&[
+        (5_000, Event::Killed),
+        (6_500, Event::Ran("ls".to_owned())),
+        (8_000, Event::Started),
+    ]);
+    assert!(kill.contains("without a   50% of the requests fail, none after"), "{kill}");
+}
+
+#[test]
 fn colours_are_there_for_those_who_see_them() {
     let written = String::from_utf8(written()).unwrap();
     assert!(written.contains("\u{1b}[31m"), "{written}");
