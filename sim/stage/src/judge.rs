@@ -256,30 +256,38 @@ fn only(wanted: &str, counts: &BTreeMap<String, u64>, holds: bool) -> Judged {
 
 fn share(wanted: &Comparison, count: u64, of: u64, counts: &BTreeMap<String, u64>) -> Judged {
     let actual = (of > 0).then(|| count as f64 / of as f64);
-    let shown = match actual {
-        Some(actual) if counts.len() > 1 => format!("{} ({})", percent(actual), counted(counts)),
-        Some(actual) => percent(actual),
+    let shown = match actual.map(|actual| percent(wanted, actual)) {
+        Some(percent) if counts.len() > 1 => format!("{percent} ({})", counted(counts)),
+        Some(percent) => percent,
         None => "nothing to count".to_owned(),
     };
     compared(wanted, shown, actual)
 }
 
 fn time(wanted: &Comparison, actual_ms: Option<f64>) -> Judged {
-    let shown = match actual_ms {
-        Some(ms) if ms < 1000.0 => format!("{ms:.1} ms"),
-        Some(ms) => format!("{:.3} s", ms / 1000.0),
-        None => "no request".to_owned(),
-    };
-    compared(wanted, shown, actual_ms.map(|ms| ms * 1e6))
+    let actual_ns = actual_ms.map(|ms| ms * 1e6);
+    let shown = actual_ns.map_or("no request".to_owned(), |ns| {
+        let (unit, unit_ns, decimals) = if ns < 1e9 { ("ms", 1e6, 1) } else { ("s", 1e9, 3) };
+        let is_fair = |shown| wanted.holds(shown * unit_ns) == wanted.holds(ns);
+        format!("{} {unit}", rounded(ns / unit_ns, decimals, is_fair))
+    });
+    compared(wanted, shown, actual_ns)
 }
 
-/// A share with one decimal, and with more where that would say that nothing was missing.
-fn percent(share: f64) -> String {
-    let percent = 100.0 * share;
-    (1..=6)
-        .map(|decimals| format!("{percent:.decimals$}%"))
-        .find(|shown| share >= 1.0 || !shown.starts_with("100"))
-        .unwrap_or_else(|| "less than 100%".to_owned())
+/// A share that reads as it is judged, and is 100% only if nothing was missing.
+fn percent(wanted: &Comparison, share: f64) -> String {
+    let is_fair = |shown: f64| {
+        wanted.holds(shown / 100.0) == wanted.holds(share) && (shown < 100.0 || share >= 1.0)
+    };
+    format!("{}%", rounded(100.0 * share, 1, is_fair))
+}
+
+/// A number with these decimals, and with more where fewer would mislead.
+fn rounded(value: f64, decimals: usize, is_fair: impl Fn(f64) -> bool) -> String {
+    (decimals..=9)
+        .map(|decimals| format!("{value:.decimals$}"))
+        .find(|shown| shown.parse().is_ok_and(&is_fair))
+        .unwrap_or_else(|| value.to_string())
 }
 
 fn counted(counts: &BTreeMap<String, u64>) -> String {
@@ -325,6 +333,7 @@ mod tests {
 
     use super::*;
     use squall_story::file::Scenario;
+    use squall_story::units::QuantityKind;
 
     fn expecting(expect: &str) -> ScenarioPhase {
         let text = format!(
@@ -370,10 +379,27 @@ mod tests {
 
     #[test]
     fn a_share_is_never_rounded_up_to_all() {
-        assert_eq!(percent(6.0 / 7.0), "85.7%");
-        assert_eq!(percent(1.0), "100.0%");
-        assert_eq!(percent(3_999.0 / 4_000.0), "99.98%");
-        assert_eq!(percent(0.999_999_999), "less than 100%");
+        let half = Comparison::read(">= 50%", QuantityKind::Share).unwrap();
+        assert_eq!(percent(&half, 6.0 / 7.0), "85.7%");
+        assert_eq!(percent(&half, 1.0), "100.0%");
+        assert_eq!(percent(&half, 3_999.0 / 4_000.0), "99.98%");
+        assert_eq!(percent(&half, 0.999_999_999), "99.9999999%");
+    }
+
+    #[test]
+    fn a_figure_is_never_rounded_across_its_bound() {
+        let share = |wanted| Comparison::read(wanted, QuantityKind::Share).unwrap();
+        assert_eq!(percent(&share(">= 95%"), 0.9497), "94.97%");
+        assert_eq!(percent(&share(">= 95%"), 0.9503), "95.0%");
+        assert_eq!(percent(&share("0%"), 0.0004), "0.04%");
+        let took = |wanted, ms| {
+            let (_, shown, holds) =
+                time(&Comparison::read(wanted, QuantityKind::Time).unwrap(), Some(ms));
+            (shown, holds.unwrap())
+        };
+        assert_eq!(took("<= 300ms", 300.04), ("300.04 ms".to_owned(), false));
+        assert_eq!(took("< 6s", 5_999.7), ("5.9997 s".to_owned(), true));
+        assert_eq!(took("< 6s", 5_012.34), ("5.012 s".to_owned(), true));
     }
 
     #[test]
