@@ -37,21 +37,14 @@ pub fn texts(extensions: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-/// Every scenario file of the repository, sorted.
+/// Every scenario file of the labs, sorted.
 pub fn scenarios() -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let folders =
-        std::fs::read_dir(root().join("scenarios")).expect("there is a folder of scenarios");
-    for folder in folders.flatten().filter(|entry| entry.path().is_dir()) {
-        let files = std::fs::read_dir(folder.path()).into_iter().flatten().flatten();
-        found.extend(files.map(|entry| entry.path()).filter(|path| {
-            let is_yaml = path.extension().is_some_and(|extension| extension == "yaml");
-            is_yaml
-                && std::fs::read_to_string(path)
-                    .is_ok_and(|text| squall_story::file::is_scenario(&text))
-        }));
-    }
-    found.sort();
+    let labs = root().join("scenarios");
+    let is_scenario = |text: String| squall_story::file::is_scenario(&text);
+    let mut found = texts(&["yaml"]);
+    found.retain(|path| {
+        path.starts_with(&labs) && std::fs::read_to_string(path).is_ok_and(is_scenario)
+    });
     found
 }
 

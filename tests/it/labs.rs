@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use squall_record::{RunRecord, Verdict};
 use squall_story::{Scenario, ScenarioPlan, file};
-use squall_tests::{plan_as, play, root, scenarios, texts};
+use squall_tests::{plan_as, play, root, scenarios};
 
 /// What to say of a run that did not pass.
 fn complaint(path: &Path, variant: Option<&str>, seed: u64, record: &RunRecord) -> String {
@@ -89,9 +89,8 @@ fn the_book_has_every_sweep_of_the_labs() {
     let names = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim);
     let listed: BTreeSet<String> =
         names.filter(|name| name.contains('/')).map(str::to_owned).collect();
-    let labs =
-        texts(&["yaml"]).into_iter().filter(|path| path.starts_with(root().join("scenarios")));
-    let wanted: BTreeSet<String> = labs.flat_map(|path| sweeps_of(&path)).collect();
+    let wanted: BTreeSet<String> =
+        scenarios().into_iter().flat_map(|path| sweeps_of(&path)).collect();
     let differ: Vec<&String> = listed.symmetric_difference(&wanted).collect();
     assert!(differ.is_empty(), "run `tests/sweeps.py --check` for {differ:#?}");
 }
@@ -99,9 +98,6 @@ fn the_book_has_every_sweep_of_the_labs() {
 /// As docs/src/swept.md names them.
 fn sweeps_of(path: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(path).unwrap();
-    if !file::is_scenario(&text) {
-        return Vec::new();
-    }
     let story = |variant| {
         let scenario = Scenario::open_as(path, variant, &|_| Ok(Vec::new())).unwrap();
         Scenario { name: String::new(), ..scenario }
