@@ -4,6 +4,13 @@ about: >
   cluster gives the node up. nginx and HAProxy notice by themselves, as long as neither of them, nor the last
   pod of a tier, was on that machine.
 
+may_fail:
+  share: 1%
+  in: ['success in "one is dead"']
+  because: >
+    The readiness check of the backend that survives asks a replica. If that one dies during the question, the check times out. The
+    backend gives the same answer for a second, so the next probe fails, too. For about 6 s, DNS then names only the dead backend.
+
 system:
   kubernetes: [k8s/base, k8s/cured]
   namespace: highload-dns
