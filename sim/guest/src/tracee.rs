@@ -175,9 +175,12 @@ pub(crate) fn refused_call(thread: i32, signal: i32) -> Option<(u32, u32)> {
     (code as u32 == SYS_SECCOMP).then_some((call as u32, (call >> 32) as u32))
 }
 
-/// The memory that a thread has asked for in vain, if it is about to get SIGSEGV for that.
+/// The memory that a thread has asked for in vain, if it is about to get SIGSEGV for the rights of that mapping.
 pub(crate) fn fault_address(thread: i32) -> Option<u64> {
-    Some(signal_info(thread)?[2]) // struct siginfo: `si_addr` at 16
+    const SEGV_ACCERR: u32 = 2;
+    // struct siginfo: `si_code` at 8, `si_addr` at 16.
+    let [_, code, address, ..] = signal_info(thread)?;
+    (code as u32 == SEGV_ACCERR).then_some(address)
 }
 
 /// What the kernel tells of the signal for which a thread stands still.
@@ -317,17 +320,24 @@ pub(crate) fn inject<const N: usize>(
     number: i64,
     args: [u64; N],
 ) -> io::Result<i64> {
-    undisturbed(thread, u64::MAX, || make_call(thread, gate, number, six(args)))
+    undisturbed(thread, u64::MAX, || make_call(thread, gate, number, six(args)))?
 }
 
 /// Has a thread run code of ours that ends with `int3`, with the registers that `at` makes of its own. Afterwards it stands where it
-/// stood, but outside of any call, and a signal that it was about to get can still be delivered.
+/// stood, but outside of any call.
 pub(crate) fn run_aside(thread: i32, at: impl FnOnce(Registers) -> Registers) -> io::Result<()> {
-    let (before, signal) = (registers(thread)?, signal_info(thread));
+    let before = registers(thread)?;
     set_registers(thread, &Registers { orig_rax: u64::MAX, ..at(before) });
-    let all_but_trap = !(1 << (libc::SIGTRAP - 1));
-    undisturbed(thread, all_but_trap, || run_to(thread, RunUntil::PlayedCall, TRAP))?;
+    run_to(thread, RunUntil::PlayedCall, TRAP)?;
     set_registers(thread, &before);
+    Ok(())
+}
+
+/// Lets `act` have a thread [`run_aside`]. Signals wait meanwhile, and one that it was about to get can still be delivered.
+pub(crate) fn keeping_signals(thread: i32, act: impl FnOnce()) -> io::Result<()> {
+    let signal = signal_info(thread);
+    let all_but_trap = !(1 << (libc::SIGTRAP - 1));
+    undisturbed(thread, all_but_trap, act)?;
     if let Some(signal) = signal {
         ptrace(libc::PTRACE_SETSIGINFO, thread, 0, (&raw const signal) as usize)?;
     }
@@ -335,12 +345,12 @@ pub(crate) fn run_aside(thread: i32, at: impl FnOnce(Registers) -> Registers) ->
 }
 
 /// Does something with a thread while these signals have to wait.
-fn undisturbed<T>(thread: i32, waiting: u64, act: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+fn undisturbed<T>(thread: i32, waiting: u64, act: impl FnOnce() -> T) -> io::Result<T> {
     let blocked = blocked_signals(thread)?;
     ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const waiting) as usize)?;
     let result = act();
     ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const blocked) as usize)?;
-    result
+    Ok(result)
 }
 
 fn make_call(thread: i32, gate: u64, number: i64, args: [u64; 6]) -> io::Result<i64> {

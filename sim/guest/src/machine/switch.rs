@@ -17,9 +17,11 @@
 //! | here | the way of a thread to that place: a *search* |
 //! | `schedule` | which threads are searched, and how far |
 //! | `rights` | how memory is taken from a process, and given back |
+//! | `instruction` | writes that we make for a thread |
 //! | `passing` | writes that need not be counted one by one |
 //! | `ledger` | the switches of a whole run, by their numbers |
 
+mod instruction;
 mod ledger;
 mod passing;
 mod rights;
@@ -32,7 +34,6 @@ use squall_fault::SeededRandom;
 use super::step::is_at_entry;
 use super::{GuestMachine, GuestProcess, GuestThread, ProcessId, ThreadId, ThreadStatus};
 use crate::clock::S;
-use crate::proc;
 use crate::symbols;
 use crate::tracee::{self, Registers, RunUntil, ThreadStop, WATCHED_MAX};
 pub use ledger::{choose_switches, switches_by_host};
@@ -299,7 +300,7 @@ impl GuestMachine {
             SearchEnd::Request(words, left) => {
                 *left -= 1;
                 let word = address & !7;
-                if !words.contains(&word) && !is_in_libc(self.processes[process].pid, at.rip) {
+                if !words.contains(&word) && !taken.is_in_libc(at.rip) {
                     words.push(word);
                 }
                 if *left == 0 || words.len() > WATCHED_MAX {
@@ -307,6 +308,10 @@ impl GuestMachine {
                     return self.goes_on(thread);
                 }
             }
+        }
+        if instruction::make(tid, &at, address).is_some() {
+            taken.take_lent(tid);
+            return self.goes_on(thread);
         }
         taken.open(tid, page);
         if let Some(stop) = tracee::step(tid) {
@@ -394,13 +399,4 @@ impl GuestMachine {
             taken.give_back(self.threads[thread].tid);
         }
     }
-}
-
-/// Whether an instruction of a process is in the C library.
-fn is_in_libc(pid: i32, at: u64) -> bool {
-    let mappings = proc::mappings(pid);
-    let code = mappings.iter().find(|one| (one.start..one.end).contains(&at));
-    code.is_some_and(|code| {
-        ["/libc.", "/libc-", "/libpthread", "/ld-"].iter().any(|name| code.path.contains(name))
-    })
 }

@@ -1,7 +1,7 @@
 //! Writes that need not be counted one by one.
 //!
-//! To let one write happen and no more takes four stops, one of them a single step. To leave its page open until the thread writes
-//! to another one takes two, however many writes there are. But a loop that writes to this page alone would then never stop again.
+//! To let one write happen and no more takes a stop, or four if the thread has to make it itself. To leave its page open until the thread
+//! writes to another one takes two, however many writes there are. But a loop that writes to this page alone would then never stop again.
 //! So a page is left open only for an instruction after which threads have often gone on to another one. If one does not after
 //! all, its search misses that loop.
 

@@ -9,7 +9,7 @@ use crate::machine::GuestProcess;
 use crate::proc::{self, Mapping};
 use crate::tracee::{self, Registers};
 
-const PAGE: u64 = 4096;
+pub(super) const PAGE: u64 = 4096;
 /// Most libraries have less that can be written, and nothing of it is for threads of the program.
 const LIBRARY_MIN: u64 = 64 << 10;
 /// So many changes fit behind the loop.
@@ -40,6 +40,8 @@ unsafe extern "C" {
 
 /// Memory to which a process cannot write now.
 pub(super) struct TakenMemory {
+    /// All memory of the process as it was before. Only a call can change it.
+    mappings: Vec<Mapping>,
     ranges: Vec<MemoryRange>,
     /// A page of it that is open until another one is opened.
     lent: Option<MemoryRange>,
@@ -70,12 +72,20 @@ impl TakenMemory {
         let stack = tracee::registers(tid).ok()?.rsp;
         let mappings = proc::mappings(process.pid);
         let has_room = mappings.iter().any(|one| (one.start..one.end).contains(&clock::SPARE));
-        let ranges = shared(mappings, stack);
+        let ranges = shared(&mappings, stack);
         if !has_room || ranges.is_empty() {
             return None;
         }
-        protect(tid, ranges.iter().map(MemoryRange::closed));
-        Some(Self { ranges, lent: None })
+        protect_undisturbed(tid, ranges.iter().map(MemoryRange::closed));
+        Some(Self { mappings, ranges, lent: None })
+    }
+
+    /// Whether an instruction of the process is in the C library.
+    pub(super) fn is_in_libc(&self, at: u64) -> bool {
+        let code = self.mappings.iter().find(|one| (one.start..one.end).contains(&at));
+        code.is_some_and(|code| {
+            ["/libc.", "/libc-", "/libpthread", "/ld-"].iter().any(|name| code.path.contains(name))
+        })
     }
 
     /// The page of an address, if it is among this.
@@ -97,8 +107,12 @@ impl TakenMemory {
         self.lent = Some(page);
     }
 
+    pub(super) fn take_lent(&mut self, tid: i32) {
+        protect(tid, self.lent.take().iter().map(MemoryRange::closed));
+    }
+
     pub(super) fn give_back(self, tid: i32) {
-        protect(tid, self.ranges.iter().map(MemoryRange::opened));
+        protect_undisturbed(tid, self.ranges.iter().map(MemoryRange::opened));
     }
 }
 
@@ -122,9 +136,9 @@ impl MemoryRange {
     }
 }
 
-fn shared(mappings: Vec<Mapping>, stack: u64) -> Vec<MemoryRange> {
+fn shared(mappings: &[Mapping], stack: u64) -> Vec<MemoryRange> {
     let mut of_library = 0;
-    let is_wanted = |one: &Mapping| {
+    let is_wanted = |one: &&Mapping| {
         // What a library has comes in two parts.
         let is_of_library =
             one.path.contains(".so") || one.path.is_empty() && one.start == of_library;
@@ -137,14 +151,20 @@ fn shared(mappings: Vec<Mapping>, stack: u64) -> Vec<MemoryRange> {
             && !one.path.starts_with("/dev/")
             && !(one.start..one.end).contains(&stack)
     };
-    let range = |one: Mapping| MemoryRange {
+    let range = |one: &Mapping| MemoryRange {
         start: one.start,
         end: one.end,
         rights: libc::PROT_READ | if one.rights.contains('x') { libc::PROT_EXEC } else { 0 },
     };
-    mappings.into_iter().filter(is_wanted).map(range).collect()
+    mappings.iter().filter(is_wanted).map(range).collect()
 }
 
+/// For a thread that stands anywhere: signals may wait for it, and it may be about to get one.
+fn protect_undisturbed(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
+    let _ = tracee::keeping_signals(tid, || protect(tid, changes)); // as below
+}
+
+/// For a thread that was computing just now, so that no signal waits for it.
 fn protect(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
     for some in Vec::from_iter(changes).chunks(CHANGES_MAX) {
         let words = some.as_flattened().iter().copied();
