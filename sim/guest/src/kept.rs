@@ -1,12 +1,13 @@
 //! What a guest has written, kept for a later run, and brought back there before it starts.
 
-use std::fs;
+use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, chown, symlink};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, fchown, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{CWD, FileType, Mode};
+use rustix::fs::{CWD, FileType, Mode, sendfile};
+use rustix::io::retry_on_intr;
 use rustix::process::geteuid;
 use squall_host::Host;
 
@@ -55,36 +56,49 @@ fn places(host: &Host, own: &GuestFiles) -> io::Result<Vec<(String, PathBuf)>> {
 /// Copies what is in a folder, with owners and rights, and what a layer hides. Sockets and pipes stay behind. How many bytes
 /// the files have.
 pub(crate) fn copy_folder(from: &Path, to: &Path) -> io::Result<u64> {
-    let mut entries: Vec<PathBuf> =
-        fs::read_dir(from)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
-    entries.sort(); // a folder in memory lists files in the order in which they were made
+    let mut entries: Vec<fs::DirEntry> = fs::read_dir(from)?.collect::<io::Result<_>>()?;
+    entries.sort_by_cached_key(fs::DirEntry::file_name); // a folder in memory lists files in the order in which they were made
     let mut size_bytes = 0;
-    for own in entries {
-        let copy = to.join(own.file_name().unwrap_or_default());
-        let about = fs::symlink_metadata(&own)?;
-        if about.is_symlink() {
+    for entry in entries {
+        let (own, copy) = (entry.path(), to.join(entry.file_name()));
+        let kind = entry.file_type()?;
+        if kind.is_symlink() {
             symlink(fs::read_link(&own)?, &copy)?;
-        } else if about.is_dir() {
+        } else if kind.is_dir() {
             fs::create_dir(&copy)?;
             size_bytes += copy_folder(&own, &copy)?;
-        } else if about.is_file() {
-            size_bytes += fs::copy(&own, &copy)?;
-            be_like(&copy, &about)?;
-        } else if about.file_type().is_char_device() && about.rdev() == 0 {
+        } else if kind.is_file() {
+            size_bytes += copy_file(&own, &copy)?;
+        } else if kind.is_char_device() && entry.metadata()?.rdev() == 0 {
             rustix::fs::mknodat(CWD, &copy, FileType::CharacterDevice, Mode::empty(), 0)?;
         }
     }
     if is_opaque(from) {
         show_nothing_below(to)?;
     }
-    be_like(to, &fs::metadata(from)?)?;
+    be_like(&File::open(to)?, &fs::metadata(from)?)?;
+    Ok(size_bytes)
+}
+
+/// A database has a thousand small files, which each run of a sweep copies. `fs::copy` would make twice as many calls.
+fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
+    let (own, copy) = (File::open(from)?, File::create(to)?);
+    let about = own.metadata()?;
+    let mut size_bytes = 0;
+    while size_bytes < about.len() {
+        match retry_on_intr(|| sendfile(&copy, &own, None, about.len() as usize))? {
+            0 => break, // it has become shorter
+            sent => size_bytes += sent as u64,
+        }
+    }
+    be_like(&copy, &about)?;
     Ok(size_bytes)
 }
 
 /// Gives a file or a folder the owner and the rights of another one.
-pub(crate) fn be_like(path: &Path, other: &fs::Metadata) -> io::Result<()> {
+pub(crate) fn be_like(file: &File, other: &fs::Metadata) -> io::Result<()> {
     if geteuid().is_root() {
-        chown(path, Some(other.uid()), Some(other.gid()))?;
+        fchown(file, Some(other.uid()), Some(other.gid()))?;
     }
-    fs::set_permissions(path, fs::Permissions::from_mode(other.mode() & 0o7777))
+    file.set_permissions(fs::Permissions::from_mode(other.mode() & 0o7777))
 }

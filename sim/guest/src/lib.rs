@@ -111,7 +111,7 @@ pub use console::Console;
 pub use exec::exec;
 pub use kept::{bring, keep};
 pub use machine::{choose_switches, switches_by_host};
-pub use package::version;
+pub use package::InstalledPackages;
 pub use run::{Error, run};
 pub use settings::Guest;
 pub use shell::{ShellError, shell};

@@ -390,7 +390,7 @@ fn as_it_is(layer: &GuestRoot, folder: &Path, here: &Path) -> io::Result<()> {
     }
     let own = layer.folder(folder)?;
     match fs::metadata(here) {
-        Ok(about) => be_like(&own, &about),
+        Ok(about) => be_like(&fs::File::open(own)?, &about),
         Err(_) => Ok(()),
     }
 }

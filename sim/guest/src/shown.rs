@@ -309,13 +309,12 @@ fn installation(file: &Path, is_shared: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> 
 pub(crate) fn private() -> Vec<PathBuf> {
     let (mut private, mut folders) = (Vec::new(), vec![PathBuf::from(ETC)]);
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+        // Most are links, which the folder tells without another call.
+        for entry in entries.filter(|it| it.file_type().is_ok_and(|kind| !kind.is_symlink())) {
             let Ok(about) = entry.metadata() else {
                 continue;
             };
-            if about.is_symlink() {
-                continue;
-            }
             if !is_for_all(&about) {
                 private.push(entry.path());
             } else if about.is_dir() {

@@ -1,5 +1,6 @@
 //! Who can play in a simulation: Squall's services and doubles, real programs of this machine, and somebody's own code.
 
+use std::cell::LazyCell;
 use std::panic::AssertUnwindSafe;
 
 use futures::future::FutureExt;
@@ -48,8 +49,9 @@ fn panicked() -> BoxError {
 
 /// A cast with the versions of its real programs, which are looked up on this machine.
 pub fn with_versions(cast: &[Played]) -> Vec<Played> {
+    let packages = LazyCell::new(squall_guest::InstalledPackages::read);
     let versioned = cast.iter().cloned().map(|played| match played.by {
-        Player::RealProgram => Played { version: squall_guest::version(&played.program), ..played },
+        Player::RealProgram => Played { version: packages.version(&played.program), ..played },
         _ => played,
     });
     versioned.collect()
