@@ -67,7 +67,9 @@ impl OutputDriver for CapturedOutput {
     }
 
     fn note(&self, what: &dyn std::fmt::Display) {
-        push(&self.0, LineStream::Note, what.to_string());
+        let mut text = String::with_capacity(64); // there are many, and most fit
+        let _ = write!(text, "{what}");
+        push(&self.0, LineStream::Note, text);
     }
 
     fn remark(&self, what: &str) {

@@ -33,7 +33,9 @@ mod timer;
 mod user;
 mod wait;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
+use std::sync::LazyLock;
 
 use crate::machine::{CallOutcome, GuestMachine, ThreadId};
 use crate::sockets::interface;
@@ -207,9 +209,13 @@ refused! {
 }
 
 fn find(number: i64) -> Option<&'static Played> {
-    let lists = [PLAYED, OF_FILES, OF_THREADS, SOMETIMES];
-    let mut all = lists.into_iter().flatten();
-    all.find(|played| played.number == number)
+    static ALL: LazyLock<BTreeMap<i64, &Played>> = LazyLock::new(by_number); // process-wide: a constant
+    ALL.get(&number).copied()
+}
+
+fn by_number() -> BTreeMap<i64, &'static Played> {
+    let all = [PLAYED, OF_FILES, OF_THREADS, SOMETIMES].into_iter().flatten();
+    all.map(|played| (played.number, played)).collect()
 }
 
 /// A thread that makes only these waits for something.
@@ -327,12 +333,7 @@ mod tests {
     fn the_book_has_every_call_that_is_played_or_refused() {
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/guests.md");
         let page = std::fs::read_to_string(page).unwrap();
-        let played = PLAYED
-            .iter()
-            .chain(OF_FILES)
-            .chain(OF_THREADS)
-            .chain(SOMETIMES)
-            .map(|played| played.name);
+        let played = by_number().into_values().map(|played| played.name);
         let missing: Vec<&str> = played
             .chain(REFUSED.iter().chain(FORBIDDEN).map(|(_, name)| *name))
             .map(|name| name.trim_start_matches("SYS_"))

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
@@ -82,8 +83,7 @@ impl ReadySockets {
 
 /// What there is in an epoll set by now, up to [`EVENTS`].
 pub(crate) fn events(set: &OwnedFd) -> Vec<epoll::Event> {
-    let mut events = Vec::with_capacity(EVENTS);
-    let spare = rustix::buffer::spare_capacity(&mut events);
-    let _ = epoll::wait(set, spare, Some(&Timespec::default())); // one that fails finds nothing
-    events
+    let mut room = [MaybeUninit::uninit(); EVENTS]; // most looks find nothing, and need no allocation
+    let found = epoll::wait(set, &mut room, Some(&Timespec::default()));
+    found.map(|(events, _)| events.to_vec()).unwrap_or_default()
 }
