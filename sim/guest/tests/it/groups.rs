@@ -70,7 +70,8 @@ fn patroni_has_another_member_lead_when_the_leader_is_killed() {
         return;
     }
     let etcd: Vec<&str> = ETCD[..6].iter().copied().chain(["http://10.0.0.4:2379"]).collect();
-    let late = format!("sleep 5\n{PATRONI}");
+    // The first one must lead, also if etcd does not answer it at once: then it asks again after 5 s.
+    let late = format!("sleep 10\n{PATRONI}");
     let once = || {
         let machines = [
             Machine("one", &["sh", "-c", PATRONI, "one", "10.0.0.2"]),
