@@ -2,7 +2,9 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, fchown, symlink};
+use std::os::unix::fs::{
+    FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, symlink,
+};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -82,7 +84,8 @@ pub(crate) fn copy_folder(from: &Path, to: &Path) -> io::Result<u64> {
 
 /// A database has a thousand small files, which each run of a sweep copies. `fs::copy` would make twice as many calls.
 fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
-    let (own, copy) = (File::open(from)?, File::create(to)?);
+    let own = File::open(from)?;
+    let copy = File::options().write(true).create(true).truncate(true).mode(0o600).open(to)?; // it may be a secret
     let about = own.metadata()?;
     let mut size_bytes = 0;
     while size_bytes < about.len() {

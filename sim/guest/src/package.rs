@@ -21,7 +21,7 @@ pub struct InstalledPackages {
 }
 
 impl InstalledPackages {
-    /// Takes some milliseconds, so it pays to ask one value for all programs.
+    /// Takes some milliseconds, so read it once for all programs.
     #[must_use]
     pub fn read() -> Self {
         let lists = fs::read_dir(Path::new(DPKG).join("info")).into_iter().flatten().flatten();

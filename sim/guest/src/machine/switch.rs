@@ -310,7 +310,7 @@ impl GuestMachine {
             }
         }
         if instruction::make(tid, &at, address).is_some() {
-            taken.take_lent(tid);
+            taken.close_lent(tid);
             return self.goes_on(thread);
         }
         taken.open(tid, page);

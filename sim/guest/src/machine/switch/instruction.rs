@@ -12,7 +12,8 @@ const LENGTH_MAX: usize = 15;
 
 /// Makes the instruction with which a thread has tried to write to `address`. `None` if the thread has to make it itself.
 pub(super) fn make(tid: i32, at: &Registers, address: u64) -> Option<()> {
-    // At the beginning of a page the write may have begun on the one before. At its own address it was a jump, and not a write.
+    // At the edge of a page the write may touch another one. And a thread that faults where it stands has not tried to write,
+    // but has jumped into data.
     if !(1..=PAGE - 8).contains(&(address % PAGE)) || address == at.rip {
         return None;
     }
@@ -20,7 +21,7 @@ pub(super) fn make(tid: i32, at: &Registers, address: u64) -> Option<()> {
     let is_replaced = write.operation == Operation::Move && write.bits == u64::BITS;
     let old = if is_replaced { 0 } else { tracee::read_words::<1>(tid, address)[0] };
     let (new, eflags) = write.applied(old, at.eflags);
-    tracee::poke(tid, address, &new.to_le_bytes()).ok()?; // not to memory that processes share
+    tracee::poke(tid, address, &new.to_le_bytes()).ok()?; // fails for memory that processes share
     tracee::set_registers(tid, &Registers { rip: at.rip + write.length, eflags, ..*at });
     Some(())
 }

@@ -107,7 +107,8 @@ impl TakenMemory {
         self.lent = Some(page);
     }
 
-    pub(super) fn take_lent(&mut self, tid: i32) {
+    /// Takes the page that was lent, if there is one.
+    pub(super) fn close_lent(&mut self, tid: i32) {
         protect(tid, self.lent.take().iter().map(MemoryRange::closed));
     }
 
@@ -161,7 +162,7 @@ fn shared(mappings: &[Mapping], stack: u64) -> Vec<MemoryRange> {
 
 /// For a thread that stands anywhere: signals may wait for it, and it may be about to get one.
 fn protect_undisturbed(tid: i32, changes: impl IntoIterator<Item = [u64; 3]>) {
-    let _ = tracee::keeping_signals(tid, || protect(tid, changes)); // as below
+    let _ = tracee::keeping_signals(tid, || protect(tid, changes)); // it fails if the thread has been killed
 }
 
 /// For a thread that was computing just now, so that no signal waits for it.
