@@ -26,7 +26,7 @@ pub fn texts(extensions: &[&str]) -> Vec<PathBuf> {
             let path = entry.path();
             let name = entry.file_name();
             let is_made = ["target", "node_modules", ".git"].iter().any(|made| name == *made);
-            if path.is_dir() && !is_made {
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) && !is_made {
                 folders.push(path);
             } else if path.extension().is_some_and(|end| extensions.iter().any(|it| end == *it)) {
                 found.push(path);

@@ -9,7 +9,7 @@ use squall_tests::{root, texts};
 use crate::architecture::words;
 
 /// Names of other people's code, and paths in the reader's own project.
-const OTHERS: [&str; 11] = [
+const OTHERS: [&str; 10] = [
     "Age",
     "ETag",
     "HashKV",
@@ -20,7 +20,6 @@ const OTHERS: [&str; 11] = [
     "latency_injector.rs",
     "mistake_injector.rs",
     "std::random_device",
-    "tests/shop.rs",
 ];
 
 #[test]

@@ -12,7 +12,8 @@ use squall_yaml::suggestion;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, refused, written};
 
-static OUTAGES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../examples/outages");
+/// `outages` is a symlink to `examples/outages`, so that the published crate contains the files.
+static OUTAGES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/outages");
 
 const SCENARIO: &str = "scenario.yaml";
 

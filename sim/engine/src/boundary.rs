@@ -7,7 +7,6 @@
 //! | `clock_gettime`, `gettimeofday`, `time` | the clock of the host that runs |
 //! | `getrandom`, `syscall(SYS_getrandom)`, `getentropy` | the seed's generator |
 //! | `epoll_wait` | returns at once and notes for how long the runtime wanted to sleep |
-//! | `write` to a runtime's eventfd | no system call; notes that the runtime was woken from outside |
 //! | `pthread_create`, `socket`, `nanosleep`, `clock_nanosleep` | refused: the run is broken |
 //!
 //! std, tokio, hyper, `rand`, `uuid` and `HashMap` follow with no help. Threads that do not simulate
@@ -24,7 +23,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use libc::{
     c_char, c_int, c_long, c_uint, c_void, clockid_t, epoll_event, size_t, ssize_t, timespec,
 };
-use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::HostId;
 use crate::clock::HostClock;
@@ -44,13 +42,6 @@ thread_local! {
     static PARK_MS: Cell<c_int> = const { Cell::new(0) };
     /// What was done that a simulation must not do.
     static VIOLATION: Cell<Option<&'static str>> = const { Cell::new(None) };
-    /// The host of each runtime's eventfd, by file descriptor; looked up, never iterated.
-    static EVENTFDS: RefCell<FxHashMap<c_int, u32>> =
-        const { RefCell::new(FxHashMap::with_hasher(FxBuildHasher)) };
-    /// The eventfd made last, for the runtime that is being built.
-    static EVENTFD_LAST: Cell<c_int> = const { Cell::new(-1) };
-    /// Hosts whose runtime was woken from outside since the last look.
-    static WOKEN: RefCell<Vec<u32>> = const { RefCell::new(Vec::new()) };
 }
 
 /// From now on this thread simulates.
@@ -101,28 +92,6 @@ pub(crate) fn parked() -> Option<c_int> {
 /// Takes what was done that a simulation must not do.
 pub(crate) fn take_violation() -> Option<&'static str> {
     VIOLATION.take()
-}
-
-/// The eventfd of the runtime that was just built now belongs to `host`.
-pub(crate) fn claim_eventfd(host: u32) -> c_int {
-    let fd = EVENTFD_LAST.replace(-1);
-    EVENTFDS.with_borrow_mut(|hosts| hosts.insert(fd, host));
-    fd
-}
-
-/// The eventfd is about to be closed.
-pub(crate) fn release_eventfd(fd: c_int) {
-    EVENTFDS.with_borrow_mut(|hosts| hosts.remove(&fd));
-}
-
-/// Forgets that a host was woken: it has run since, and seen to it. Its own timers wake it so.
-pub(crate) fn forget_woken(host: u32) {
-    WOKEN.with_borrow_mut(|woken| woken.retain(|one| *one != host));
-}
-
-/// Moves the hosts that were woken from outside into `out`, in the order of waking.
-pub(crate) fn take_woken(out: &mut Vec<u32>) {
-    WOKEN.with_borrow_mut(|woken| out.append(woken));
 }
 
 fn is_simulating() -> bool {
@@ -272,27 +241,6 @@ interpose! {
             PARK_MS.set(timeout_ms);
         }
         return 0;
-    }
-}
-
-interpose! {
-    fn eventfd(initial: c_uint, flags: c_int) -> c_int, {
-        static REAL: AtomicUsize = AtomicUsize::new(0);
-        let real: unsafe extern "C" fn(c_uint, c_int) -> c_int = next(&REAL, c"eventfd");
-        // SAFETY: the caller's own arguments, passed on.
-        let fd = unsafe { real(initial, flags) };
-        EVENTFD_LAST.set(fd);
-        return fd;
-    }
-}
-
-interpose! {
-    fn write(fd: c_int, data: *const c_void, length: size_t) -> ssize_t, {
-        // A write from within `EVENTFDS`' own borrow cannot happen: nothing there writes.
-        if let Some(host) = EVENTFDS.with_borrow(|hosts| hosts.get(&fd).copied()) {
-            WOKEN.with_borrow_mut(|woken| woken.push(host));
-            return length as ssize_t;
-        }
     }
 }
 

@@ -4,11 +4,11 @@
 //! collect the packets that it sent, note its next timer. Idle time costs nothing.
 
 mod commands;
+mod wakeups;
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::Waker;
 
 use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
@@ -91,7 +91,6 @@ pub(crate) struct Engine {
     has_run: bool,
     // Reused from event to event.
     packets: Vec<Packet>,
-    woken: Vec<u32>,
 }
 
 impl Engine {
@@ -132,7 +131,6 @@ impl Engine {
             is_story_over: false,
             has_run: false,
             packets: Vec::new(),
-            woken: Vec::new(),
         }
     }
 
@@ -150,6 +148,7 @@ impl Engine {
             });
         })?;
         while !self.is_story_over {
+            self.collect_wakeups_before_advancing();
             let Some((at_ns, index)) = self.queue.pop() else {
                 return Err(
                     self.broken(STORY, "the story waits for something that can no longer happen")
@@ -251,7 +250,7 @@ impl Engine {
                 self.trace.event(TraceKind::Disk, (id, &host.name));
                 host.disk.remind();
                 self.note_reminders(id);
-                self.wake_woken(); // whoever waited for the disk
+                self.collect_wakeup(id);
             }
         }
         Ok(())
@@ -298,7 +297,7 @@ impl Engine {
             }
             _ => process.run(&mut host.wakers, polls),
         };
-        boundary::forget_woken(id.0);
+        process.take_remote_wakeup(); // `rest` accounts for every task that is ready
         match rest {
             RuntimeStatus::Parked { timer_ms: None } => {}
             RuntimeStatus::Parked { timer_ms: Some(ms) } => {
@@ -314,8 +313,8 @@ impl Engine {
             self.note_reminders(id);
             self.settle(id);
             self.note_lines();
+            self.collect_wakeups_after_poll(id);
         }
-        self.wake_woken();
         Ok(())
     }
 
@@ -373,11 +372,6 @@ impl Engine {
         let timer_ns = timer_ns.filter(|at_ns| host.timer_at_ns.is_none_or(|then| then > *at_ns));
         drop(kernel);
         host.timer_at_ns = timer_ns.or(host.timer_at_ns);
-        let is_shared = host.is_shared;
-        if is_shared {
-            // Whose they are is known to them alone: each wakes its own host.
-            host.wakers.drain(..).for_each(Waker::wake);
-        }
         if let Some(at_ns) = timer_ns {
             self.schedule(at_ns, Happening::Timer(id));
         }
@@ -390,8 +384,8 @@ impl Engine {
         if is_too_big {
             self.settle(id); // the kernel knows now how much passes
         }
-        if is_shared {
-            self.wake_woken();
+        if !self.hosts[id].members.is_empty() {
+            self.wake_members(id);
         }
     }
 
@@ -446,16 +440,6 @@ impl Engine {
             host.wake_at_ns = Some(at_ns);
             self.schedule(at_ns, Happening::Wake(id));
         }
-    }
-
-    /// Hosts that another host's task woke, through a channel between them, run at this instant.
-    fn wake_woken(&mut self) {
-        boundary::take_woken(&mut self.woken);
-        let mut woken = std::mem::take(&mut self.woken);
-        for host in woken.drain(..) {
-            self.wake(HostId(host), self.now_ns);
-        }
-        self.woken = woken;
     }
 
     fn schedule(&mut self, at_ns: u64, happening: Happening) {

@@ -35,8 +35,8 @@ pub(crate) struct SimulatedHost {
     net: SimulatedNet,
     /// The host whose network it has, if not its own.
     pub(crate) joined: Option<HostId>,
-    /// Whether another host has this one's network.
-    pub(crate) is_shared: bool,
+    /// The hosts that share this host's network stack.
+    pub(crate) members: Vec<HostId>,
     pub(crate) disk: SimulatedDisk,
     pub(crate) handle: Host,
     pub(crate) addresses: Vec<IpAddr>,
@@ -77,7 +77,8 @@ impl IndexMut<HostId> for Vec<SimulatedHost> {
 pub(crate) struct SimulatedProcess {
     runtime: Runtime,
     metrics: RuntimeMetrics,
-    eventfd: i32,
+    /// The runtime's count of remote wakeups at the last [`Self::take_remote_wakeup`].
+    remote_wakeups: Cell<u64>,
     pub(crate) trigger: Trigger,
     pub(crate) shutdown: Shutdown,
     pub(crate) is_paused: bool,
@@ -130,7 +131,7 @@ impl SimulatedHost {
         random: SeededRandom,
         lines: SharedLines,
     ) -> Self {
-        of.is_shared = true;
+        of.members.push(id);
         let net = SimulatedNet { owner: id.0, ..of.net.clone() };
         Self { joined: Some(host), ..Self::on(net, spec, random, lines) }
     }
@@ -150,7 +151,7 @@ impl SimulatedHost {
             kernel: net.kernel.clone(),
             net,
             joined: None,
-            is_shared: false,
+            members: Vec::new(),
             disk,
             handle,
             addresses: Vec::new(),
@@ -192,7 +193,7 @@ impl SimulatedHost {
 impl SimulatedProcess {
     /// A runtime with nothing on it yet; `random` decides its choices. One whose polls cost time `is_metered`: it looks
     /// at its timers and at the network after each.
-    pub(crate) fn new(host: HostId, random: u64, is_metered: bool) -> std::io::Result<Self> {
+    pub(crate) fn new(random: u64, is_metered: bool) -> std::io::Result<Self> {
         let mut builder = Builder::new_current_thread();
         if is_metered {
             builder.event_interval(1);
@@ -207,12 +208,11 @@ impl SimulatedProcess {
                 }
             })
             .build()?;
-        let eventfd = boundary::claim_eventfd(host.0);
         let (trigger, shutdown) = Shutdown::new();
         Ok(Self {
             metrics: runtime.metrics(),
             runtime,
-            eventfd,
+            remote_wakeups: Cell::new(0),
             trigger,
             shutdown,
             is_paused: false,
@@ -254,10 +254,10 @@ impl SimulatedProcess {
     pub(crate) fn ready(&self) -> usize {
         self.metrics.worker_local_queue_depth(0) + self.metrics.global_queue_depth()
     }
-}
 
-impl Drop for SimulatedProcess {
-    fn drop(&mut self) {
-        boundary::release_eventfd(self.eventfd);
+    /// Returns true if a task was spawned or woken from outside the runtime since the last call.
+    pub(crate) fn take_remote_wakeup(&self) -> bool {
+        let count = self.metrics.remote_schedule_count();
+        self.remote_wakeups.replace(count) != count
     }
 }

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `engine`, `agenda` | the event loop, and what is due |
 //! | `boundary` | virtual time and entropy at the libc boundary |
+//! | `assumptions` | what the engine assumes about tokio, mio and std, and the self-test that verifies it |
 //! | `host` | one machine: kernel, disk, process; how a runtime is driven |
 //! | `cpu`, `clock` | what a poll costs; what time the machine thinks it is |
 //! | `control` | what a story does to the world |
@@ -40,9 +41,10 @@ rustdocflags = [\"--cfg\", \"tokio_unstable\"]
 "
 );
 #[cfg(not(target_os = "linux"))]
-compile_error!("the engine stands on Linux's epoll and eventfd");
+compile_error!("Squall runs only on Linux");
 
 mod agenda;
+mod assumptions;
 mod boundary;
 mod broken;
 mod clock;

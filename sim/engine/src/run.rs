@@ -2,21 +2,21 @@
 
 use std::future::Future;
 use std::io::Write;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use squall_host::Mutex;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 
-use crate::boundary;
 use crate::broken::{self, TestbedFailure};
 use crate::control::Control;
 use crate::engine::{Engine, RunProgress};
 use crate::kernel::WrongPort;
 use crate::log::{LineObserver, LogCapture, SharedLines};
+use crate::{assumptions, boundary};
 use squall_fault::Link;
 
 use crate::observe::NetworkObserver;
@@ -79,11 +79,20 @@ pub struct SimulationOutcome<T> {
     pub wrong_ports: Vec<WrongPort>,
 }
 
-/// Does what a process needs once before its first run. Whoever forks for a run does it before: it takes locks that
-/// another thread may hold just when the process is copied.
-pub fn prepare() {
-    broken::catch_panics();
-    boundary::warm();
+/// Installs the panic hook and runs the engine's self-test, once per process. [`run`] calls it; call it earlier to avoid
+/// repeating the work in every forked child.
+///
+/// # Errors
+///
+/// Returns an error if tokio, mio or std does not behave as the engine assumes.
+pub fn prepare() -> Result<(), TestbedFailure> {
+    static SELF_TEST: OnceLock<Result<(), String>> = OnceLock::new(); // process-wide: a property of the build
+    let result = SELF_TEST.get_or_init(|| {
+        broken::catch_panics();
+        boundary::warm();
+        assumptions::verify()
+    });
+    result.clone().map_err(|what| TestbedFailure { host: "self-test".to_owned(), at_ns: 0, what })
 }
 
 /// Runs a story to its end on a thread of its own.
@@ -99,7 +108,7 @@ where
     F: FnOnce(Control) -> Fut + Send + 'static,
     Fut: Future<Output = T> + Send + 'static,
 {
-    prepare();
+    prepare()?;
     let progress = Arc::new(RunProgress::default());
     let stall_limit = config.stall_limit;
     let (sender, receiver) = sync_channel(1);

@@ -15,16 +15,23 @@
 //!
 //! Deliberately absent: what the work is, and in which order it is done.
 
+mod deadlock;
 mod pool;
 mod sys;
 
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use pool::{ChildPool, PoolEvent};
+
+/// How often [`run_in_test`] checks its child for a deadlock.
+const DEADLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(50);
+
+/// How long [`run_in_test`] keeps replacing deadlocked children. After that, the deadlock is assumed to be the work's own.
+const DEADLOCK_RETRY_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChildLimits {
@@ -107,23 +114,36 @@ where
     wait_for_one(ChildPool::new(*limits), work)
 }
 
-/// Like [`run`], for a test: libtest has a thread for each. What the work prints goes where the test's own
-/// output goes.
+/// Like [`run`], but for a process with other threads, such as a test binary. The child's output goes to the test's.
 ///
-/// The C library makes its own locks, such as that of the memory, good in a child. Of others, the work must not
-/// need one that another test may hold at this moment; tests that are played like this hold none while they wait.
-/// A child that meets one all the same is [`ChildOutcome::Hung`].
+/// A lock that another thread holds at the moment of the fork stays locked in the child forever. Any lock can be affected:
+/// SQLite's allocator while another test validates an init script, a `LazyLock` that is being initialized, or the one
+/// that std takes to start a thread. A deadlocked child is therefore killed and forked again, so `work` may be started
+/// more than once. Only the last attempt produces a result.
 ///
 /// # Errors
 ///
 /// [`ForkError`] if there can be no child.
 pub fn run_in_test<T>(
     limits: &ChildLimits,
-    work: impl FnOnce() -> T,
+    work: impl Fn() -> T,
 ) -> Result<ChildOutcome<T>, ForkError>
 where
     T: Serialize + DeserializeOwned,
 {
+    let mut first_deadlock: Option<Instant> = None;
+    while first_deadlock.is_none_or(|first| first.elapsed() < DEADLOCK_RETRY_MAX) {
+        let mut pool = ChildPool::in_test(*limits);
+        let mut detector = deadlock::Detector::new(pool.spawn((), &work)?);
+        while !detector.is_deadlocked() {
+            let next_check = Instant::now() + DEADLOCK_CHECK_INTERVAL;
+            if let PoolEvent::Ended((), outcome) = pool.wait(Some(next_check), None)? {
+                return Ok(outcome);
+            }
+        }
+        first_deadlock.get_or_insert_with(Instant::now);
+    }
+    // The engine's watchdog reports which host blocks.
     wait_for_one(ChildPool::in_test(*limits), work)
 }
 

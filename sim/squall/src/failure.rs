@@ -16,6 +16,9 @@ pub enum Failure {
     /// The test contradicts itself, or the files that it names; nothing has run.
     #[error("this test cannot be run\n{0}")]
     Input(#[from] Diagnostics),
+    /// The simulator does not work with this build's dependencies. Nothing has run.
+    #[error("{0}")]
+    Simulator(#[from] squall_engine::TestbedFailure),
     /// A run failed.
     #[error("{0}")]
     Seed(Box<Failed>),

@@ -70,6 +70,7 @@ impl Test {
     /// # Errors
     ///
     /// [`Failure::Input`] when the test contradicts itself or its files; nothing has run then.
+    /// [`Failure::Simulator`] if the engine's self-test fails.
     /// [`Failure::Seed`] with all about the first run that failed.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
         let plan = self.plan(&self.faults)?;
@@ -95,7 +96,7 @@ impl Test {
         faults: &[(Origin, Fault)],
         seed: u64,
     ) -> Result<RunRecord, Failure> {
-        squall_engine::prepare();
+        squall_engine::prepare()?;
         let limits = ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() };
         let played = isolated::run_in_test(&limits, || self.play_here(plan, seed));
         let cause = match played.map(ChildOutcome::value) {

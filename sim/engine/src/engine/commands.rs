@@ -23,7 +23,7 @@ impl Engine {
             self.trace.text(TraceKind::Command, (id, name), &command.text);
             (command.carry_out)(self)?;
             self.note_lines();
-            self.wake_woken();
+            self.collect_all_wakeups();
         }
         Ok(())
     }
@@ -114,7 +114,7 @@ impl Engine {
             return Err(self.broken(id, "started on a host that has a process or no power"));
         }
         host.incarnation += 1;
-        let process = match SimulatedProcess::new(id, host.random.next(), host.cpu.is_some()) {
+        let process = match SimulatedProcess::new(host.random.next(), host.cpu.is_some()) {
             Ok(process) => process,
             Err(error) => return Err(self.broken(id, &format!("no runtime: {error}"))),
         };

@@ -92,6 +92,11 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
     ///
     /// [`ForkError`] if there can be no child.
     pub fn start(&mut self, key: K, work: impl FnOnce() -> T) -> Result<(), ForkError> {
+        self.spawn(key, work).map(drop)
+    }
+
+    /// Like [`Self::start`], and returns the child's pid.
+    pub(super) fn spawn(&mut self, key: K, work: impl FnOnce() -> T) -> Result<Pid, ForkError> {
         let _alone =
             if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
         // What waits in a buffer of ours would be in the child's, too.
@@ -116,14 +121,15 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
                 |()| 0,
             )
         });
+        let pid = pid.map_err(system("fork"))?;
         self.children.push(Child {
             key,
-            pid: pid.map_err(system("fork"))?,
+            pid,
             deadline,
             value: Source::new(value, usize::MAX),
             said: Source::new(said, SAID_BYTES_MAX),
         });
-        Ok(())
+        Ok(pid)
     }
 
     /// Waits until a child has ended, until there is something to read from `interrupt`, or until a

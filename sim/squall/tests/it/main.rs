@@ -4,5 +4,6 @@
 mod clients;
 mod files;
 mod library;
+mod parallel;
 mod replay;
 mod report;

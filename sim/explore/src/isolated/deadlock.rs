@@ -1,0 +1,38 @@
+//! Detects from `/proc` that every thread of a child process is blocked on a futex.
+
+use std::fs;
+
+use rustix::process::Pid;
+
+/// Compares consecutive samples of a process's threads.
+pub(super) struct Detector {
+    pid: Pid,
+    previous: Option<Vec<String>>,
+}
+
+impl Detector {
+    pub(super) fn new(pid: Pid) -> Self {
+        Self { pid, previous: None }
+    }
+
+    /// Returns true if all threads are in the same `futex` calls as at the previous call.
+    ///
+    /// One sample is not enough, because the threads are not read atomically. Returns false where `/proc` does not show
+    /// the syscalls of the process.
+    pub(super) fn is_deadlocked(&mut self) -> bool {
+        let current = futex_calls(self.pid);
+        let previous = std::mem::replace(&mut self.previous, current);
+        previous.is_some() && previous == self.previous
+    }
+}
+
+/// Returns each thread's `futex` call with its arguments, or `None` if any thread is doing something else.
+/// See proc_pid_syscall(5).
+fn futex_calls(pid: Pid) -> Option<Vec<String>> {
+    let futex = format!("{} ", libc::SYS_futex);
+    let threads = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).ok()?;
+    threads
+        .map(|thread| fs::read_to_string(thread.ok()?.path().join("syscall")).ok())
+        .map(|call| call.filter(|call| call.starts_with(&futex)))
+        .collect()
+}

@@ -1,0 +1,6 @@
+services:
+  db:
+    image: postgres:16
+    environment: {POSTGRES_PASSWORD: secret}
+    volumes: ["./init.sql:/docker-entrypoint-initdb.d/init.sql:ro"]
+    healthcheck: {test: [CMD, pg_isready], interval: 1s}

@@ -1,0 +1,60 @@
+//! Simulations on parallel threads of one process, as `cargo test` runs them.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types)]
+
+use std::sync::{Barrier, Mutex};
+use std::thread;
+
+use squall::{Host, Test, millis};
+
+use crate::library::hello;
+
+/// Plans and runs a short test that starts PostgreSQL with an init script. Returns the trace hash.
+fn run_postgres(seed: u64) -> String {
+    let mut test = Test::compose("tests/files/postgres/docker-compose.yml");
+    test.phase("idle", millis(10));
+    test.check("the database started", |_| ());
+    test.seeds(seed).try_run().unwrap_or_else(|failure| panic!("{failure}")).summary.trace_hash
+}
+
+/// Planning executes the init script in SQLite, which takes process-wide locks while other threads fork.
+#[test]
+fn parallel_runs_have_the_traces_of_sequential_runs() {
+    const THREADS: u64 = 8;
+    const SEEDS: u64 = 25;
+    let run_all = || (0..SEEDS).map(run_postgres).collect::<Vec<_>>();
+    let sequential = run_all();
+    assert_ne!(sequential[0], sequential[1]);
+    thread::scope(|scope| {
+        let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(run_all)).collect();
+        for thread in threads {
+            assert_eq!(thread.join().unwrap(), sequential);
+        }
+    });
+}
+
+#[test]
+fn lock_held_by_another_thread_during_fork_does_not_block_the_run() {
+    static LOCK: Mutex<()> = Mutex::new(());
+    let directory = tempfile::tempdir().unwrap();
+    let marker = directory.path().join("first-attempt-started");
+    let mut test = hello();
+    let path = marker.clone();
+    test.workload("locker", move |_: Host| {
+        std::fs::write(&path, "").unwrap();
+        async { drop(LOCK.lock()) }
+    });
+    test.check("the workload finished", |_| ());
+    let locked = Barrier::new(2);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let _guard = LOCK.lock();
+            locked.wait();
+            for _ in (0..6_000).take_while(|_| !marker.exists()) {
+                thread::sleep(millis(10));
+            }
+        });
+        locked.wait();
+        test.seeds(0).run();
+    });
+    assert!(marker.exists());
+}
