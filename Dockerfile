@@ -1,7 +1,7 @@
-# `squall`, with the real programs that systems often have:
+# An image with `squall` and commonly used real programs:
 #
-#   .ci/release && docker build -t squall -f Dockerfile target/dist
-#   docker run --rm -v "$PWD:/work" squall run .
+#     cargo xtask release && docker build -t squall -f Dockerfile target/dist
+#     docker run --rm -v "$PWD:/work" squall run .
 FROM debian:12-slim
 COPY squall_*.deb /tmp/
 RUN apt-get update \

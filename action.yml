@@ -1,14 +1,14 @@
 name: Squall
-description: Plays failures of your system, and keeps a page that shows what its users saw
+description: Simulates failures in your system and uploads an HTML report of their impact on clients
 inputs:
   scenario:
-    description: A scenario, a Compose file, or the folder of one. Without it nothing is played, and later steps have `squall`.
+    description: A scenario file, a Compose file, or a directory with one. If empty, the action only installs `squall`.
     default: ""
   options:
-    description: Options of `squall run`, such as `--seed 7`
+    description: Options for `squall run`, such as `--seed 7`
     default: ""
   artifact:
-    description: The name under which the page and the test report are kept
+    description: Name of the artifact that contains the HTML and JUnit reports
     default: squall
 runs:
   using: composite
@@ -16,15 +16,15 @@ runs:
     - name: Install Squall
       shell: bash
       env:
-        # Only here: GitHub leaves them empty for the commands of an action's steps.
+        # Must be read here: GitHub leaves these contexts empty inside the `run` commands of a composite action.
         REPOSITORY: ${{ github.action_repository }}
         VERSION: ${{ github.action_ref }}
       run: |
-        # Real programs run in a user namespace, which Ubuntu refuses to programs that it does not know.
-        refusal=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-        [ ! -e "$refusal" ] || echo 0 | sudo -n tee "$refusal" >/dev/null || echo "cannot write to $refusal"
+        # Real programs run in a user namespace, which Ubuntu's AppArmor policy denies to unconfined programs.
+        sysctl=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+        [ ! -e "$sysctl" ] || echo 0 | sudo -n tee "$sysctl" >/dev/null || echo "cannot write to $sysctl"
         "$GITHUB_ACTION_PATH/.ci/install"
-    - name: Play the scenario
+    - name: Run the scenario
       if: inputs.scenario != ''
       shell: bash
       env:
@@ -35,7 +35,7 @@ runs:
         mkdir -p "$REPORTS"
         squall run "$SCENARIO" $OPTIONS --html "$REPORTS/run.html" --junit "$REPORTS/junit.xml" --markdown "$GITHUB_STEP_SUMMARY"
     - uses: actions/upload-artifact@v4
-      # A run that failed is the one that people want to look at.
+      # Upload the reports of failed runs too.
       if: always() && inputs.scenario != ''
       with:
         name: ${{ inputs.artifact }}

@@ -1,6 +1,6 @@
 scenario: determinism
-about: >
-  Short, with everything that draws from the seed. Its verdict does not matter, its trace does.
+description: >
+  A short scenario that uses every source of seeded randomness. Tests compare its trace and ignore its verdict.
 
 system:
   compose: ../scenarios/postgres-compose/docker-compose.yml
@@ -17,9 +17,9 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: loss and a death
+  - phase: packet loss and a killed database
     for: 3s
     steps:
-      - loss: {percent: 10%, of: haproxy}
+      - loss: {percent: 10%, target: haproxy}
       - {at: 1s, kill: postgres-slave2}
       - {at: 2s, start: postgres-slave2}

@@ -1,33 +1,36 @@
-//! What the tests of the whole workspace (`it`) share: all scenarios, and how one is played.
+//! Helpers for the workspace-wide tests: finding, planning and running scenarios.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_check::InvariantRegistry;
 use squall_host::Diagnostics;
 use squall_record::RunRecord;
-use squall_stage::{RunError, RunOptions};
-use squall_story::ScenarioPlan;
-use squall_story::file::Scenario;
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::Scenario;
 
-/// The root of the workspace.
+/// Returns the workspace root directory.
 pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
-        .expect("the tests are a folder of the workspace")
+        .expect("the tests are a directory of the workspace")
         .to_owned()
 }
 
-/// The files of the repository whose names end in one of these, sorted: without what is built or installed.
+/// Returns the repository's files with one of these extensions, sorted. Skips build output and
+/// installed packages.
 pub fn texts(extensions: &[&str]) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![root()];
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+    let mut directories = vec![root()];
+    while let Some(directory) = directories.pop() {
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
             let path = entry.path();
             let name = entry.file_name();
-            let is_made = ["target", "node_modules", ".git"].iter().any(|made| name == *made);
-            if entry.file_type().is_ok_and(|kind| kind.is_dir()) && !is_made {
-                folders.push(path);
+            let is_skipped =
+                ["target", "node_modules", ".git"].iter().any(|skipped| name == *skipped);
+            if entry.file_type().is_ok_and(|kind| kind.is_dir()) && !is_skipped {
+                directories.push(path);
             } else if path.extension().is_some_and(|end| extensions.iter().any(|it| end == *it)) {
                 found.push(path);
             }
@@ -37,46 +40,58 @@ pub fn texts(extensions: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-/// Every scenario file of the labs, sorted.
+/// Returns every scenario file under `scenarios/`, sorted.
 pub fn scenarios() -> Vec<PathBuf> {
-    let labs = root().join("scenarios");
-    let is_scenario = |text: String| squall_story::file::is_scenario(&text);
+    let directory = root().join("scenarios");
+    let is_scenario = |text: String| squall_scenario::file::is_scenario(&text);
     let mut found = texts(&["yaml"]);
     found.retain(|path| {
-        path.starts_with(&labs) && std::fs::read_to_string(path).is_ok_and(is_scenario)
+        path.starts_with(&directory) && std::fs::read_to_string(path).is_ok_and(is_scenario)
     });
     found
 }
 
-/// Reads a scenario, as it stands, with all programs that there are.
+/// Returns the generic invariants and those of the reference systems.
+pub fn invariants() -> InvariantRegistry {
+    let mut registry = InvariantRegistry::default();
+    squall_splitdim_invariants::register(&mut registry);
+    squall_ha_counter_invariants::register(&mut registry);
+    squall_weather_patroni_invariants::register(&mut registry);
+    registry
+}
+
+/// Reads and plans a scenario with all built-in programs available.
 pub fn plan(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
-    plan_as(path, None)
+    plan_variant(path, None)
 }
 
-/// Reads a scenario, as one of its variants or as it stands, with all programs that there are.
-pub fn plan_as(path: &Path, variant: Option<&str>) -> Result<ScenarioPlan, Diagnostics> {
-    let folder = path.parent().unwrap_or(Path::new(""));
-    plan_of(Scenario::open_as(path, variant, &|_| Ok(Vec::new()))?, folder)
+/// Like [`plan`], but applies `variant` if one is given.
+pub fn plan_variant(path: &Path, variant: Option<&str>) -> Result<ScenarioPlan, Diagnostics> {
+    let directory = path.parent().unwrap_or(Path::new(""));
+    plan_scenario(Scenario::open_as(path, variant, &invariants(), &|_| Ok(Vec::new()))?, directory)
 }
 
-/// Makes a plan of a scenario whose files are in `folder`.
-pub fn plan_of(scenario: Scenario, folder: &Path) -> Result<ScenarioPlan, Diagnostics> {
-    let mut programs = squall_simulated::programs(squall_node::programs(), squall_node::knows);
-    programs.stand_in = Some("app");
-    ScenarioPlan::of(scenario, folder, &programs)
+/// Plans a scenario whose relative paths resolve against `directory`.
+pub fn plan_scenario(scenario: Scenario, directory: &Path) -> Result<ScenarioPlan, Diagnostics> {
+    let mut programs = squall_platform_simulated::programs(
+        squall_service::programs(),
+        squall_service::validate_command,
+    );
+    programs.default_program = Some("stub");
+    ScenarioPlan::new(scenario, directory, &programs)
 }
 
-/// Plays a plan once.
-pub fn play(plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, RunError> {
-    play_traced(plan, seed, None)
+/// Runs a plan once with the given seed.
+pub fn run_seed(plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, RunError> {
+    run_seed_traced(plan, seed, None)
 }
 
-/// Plays a plan once and writes its trace.
-pub fn play_traced(
+/// Runs a plan once and writes its trace to `trace`, if given.
+pub fn run_seed_traced(
     plan: &ScenarioPlan,
     seed: u64,
     trace: Option<PathBuf>,
 ) -> Result<RunRecord, RunError> {
     let options = RunOptions { seed, trace };
-    squall_simulated::run(plan, squall_node::exec, &options, Arc::new(()))
+    squall_platform_simulated::run(plan, squall_service::exec, &options, Arc::new(()))
 }

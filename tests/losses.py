@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Holds the table "Losses that a seed finds" in docs/src/explore.md to what a sweep finds now. The examples' READMEs tell the same runs.
+"""Checks the table "Losses that a seed finds" in docs/src/explore.md against a new sweep. The examples' READMEs cite the same seeds.
 
     tests/losses.py            all systems, in about six minutes
-    tests/losses.py broker     only those with this word in the name of their folder
+    tests/losses.py broker     only systems whose directory name contains this word
 
-Needs the programs that each README names. SQUALL names the program, by default target/release/squall.
-Exit: 1 if a seed of the table is not the first that loses a write.
+Needs the programs listed in each README. SQUALL is the binary to test (default: target/release/squall).
+Exits with 1 if a seed in the table is not the first seed that loses a write.
 """
 
 import json
@@ -24,22 +24,22 @@ SEEDS = "1..21"
 def main(word=""):
     table = (ROOT / PAGE).read_text().partition("## Losses that a seed finds")[2].partition("\n## ")[0]
     rows = re.findall(r"^\| \[.*?\]\(\.\./\.\./(examples/[\w-]+)/README\.md\).*?\| (\d+) \|", table, re.M)
-    rows = [(folder, int(seed)) for folder, seed in rows if word in folder]
+    rows = [(directory, int(seed)) for directory, seed in rows if word in directory]
     if not rows:
         sys.exit(f"the table in {PAGE} has no row for `{word}`")
-    return 0 if all([holds(folder, seed) for folder, seed in rows]) else 1
+    return 0 if all([check_row(directory, seed) for directory, seed in rows]) else 1
 
 
-def holds(folder, seed):
-    command = [SQUALL, "sweep", f"{folder}/explore.yaml", "--explore", "--seeds", SEEDS, "--jobs", "1", "--until-failure"]
+def check_row(directory, seed):
+    command = [SQUALL, "sweep", f"{directory}/explore.yaml", "--explore", "--seeds", SEEDS, "--jobs", "1", "--until-failure"]
     done = subprocess.run([*command, "--format", "json"], cwd=ROOT, capture_output=True, text=True)
     if not done.stdout:
-        sys.exit(f"the sweep of {folder} did not begin:\n{done.stderr}")
+        sys.exit(f"the sweep of {directory} did not start:\n{done.stderr}")
     summary = json.loads(done.stdout.splitlines()[-1])["summary"]
     found = next((one["first_seed"] for one in summary["failures"] if one["name"] == "no-lost-write"), None)
     seen = f"no lost write in {summary['runs']} runs" if found is None else f"seed {found} loses a write"
-    wrong = "" if found == seed else f", but {PAGE} and {folder}/README.md tell of seed {seed}"
-    print(f"{folder}: {seen} after {summary['wall_ms'] // 1000} s{wrong}", flush=True)
+    wrong = "" if found == seed else f", but {PAGE} and {directory}/README.md cite seed {seed}"
+    print(f"{directory}: {seen} after {summary['wall_ms'] // 1000} s{wrong}", flush=True)
     return found == seed
 
 

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# A seed is one run, wherever the project lies and whoever plays it. Plays a scenario here as root, and as a new user in a copy
-# of the project further down.
+# Checks that a trace does not depend on the project's path or on the user. Runs a scenario here as root, and as a new
+# user in a copy of the project at a deeper path.
 #
-#   tests/same-place.sh [FILE]     a scenario of this repository; the shop of real programs unless said otherwise
+#     tests/same-place.sh [FILE]     a scenario in this repository (default: examples/guests/database-dies.yaml)
 #
-# Needs root, `uidmap`, and what the scenario needs. SQUALL is the command.
+# Needs root, `uidmap`, and the scenario's programs. SQUALL is the binary to test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 file=${1:-examples/guests/database-dies.yaml}
 command=$(realpath "${SQUALL:-target/release/squall}")
-export SQUALL_ENGINES='' # Docker may be for root alone
+export SQUALL_ENGINES='' # Docker may be accessible only to root
 user=squall-elsewhere
 home=$(mktemp -d)
 trap 'userdel "$user"; rm -r "$home"' EXIT

@@ -1,4 +1,5 @@
-# GitHub Actions: every night new seeds, on four machines, and one summary. Copy to .github/workflows/.
+# GitHub Actions workflow: sweeps new seeds every night on four runners and merges the results. Copy to
+# .github/workflows/.
 name: sweep
 on:
   schedule:
@@ -7,23 +8,23 @@ on:
 
 env:
   SHARDS: 4
-  SEEDS_A_NIGHT: 2000
+  SEEDS_PER_NIGHT: 2000
 
 jobs:
   sweep:
     runs-on: ubuntu-latest
     strategy:
-      # What the other shards find is worth knowing, too.
+      # Keep the other shards running when one finds a failure.
       fail-fast: false
       matrix:
         shard: [0, 1, 2, 3]
     steps:
       - uses: actions/checkout@v4
-      - uses: OWNER/squall@v0.1.0 # without a scenario, it only installs `squall`
+      - uses: OWNER/squall@v0.1.0 # without a scenario, the action only installs `squall`
       - name: Sweep
         run: |
-          first=$((GITHUB_RUN_NUMBER * SEEDS_A_NIGHT))
-          squall sweep scenarios --seeds $first..$((first + SEEDS_A_NIGHT)) --shard ${{ matrix.shard }}/$SHARDS --time 20m --output shard-${{ matrix.shard }}.jsonl
+          first=$((GITHUB_RUN_NUMBER * SEEDS_PER_NIGHT))
+          squall sweep scenarios --seeds $first..$((first + SEEDS_PER_NIGHT)) --shard ${{ matrix.shard }}/$SHARDS --max-time 20m --output shard-${{ matrix.shard }}.jsonl
       - uses: actions/upload-artifact@v4
         if: always()
         with:

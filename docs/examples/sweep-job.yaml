@@ -1,9 +1,9 @@
-# A sweep over nine machines: an Indexed Job gives each pod its number in JOB_COMPLETION_INDEX, and
-# `--shard auto/9` takes it from there. Keep 9, `completions` and `parallelism` the same.
+# A sweep sharded over nine pods. An Indexed Job sets JOB_COMPLETION_INDEX in each pod, and `--shard auto/9` reads it.
+# Keep the shard count, `completions` and `parallelism` equal.
 #
-#   kubectl apply -f sweep-job.yaml
-#   kubectl wait --for=condition=complete --timeout=1h job/squall-sweep
-#   kubectl logs -l batch.kubernetes.io/job-name=squall-sweep --tail=-1 | squall merge -
+#     kubectl apply -f sweep-job.yaml
+#     kubectl wait --for=condition=complete --timeout=1h job/squall-sweep
+#     kubectl logs -l batch.kubernetes.io/job-name=squall-sweep --tail=-1 | squall merge -
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -12,8 +12,8 @@ spec:
   completions: 9
   parallelism: 9
   completionMode: Indexed
-  # A pod that is lost is started again, and gives the same results. A failure that was found (1) or
-  # an input that is bad (254) would only be found again.
+  # A lost pod is retried and produces the same results. A failed run (exit code 1) or invalid input (254) is not
+  # retried, because the result would be the same.
   backoffLimitPerIndex: 2
   podFailurePolicy:
     rules:
@@ -27,14 +27,14 @@ spec:
   template:
     spec:
       restartPolicy: Never
-      # Until the runs at work have been killed and the summary is written: well under a second.
+      # Killing the active runs and writing the summary takes well under a second.
       terminationGracePeriodSeconds: 10
       containers:
         - name: squall
-          # An image of yours with `squall` and the scenarios with their files.
+          # Your own image, containing `squall`, the scenarios and the files that they reference.
           image: registry.example.com/squall-with-scenarios:1
           command: [/bin/sh, -c]
-          # `--jobs` counts the cores that a CPU limit leaves.
+          # The default of `--jobs` respects the CPU limit.
           args: ["exec squall sweep scenarios --seeds 0..9000 --shard auto/9 --format json"]
           resources:
             requests: {cpu: "2", memory: 2Gi}

@@ -1,9 +1,9 @@
-# Letters wait in RabbitMQ until the truck comes.
+# An HTTP service that queues messages in RabbitMQ.
 
 services:
   rabbitmq:
     image: rabbitmq:3.10
-    hostname: rabbitmq # names the folder of its data
+    hostname: rabbitmq # determines the name of the data directory
     healthcheck: {test: rabbitmq-diagnostics check_port_connectivity, interval: 5s, timeout: 10s, retries: 10}
   letters:
     build: ./letters

@@ -1,5 +1,5 @@
 scenario: anything may break
-about: The seed draws what breaks. No letter that was confirmed may be lost.
+description: Random faults are generated from the seed. No confirmed message may be lost.
 
 system:
   compose: docker-compose.yml
@@ -14,5 +14,5 @@ invariants:
 
 variants:
   persistent:
-    about: RabbitMQ writes each letter to its disk before it confirms it.
+    description: RabbitMQ writes each message to disk before confirming it.
     system: {environment: {PERSISTENT: "yes"}}

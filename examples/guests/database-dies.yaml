@@ -1,11 +1,11 @@
 scenario: database-dies
-about: >
-  A shop of real programs: a Python and a Node service, Redis, and PostgreSQL behind nginx. The database is killed
-  under load and comes back. Requests fail meanwhile, but no order that was confirmed is lost.
+description: >
+  A shop made of unmodified programs: nginx, a Python service, a Node.js service, Redis and PostgreSQL. The database is
+  killed under load and restarted. Requests fail during the outage, but no acknowledged order is lost.
 
 system:
   compose: docker-compose.yml
-  begin: warm # the database was made the day before
+  start: warm # start with an already initialized database
   real: [orders, prices, nginx, redis, postgres]
 
 clients:
@@ -13,13 +13,13 @@ clients:
   - {name: office, get: http://localhost:8080/orders, rate: 2/s, timeout: 5s, value: $.orders}
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 5s
     expect: {success: 100%}
   - phase: without the database
     for: 5s
     steps: [kill: db]
-  - phase: well again
+  - phase: recovered
     for: 10s
     steps: [start: db]
 
@@ -29,6 +29,6 @@ invariants:
 
 variants:
   answers-early:
-    about: The service answers first and commits afterwards, which nobody notices until the database is away.
+    description: The service responds before it commits. This loses orders only when the database fails.
     system: {environment: {ANSWER: early}}
-    fails: [no-lost-write]
+    expected: {failures: [no-lost-write]}

@@ -1,4 +1,4 @@
-# As it is deployed. In the simulation, tests/it/faults.rs says what plays the image.
+# The production deployment. For the simulation, tests/it/faults.rs maps the image to a program.
 services:
   primary:
     image: example/notes

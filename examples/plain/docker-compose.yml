@@ -1,4 +1,4 @@
-# As it is deployed. tests/it/faults.rs runs the program itself in the simulation.
+# The production deployment. tests/it/faults.rs runs the same binary in the simulation.
 services:
   parcels:
     image: example/plain

@@ -1,4 +1,4 @@
-# A primary, a replica that follows it, and a script that promotes the replica when the primary seems to be dead.
+# A primary, a streaming replica, and a script that promotes the replica when the primary fails its health checks.
 
 services:
   db1:

@@ -1,5 +1,5 @@
 scenario: anything may break
-about: The seed draws what breaks. No visit that was confirmed may be lost.
+description: Random faults are generated from the seed. No acknowledged visit may be lost.
 
 system:
   compose: docker-compose.yml
@@ -14,5 +14,5 @@ invariants:
 
 variants:
   synchronous:
-    about: A visit counts when the replica has it, too.
+    description: A visit is acknowledged only after it is replicated.
     system: {environment: {SYNCHRONOUS: "*"}}

@@ -1,4 +1,4 @@
-# Three masters with a third of the keys each, and a replica of each.
+# Three masters, each with a third of the keys and one replica.
 
 x-redis: &redis
   image: redis:7

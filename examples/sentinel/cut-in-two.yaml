@@ -1,8 +1,8 @@
 scenario: cut-in-two
-about: >
-  The network falls in two. The old Redis master is on one side with the application, two of three Sentinels are on the
-  other and choose a new one. Both accept writes. When the network is whole again, the old master copies the new one, and
-  forgets the visits that it has confirmed since.
+description: >
+  A partition separates the Redis master and the application from two of the three Sentinels, which promote a new
+  master. Both masters accept writes. After the partition heals, the old master resyncs from the new one and discards
+  the visits it acknowledged during the partition.
 
 system:
   compose: docker-compose.yml
@@ -13,22 +13,22 @@ clients:
   - {name: owner, get: http://localhost:8080/, rate: 2/s, timeout: 3s, value: $.visits}
 
 phases:
-  - phase: whole
+  - phase: baseline
     for: 10s
-  - phase: in two
+  - phase: partitioned
     for: 15s
     steps:
       - partition: {between: [redis1, sentinel1, visits], and: [redis2, redis3, sentinel2, sentinel3]}
         for: 15s
-  - phase: whole again
+  - phase: healed
     for: 20s
 
 invariants:
   - no-lost-write: {writes: visitors, reads: owner}
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
   copied:
-    about: A visit counts when a replica has it, too. Nobody is told of one that is lost.
+    description: A visit is acknowledged only after it is replicated, so no acknowledged visit is lost.
     system: {environment: {COPIES: 1}}
-    fails: []
+    expected: {failures: []}

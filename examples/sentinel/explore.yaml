@@ -1,5 +1,5 @@
 scenario: anything may break
-about: The seed draws what breaks. No visit that was confirmed may be lost.
+description: Random faults are generated from the seed. No acknowledged visit may be lost.
 
 system:
   compose: docker-compose.yml

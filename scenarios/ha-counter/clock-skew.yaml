@@ -1,13 +1,13 @@
 scenario: clock-skew
-about: >
-  The clocks of the leader and of a counter jump by minutes and drift apart. Leases and deadlines use monotonic
-  time, so nothing happens.
+description: >
+  The clocks of the etcd leader and one counter jump by minutes and drift apart. Leases and deadlines use monotonic
+  time, so no request fails.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,23 +15,23 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
   - phase: increments
     for: 12s
     steps:
-      - {at: 2s, clock: {offset: 10m, drift: 500ppm, of: leader}, for: 8s}
-      - {at: 4s, clock: {offset: -5m, of: counter1}, for: 6s}
+      - {at: 2s, clock: {offset: 10m, drift: 500ppm, target: leader}, for: 8s}
+      - {at: 4s, clock: {offset: -5m, target: counter1}, for: 6s}
     expect:
       success: 100%
 
@@ -40,7 +40,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

@@ -1,13 +1,13 @@
 scenario: counter-paused
-about: >
-  A counter stands still for ten seconds, in the middle of an increment, and then continues. If it held the
-  lock, somebody else may have the lock by now.
+description: >
+  A counter instance is paused for 10 s during an increment. If it held the lock, another instance may hold it by the
+  time it resumes.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,12 +15,12 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
   - phase: increments
@@ -33,9 +33,9 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 22s}
 
 variants:
@@ -46,4 +46,4 @@ variants:
     system: {environment: {INCREMENT_MODE: lock}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    fails: [increments-linearizable, increments-add-up]
+    expected: {failures: [counter/linearizable, counter/increments-add-up]}

@@ -1,13 +1,13 @@
 scenario: counter-stopped
-about: >
-  The counters are told to stop, one after the other. Each finishes the requests that it has, so every request
-  is answered.
+description: >
+  Two counter instances are stopped gracefully, one after the other. Each completes its in-flight requests, so no
+  request fails.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,12 +15,12 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
   - phase: increments
@@ -34,7 +34,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

@@ -1,8 +1,8 @@
-# Three counters behind nginx, over three members of etcd.
+# Three counters behind nginx, backed by three etcd members.
 #
-#   client -> nginx:80 -> counter{1,2,3}:8080 -> etcd{0,1,2}:2379, and between those 2380
+#   client -> nginx:80 -> counter{1,2,3}:8080 -> etcd{0,1,2}:2379 (peer port 2380)
 #
-# INCREMENT_MODE  coalesced (the default), cas, lock, lock-early-release: the original, which loses increments
+# INCREMENT_MODE  coalesced (default), cas, lock, or lock-early-release (the original, which loses increments)
 
 x-etcd: &etcd
   image: squall/etcd
@@ -22,7 +22,7 @@ x-counter: &counter
   build:
     context: ../..
     dockerfile: scenarios/ha-counter/images/counter.Dockerfile
-  # As long as the original gives a pod to end.
+  # Matches the original's termination grace period.
   stop_grace_period: 45s
   deploy:
     resources:
@@ -33,7 +33,7 @@ x-etcd-config: &etcd-config
   ETCD_ENDPOINTS: http://etcd0:2379,http://etcd1:2379,http://etcd2:2379
   INCREMENT_MODE: ${INCREMENT_MODE:-coalesced}
   MY_NODE_NAME: compose
-  # What the original reads and writes, for pictures.
+  # Log each read and write, for history diagrams.
   LOG_STEPS: "on"
 
 services:
@@ -92,12 +92,12 @@ services:
     ports:
       - "8080:80"
 
-  # Puts etcd itself to the test; not part of the counter.
+  # Test workload for etcd itself. Not part of the application.
   witness:
-    image: squall/witness
+    image: squall/etcd-workload
     build:
       context: ../..
-      dockerfile: scenarios/ha-counter/images/witness.Dockerfile
+      dockerfile: scenarios/ha-counter/images/etcd-workload.Dockerfile
     container_name: witness
     profiles: [witness]
     environment:

@@ -1,35 +1,35 @@
 scenario: explore-etcd
-about: >
-  Any fault may hit the members of etcd, two at a time, while the witness tests etcd itself. With --explore the
-  seed draws the faults.
+description: >
+  Random faults target the etcd members, up to two at a time, while the `witness` service runs a workload directly
+  against etcd. Use --explore to generate the faults from the seed.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
   profiles: [witness]
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 clients:
-  - {name: alive, get: 'http://witness:8090/healthz', every: 1s}
+  - {name: alive, get: 'http://witness:8090/healthz', think_time: 1s}
 
 phases:
-  - phase: anything
+  - phase: random faults
     for: 30s
     explore:
       services: [etcd*]
-      at_once: 2
-      last: 200ms..8s
+      max_concurrent: 2
+      duration: 200ms..8s
 
-  - phase: it reads everything back
+  - phase: read back
     for: 30s
     steps:
       - {at: 8s, stop: witness}
 
 invariants:
-  - one-leader-a-term
-  - committed-kept
-  - watch-complete
-  - leases-last
-  - etcd-reads
+  - etcd/one-leader-per-term
+  - etcd/durable
+  - etcd/watch-complete
+  - etcd/no-early-expiry
+  - etcd/consistent-reads

@@ -1,46 +1,46 @@
 scenario: explore
-about: >
-  Any fault may hit the members of etcd and the counters, two at a time. Then everything is mended, and the
-  count must be right. With --explore the seed draws the faults.
+description: >
+  Random faults target the etcd members and the counters, up to two at a time. After all faults are healed, the count
+  must be correct. Use --explore to generate the faults from the seed.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 100ms
+    think_time: 100ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
-  - phase: anything
+  - phase: random faults
     for: 20s
     explore:
       services: [etcd*, counter*]
-      at_once: 2
-      last: 200ms..8s
+      max_concurrent: 2
+      duration: 200ms..8s
 
   - phase: quiet
     for: 15s
     load: {increments: off}
 
-  - phase: all well
+  - phase: recovered
     for: 5s
     expect:
       success: 100%
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 25s}
 
 variants:

@@ -1,13 +1,13 @@
 scenario: one-way-partition
-about: >
-  Nobody hears the leader, but it hears everybody: its heartbeats are lost, and the others' votes arrive. Later
-  a follower hears nothing but can still speak. With PreVote it does not unseat the leader.
+description: >
+  The etcd leader's outgoing packets are dropped, while it still receives packets. Later a follower's incoming packets
+  are dropped. With PreVote, that follower does not force a new election.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,23 +15,23 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
   - phase: increments
     for: 18s
     steps:
       - {at: 3s, partition: {from: leader}, for: 5s}
-      - {at: 10s, partition: {towards: follower}, for: 4s}
+      - {at: 10s, partition: {to: follower}, for: 4s}
     expect:
       longest_outage: < 8s
 
@@ -40,7 +40,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

@@ -1,13 +1,13 @@
 scenario: pause-etcd-leader
-about: >
-  The member of etcd that leads stands still for four seconds, while its kernel still acknowledges packets.
-  Another member soon leads, and no acknowledged increment is lost.
+description: >
+  The etcd leader is paused for 4 s, while its kernel still acknowledges packets. Another member is elected, and no
+  acknowledged increment is lost.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,16 +15,16 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
   - phase: increments
@@ -39,7 +39,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

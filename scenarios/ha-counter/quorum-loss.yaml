@@ -1,13 +1,13 @@
 scenario: quorum-loss
-about: >
-  Two of the three members of etcd die, and are back after six seconds. Without a majority nothing can be
-  counted, and no answer may say that it was. /healthz reports the problem, and the counters stay alive.
+description: >
+  Two of the three etcd members are killed and restart after 6 s. Without a quorum, no increment may be acknowledged.
+  /healthz reports the failure, and the counters keep running.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 3
@@ -15,18 +15,18 @@ seed: 3
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
-  - {name: health, get: 'http://localhost:8080/healthz', every: 1s, timeout: 30s}
-  - {name: alive, get: 'http://localhost:8080/livez', every: 1s, timeout: 30s}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: health, get: 'http://localhost:8080/healthz', think_time: 1s, timeout: 30s}
+  - {name: alive, get: 'http://localhost:8080/livez', think_time: 1s, timeout: 30s}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
   - phase: increments
@@ -41,9 +41,9 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}
 
 variants:
@@ -54,4 +54,4 @@ variants:
     system: {environment: {INCREMENT_MODE: lock}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    fails: [increments-linearizable, increments-add-up]
+    expected: {failures: [counter/linearizable, counter/increments-add-up]}

@@ -1,28 +1,27 @@
 scenario: repeated-by-nginx
-about: >
-  The same as counter-killed, with GET instead of POST, as the original's curl and hey send it. nginx may repeat
-  a GET, and does so when the counter behind it dies. Then the increment happens twice, and the client sees that
-  a number was skipped.
+description: >
+  Like counter-killed, but increments use GET, as the original's curl and hey commands do. nginx retries a GET when its
+  upstream is killed, so the increment is applied twice and the client sees a skipped value.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 1
-fails: [increments-linearizable, increments-add-up]
+expected: {failures: [counter/linearizable, counter/increments-add-up]}
 
 clients:
   - name: increments
     get: http://localhost:8080/increment
-    every: 20ms
+    think_time: 20ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
   - phase: increments
@@ -37,5 +36,5 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
+  - counter/linearizable
+  - counter/increments-add-up

@@ -1,8 +1,7 @@
 scenario: restore
-about: >
-  All of etcd is stopped, and begins again with a snapshot from a shared volume. This is the NFS option of the
-  original exercise. Nobody counts while etcd is stopped. The member that leads leaves the snapshot. etcd comes
-  back with empty disks, and the count continues from where it was.
+description: >
+  The NFS option of the original exercise. With the load off, etcd is scaled to zero and the leader saves a snapshot to
+  a shared volume. etcd then restarts with empty disks, restores the snapshot, and the count continues.
 
 system:
   kubernetes: [k8s/etcd-nfs.yaml, k8s/counter.yaml]
@@ -11,17 +10,17 @@ system:
 seed: 1
 
 clients:
-  - {name: static, get: 'http://localhost:30180/static', every: 500ms, backend: $.pod}
+  - {name: static, get: 'http://localhost:30180/static', think_time: 500ms, backend: $.pod}
   - name: increments
     post: http://localhost:30180/increment
-    every: 200ms
+    think_time: 200ms
     users: 3
     timeout: 30s
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:30180/fetch', every: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:30180/fetch', think_time: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
-  - phase: every node hears of the pods
+  - phase: endpoints propagate
     for: 2s
     load: off
 
@@ -37,7 +36,7 @@ phases:
     steps:
       - {at: 2s, scale: {etcd: 0}}
 
-  - phase: etcd comes back with nothing
+  - phase: etcd restarts empty
     for: 40s
     load: off
     steps:
@@ -53,7 +52,7 @@ phases:
     for: 5s
     load: {increments: off}
 
-# Not one-leader-a-term: a group that begins with a snapshot is another group, and begins with term 1.
+# etcd/one-leader-per-term is omitted: a cluster restored from a snapshot is a new cluster and starts at term 1.
 invariants:
-  - increments-linearizable
-  - increments-add-up
+  - counter/linearizable
+  - counter/increments-add-up

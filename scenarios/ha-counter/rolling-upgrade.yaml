@@ -1,7 +1,7 @@
 scenario: rolling-upgrade
-about: >
-  A new image is rolled out while clients count, and rolled back. No request fails, and every increment happens
-  exactly once.
+description: >
+  A new image is rolled out under load and then rolled back. No request fails, and every increment is applied exactly
+  once.
 
 system:
   kubernetes: [k8s/etcd.yaml, k8s/counter.yaml]
@@ -10,17 +10,17 @@ system:
 seed: 1
 
 clients:
-  - {name: static, get: 'http://localhost:30180/static', every: 500ms, backend: $.pod}
+  - {name: static, get: 'http://localhost:30180/static', think_time: 500ms, backend: $.pod}
   - name: increments
     post: http://localhost:30180/increment
-    every: 200ms
+    think_time: 200ms
     users: 3
     timeout: 30s
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:30180/fetch', every: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:30180/fetch', think_time: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
-  - phase: every node hears of the pods
+  - phase: endpoints propagate
     for: 2s
     load: off
 
@@ -43,7 +43,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - no-failed-request

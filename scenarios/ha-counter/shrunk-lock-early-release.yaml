@@ -1,35 +1,35 @@
 # Written by: squall shrink scenarios/ha-counter/steady.yaml --variant lock-early-release --seed 0
-# What fails: increments-linearizable
+# Failed check: counter/linearizable
 # Before: 0 steps, 2 phases, 18s, 7 containers, at most 1243 requests
 # After 76 runs: 0 steps, 1 phase, 2.9s, 6 containers, at most 54 requests
 # Replay: squall run scenarios/ha-counter/shrunk-lock-early-release.yaml
 
 scenario: shrunk-lock-early-release
-about: >
-  The smallest run in which the original loses an increment. There is no fault in it. Two counters read 32
-  within ten milliseconds, and both write 33. Two clients get the answer 33. The README has a picture of it.
+description: >
+  The smallest run in which the original implementation loses an increment. No fault is injected. Two counters read 32
+  within 10 ms and both write 33, so two clients receive 33. See the diagram in the README.
 
 seed: 7
-fails: [increments-linearizable]
+expected: {failures: [counter/linearizable]}
 
 system:
   compose: docker-compose.yml
   environment: {INCREMENT_MODE: lock-early-release}
-  programs: {squall/counter: counter, squall/etcd: etcd, squall/witness: witness}
-  without: etcd1
+  programs: {squall/counter: counter, squall/etcd: etcd, squall/etcd-workload: etcd-workload}
+  exclude: etcd1
 
 network: {latency: 2ms, jitter: 500us}
 
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 400ms
+    think_time: 400ms
     users: 6
     value: {matches: "count value = ([0-9]+)"}
 
   - name: fetches
     get: http://localhost:8080/fetch
-    every: 500ms
+    think_time: 500ms
     value: {matches: "count value = ([0-9]+)"}
 
 phases:
@@ -37,4 +37,4 @@ phases:
     for: 2.9s
 
 invariants:
-  - increments-linearizable
+  - counter/linearizable

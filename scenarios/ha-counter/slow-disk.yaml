@@ -1,13 +1,13 @@
 scenario: slow-disk
-about: >
-  The leader's disk takes 150 ms for every operation, and later a follower's disk does. A majority needs only
-  the two fast members, but every entry must also pass the leader's own disk.
+description: >
+  Every disk operation takes 150 ms, first on the etcd leader and then on a follower. The two fast members form a
+  quorum, but every entry must also be written to the leader's disk.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
@@ -15,23 +15,23 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
   - phase: increments
     for: 15s
     steps:
-      - {at: 3s, disk: {slow: 150ms, of: leader}, for: 5s}
-      - {at: 9s, disk: {slow: 150ms, of: follower}, for: 4s}
+      - {at: 3s, disk: {slow: 150ms, target: leader}, for: 5s}
+      - {at: 9s, disk: {slow: 150ms, target: follower}, for: 4s}
     expect:
       longest_outage: < 4s
 
@@ -40,7 +40,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

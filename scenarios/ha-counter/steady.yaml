@@ -1,13 +1,13 @@
 scenario: steady
-about: >
-  Three counters, three members of etcd, and no fault. Every answer is 200, every instance answers, and the
-  values are consecutive, each of them answered once.
+description: >
+  Three counters and three etcd members, without faults. Every response is 200, every instance serves requests, and the
+  returned values are consecutive and unique.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 0
@@ -15,15 +15,15 @@ seed: 0
 clients:
   - name: increments
     post: http://localhost:8080/increment
-    every: 50ms
+    think_time: 50ms
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
     value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', every: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
 
 phases:
-  # Members of etcd that start in the same moment ask each other first, for up to two seconds.
+  # etcd members that start simultaneously first query each other, for up to 2 s.
   - phase: a leader is elected
     for: 3s
     load: off
@@ -40,9 +40,9 @@ phases:
     load: {increments: off}
 
 invariants:
-  - increments-linearizable
-  - increments-add-up
-  - one-leader-a-term
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}
 
 variants:
@@ -53,4 +53,4 @@ variants:
     system: {environment: {INCREMENT_MODE: lock}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    fails: [increments-linearizable, increments-add-up]
+    expected: {failures: [counter/linearizable, counter/increments-add-up]}

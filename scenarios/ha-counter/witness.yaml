@@ -1,27 +1,27 @@
 scenario: witness
-about: >
-  A test of etcd itself, while its leader dies, loses its power and is cut off. A program writes, reads, watches
-  and holds leases, and logs every answer. The invariants read these lines.
+description: >
+  Tests etcd itself while its leader is killed, loses power, is isolated and is paused. A workload writes, reads,
+  watches and holds leases, and logs every response. The invariants check that log.
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/witness: witness}
+  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
   profiles: [witness]
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 2
 
 clients:
-  - {name: alive, get: 'http://witness:8090/healthz', every: 1s}
+  - {name: alive, get: 'http://witness:8090/healthz', think_time: 1s}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 phases:
-  - phase: everything happens to the leader
+  - phase: leader faults
     for: 30s
     steps:
       - {at: 4s, kill: leader, for: 3s}
@@ -29,15 +29,15 @@ phases:
       - {at: 18s, isolate: leader, for: 5s}
       - {at: 25s, pause: leader, for: 3s}
 
-  # Each new leader gives all leases their whole time again. So it may be only now that one runs out.
-  - phase: it reads everything back
+  # Each new leader resets all lease TTLs, so a lease may not expire until this phase.
+  - phase: read back
     for: 30s
     steps:
       - {at: 10s, stop: witness}
 
 invariants:
-  - one-leader-a-term
-  - committed-kept
-  - watch-complete
-  - leases-last
-  - etcd-reads
+  - etcd/one-leader-per-term
+  - etcd/durable
+  - etcd/watch-complete
+  - etcd/no-early-expiry
+  - etcd/consistent-reads

@@ -1,7 +1,6 @@
 scenario: both
-about: >
-  A database and an instance of the application are down at once. One of each is left, and that is
-  enough.
+description: >
+  One database and one backend are down at the same time. The remaining database and backend serve the load.
 
 system:
   compose: docker-compose.yml
@@ -16,7 +15,7 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
@@ -29,10 +28,10 @@ phases:
         kill: backend2
     expect:
       success: 100%
-      longest_stall: < 2s
+      max_latency: < 2s
       databases: {postgres-slave2: "> 95%"}
 
-  - phase: all well again
+  - phase: recovered
     for: 30s
     steps:
       - start: postgres-slave1
@@ -46,3 +45,5 @@ invariants:
   - every-request-answered
   - no-failed-request
   - recovers: {within: 15s}
+  # nginx skips a failed backend for 10 s (`fail_timeout`), in whole seconds. Round robin is then exact.
+  - balanced-after-recovery: {within: 12s, tolerance: 2%}

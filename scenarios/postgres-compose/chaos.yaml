@@ -1,7 +1,7 @@
 scenario: chaos
-about: >
-  A file of Chaos Mesh slows down the answers of one database, and a document in this file kills one of the two
-  backends. The seed chooses the backend, and its replacement starts at once.
+description: >
+  A Chaos Mesh file delays the responses of one database. Then an inline Chaos Mesh document kills one of the two
+  backends, chosen by the seed. Its replacement starts immediately.
 
 system:
   compose: docker-compose.yml
@@ -16,7 +16,7 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
@@ -28,7 +28,7 @@ phases:
       - {chaos: chaos/slow-database.yaml, for: 10s}
     expect:
       success: 100%
-      # Half of the requests are answered by it, each over several round trips.
+      # The slow database serves half of the requests, each with several round trips.
       latency: {p90: '> 60ms', p99: < 2s}
 
   - phase: one backend is killed and replaced
@@ -48,7 +48,7 @@ phases:
     expect:
       success: ">= 99%"
 
-  - phase: all well again
+  - phase: recovered
     for: 10s
     expect:
       success: 100%

@@ -1,21 +1,21 @@
-# Two instances of an application behind nginx, two independent PostgreSQL servers behind HAProxy.
+# Two backends behind nginx, and two independent PostgreSQL servers behind HAProxy.
 #
 #   client -> nginx:80 -> backend{1,2}:5000 -> haproxy:5432 -> postgres-slave{1,2}:5432
 #
-# VARIANT chooses nginx/VARIANT.conf and haproxy/VARIANT.cfg:
-#   as-published   what the exercise came with
-#   cured          the same with short timeouts (the default)
-#   cured-resolve  the cure that asks again what names mean; nginx needs 1.27.3 for it, Debian has 1.22
+# VARIANT selects nginx/VARIANT.conf and haproxy/VARIANT.cfg:
+#   as-published   the configuration of the original exercise
+#   fixed          short timeouts (default)
+#   fixed-resolve  short timeouts and DNS re-resolution; requires nginx 1.27.3 (Debian has 1.22)
 #
-# HAProxy and nginx resolve the names of their servers once, when they start; hence each depends_on.
+# HAProxy and nginx resolve server names only at startup, hence the depends_on entries.
 
 x-postgres: &postgres
   image: postgres:15
   build: ./postgres
   environment:
     POSTGRES_PASSWORD: postgres
-    # Each request opens a connection of its own; without trust, most of its work would be hashing
-    # the password.
+    # Each request opens a new connection. Without
+    # `trust`, password hashing would dominate its cost.
     POSTGRES_HOST_AUTH_METHOD: trust
   healthcheck:
     test: ["CMD", "pg_isready", "-U", "postgres", "-h", "localhost"]
@@ -56,7 +56,7 @@ services:
     build: ./haproxy
     container_name: haproxy
     volumes:
-      - ./haproxy/${VARIANT:-cured}.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
+      - ./haproxy/${VARIANT:-fixed}.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
     depends_on:
       postgres-slave1:
         condition: service_healthy
@@ -85,7 +85,7 @@ services:
     build: ./nginx
     container_name: nginx
     volumes:
-      - ./nginx/${VARIANT:-cured}.conf:/etc/nginx/nginx.conf:ro
+      - ./nginx/${VARIANT:-fixed}.conf:/etc/nginx/nginx.conf:ro
     depends_on:
       - backend1
       - backend2

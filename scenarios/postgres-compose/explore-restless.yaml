@@ -1,16 +1,15 @@
 scenario: explore-restless
-about: >
-  One fault at a time hits one database or one instance of the application, as in explore.yaml, but the next
-  fault comes only a second after the last. Is one of each always enough? With --explore, some seeds say no: see
-  shrunk-restless.yaml.
+description: >
+  Like explore.yaml, one fault at a time targets a database or a backend, but the cooldown between faults is only 1 s.
+  With --explore, some seeds fail: see shrunk-restless.yaml.
 
-may_fail:
-  share: 20%
-  in: success in "one at a time"
-  because: >
-    After one failure nginx leaves a backend alone for 10 s. If the other one fails in that time, it answers 502 by itself.
-    Far more rarely a backend and a database swap their addresses, as in explore.yaml, and then the other database goes.
-    Or the databases are paused so often that too many requests wait in one until HAProxy's `timeout server`.
+allow_failure:
+  rate: 20%
+  checks: success in "one at a time"
+  reason: >
+    After one failure, nginx skips a backend for 10 s. If the other backend fails during that time, nginx returns 502.
+    Rarely, a backend and a database swap addresses, as in explore.yaml, and then the other database fails. Or the
+    databases are paused so often that too many requests block until HAProxy's `timeout server`.
 
 system:
   compose: docker-compose.yml
@@ -30,7 +29,7 @@ phases:
     explore:
       faults: [kill, stop, pause, power_off, isolate]
       services: [backend*, postgres-slave*]
-      alive: {backend*: 1, postgres-slave*: 1}
-      rest: 1s
+      min_healthy: {backend*: 1, postgres-slave*: 1}
+      cooldown: 1s
     expect:
       success: ">= 95%"

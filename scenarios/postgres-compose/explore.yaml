@@ -1,18 +1,18 @@
 scenario: explore
-about: >
-  Whatever happens to one database or one instance of the application, the others are enough. Nearly every
-  request succeeds, and all of them do once everything is mended. Without --explore there is no fault.
+description: >
+  Random faults target one database or one backend at a time. Nearly all requests succeed during the faults, and all
+  succeed after they are healed. Without --explore, no fault is injected.
 
-may_fail:
-  share: 2%
-  in:
-    - backend backend1 in "all well"
-    - backend backend2 in "all well"
-    - database postgres-slave1 in "all well"
-    - database postgres-slave2 in "all well"
-  because: >
-    A container that starts gets the lowest address that is free. If a database goes down while a backend comes back, or the other way
-    round, they may swap addresses. nginx and HAProxy resolved the names once, so they never find these two again.
+allow_failure:
+  rate: 2%
+  checks:
+    - backend backend1 in "recovered"
+    - backend backend2 in "recovered"
+    - database postgres-slave1 in "recovered"
+    - database postgres-slave2 in "recovered"
+  reason: >
+    A starting container gets the lowest free address. If a database goes down while a backend restarts, or vice versa,
+    they may swap addresses. nginx and HAProxy resolve names only at startup, so they never reach these two again.
 
 system:
   compose: docker-compose.yml
@@ -31,19 +31,19 @@ phases:
     for: 60s
     explore:
       services: [backend*, postgres-slave*]
-      alive: {backend*: 1, postgres-slave*: 1}
-      rest: 12s   # nginx does without a backend for 10 s after a failure: fail_timeout
+      min_healthy: {backend*: 1, postgres-slave*: 1}
+      cooldown: 12s   # longer than nginx's fail_timeout (10 s)
     expect:
       success: ">= 90%"
 
-  - phase: all is mended
+  - phase: recovery
     for: 15s
 
-  - phase: all well
+  - phase: recovered
     for: 15s
     expect:
       success: 100%
-      longest_stall: < 1s
+      max_latency: < 1s
       backends: {backend1: 40%..60%, backend2: 40%..60%}
       databases: {postgres-slave1: 40%..60%, postgres-slave2: 40%..60%}
 

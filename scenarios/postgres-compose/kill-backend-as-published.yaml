@@ -1,8 +1,8 @@
 scenario: kill-backend-as-published
-about: >
-  The original exercise: the load test runs, then rests while somebody kills an instance of the application,
-  then runs again. The first request stalls for about 15 s, because the kernel under nginx sends into silence
-  until it doubts that the neighbour is there. Each later try costs 3 s.
+description: >
+  The original exercise: a backend is killed while the load test is idle, and then the load test resumes. The first
+  request takes about 15 s, because nginx's kernel keeps sending to the stale ARP entry until its probes fail. Each
+  later attempt takes 3 s.
 
 system:
   compose: docker-compose.yml
@@ -12,7 +12,7 @@ system:
 clients:
   - name: load-test
     get: http://localhost:8080/data
-    every: 500ms
+    think_time: 500ms
     timeout: 120s
     backend: $.backend_id
     database: $.postgres_ip
@@ -24,7 +24,7 @@ phases:
       success: 100%
       backends: {backend1: 40%..60%, backend2: 40%..60%}
 
-  - phase: nobody sends; a backend is killed
+  - phase: a backend is killed while idle
     for: 75s
     load: off
     steps:
@@ -35,14 +35,14 @@ phases:
     load: on
     expect:
       success: 100%
-      longest_stall: 14s..16s
+      max_latency: 14s..16s
       only_backends: [backend2]
 
   - phase: the dead address is tried again
     for: 20s
     expect:
       success: 100%
-      longest_stall: 3s..3500ms
+      max_latency: 3s..3500ms
 
   - phase: the backend is back
     for: 20s

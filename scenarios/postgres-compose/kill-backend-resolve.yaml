@@ -1,12 +1,12 @@
 scenario: kill-backend-resolve
-about: >
-  One of the two instances of the application is killed under load and comes back, and nginx resolves the names
-  of its servers every second. A dead container has no name, so nginx stops using it instead of trying it again
-  every 10 s. It uses it again within a second or two of its return.
+description: >
+  One of the two backends is killed under load and restarted. nginx re-resolves its upstream names every second. A
+  killed container has no DNS record, so nginx removes it instead of retrying it every 10 s, and adds it again within 2
+  s of its restart.
 
 system:
   compose: docker-compose.yml
-  environment: {VARIANT: cured-resolve}
+  environment: {VARIANT: fixed-resolve}
   programs: {squall/users-api: users-api}
 
 clients:
@@ -30,7 +30,7 @@ phases:
       - kill: backend1
     expect:
       success: 100%
-      longest_stall: < 500ms
+      max_latency: < 500ms
       backends: {backend2: "> 95%"}
       databases: {postgres-slave1: 40%..60%, postgres-slave2: 40%..60%}
 
@@ -40,7 +40,7 @@ phases:
       - restart: backend1
     expect:
       success: 100%
-      longest_stall: < 1s
+      max_latency: < 1s
       backends: {backend1: 40%..60%, backend2: 40%..60%}
 
 invariants:

@@ -1,7 +1,7 @@
 scenario: kill-backend
-about: >
-  One of the two instances of the application is killed under load and comes back. nginx sends each
-  request that it cannot deliver to the other one.
+description: >
+  One of the two backends is killed under load and restarted. nginx retries each undeliverable request on the other
+  backend.
 
 system:
   compose: docker-compose.yml
@@ -28,7 +28,7 @@ phases:
       - kill: backend1
     expect:
       success: 100%
-      longest_stall: < 2s
+      max_latency: < 2s
       backends: {backend2: "> 95%"}
       databases: {postgres-slave1: 40%..60%, postgres-slave2: 40%..60%}
 
@@ -44,3 +44,5 @@ invariants:
   - every-request-answered
   - no-failed-request
   - recovers: {within: 15s}
+  # nginx skips a failed backend for 10 s (`fail_timeout`), in whole seconds. Round robin is then exact.
+  - balanced-after-recovery: {within: 12s, tolerance: 2%}

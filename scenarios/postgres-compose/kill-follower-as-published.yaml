@@ -1,9 +1,8 @@
 scenario: kill-follower-as-published
-about: >
-  The original exercise: the load test runs while somebody kills a database. HAProxy believes for 10 s that the
-  dead server is alive. A connect to it gets no answer until `timeout connect`, 10 s, is over. Then the next try
-  goes to the other server. Together with the pause of the load test, these are the 11 s between two answers
-  that the exercise shows.
+description: >
+  The original exercise: a database is killed during the load test. HAProxy takes about 10 s to mark it down. A
+  connection attempt blocks for `timeout connect` (10 s) and is then redispatched to the other server. With the load
+  test's pause, this explains the 11 s gap between responses in the exercise.
 
 system:
   compose: docker-compose.yml
@@ -13,7 +12,7 @@ system:
 clients:
   - name: load-test
     get: http://localhost:8080/data
-    every: 500ms
+    think_time: 500ms
     timeout: 120s
     backend: $.backend_id
     database: $.postgres_ip
@@ -31,7 +30,7 @@ phases:
       - kill: postgres-slave2
     expect:
       success: 100%
-      longest_stall: 10s..11s
+      max_latency: 10s..11s
       databases: {postgres-slave1: "> 90%"}
 
   - phase: it is back

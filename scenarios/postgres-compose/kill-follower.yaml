@@ -1,8 +1,7 @@
 scenario: kill-follower
-about: >
-  One of the two databases is killed under load and comes back. HAProxy finds another server for each
-  connection that it cannot make, and shares the work again when the database is back. Only a request
-  that the database is working on when it dies can fail.
+description: >
+  One of the two databases is killed under load and restarted. HAProxy redispatches failed connections to the other
+  server, and balances again after the restart. Only a request in flight on the killed database can fail.
 
 system:
   compose: docker-compose.yml
@@ -29,7 +28,7 @@ phases:
       - kill: postgres-slave2
     expect:
       success: "> 99.5%"
-      longest_stall: < 2s
+      max_latency: < 2s
       databases: {postgres-slave1: "> 95%"}
 
   - phase: both again
@@ -43,3 +42,5 @@ phases:
 invariants:
   - every-request-answered
   - recovers: {within: 5s}
+  # Covers only the backends. The last phase checks the balance of the databases.
+  - balanced-after-recovery: {within: 5s, tolerance: 2%}

@@ -1,7 +1,7 @@
 scenario: loss-25
-about: >
-  25 % of the packets towards one database are lost. TCP hides this, but it costs time: a second for a lost SYN,
-  a fifth of a second for a lost answer, and twice as much for each further loss.
+description: >
+  25% of the packets to one database are lost. TCP retransmits them, which adds 1 s for a lost SYN and 200 ms for a lost
+  segment. The delay doubles with each further loss.
 
 system:
   compose: docker-compose.yml
@@ -16,20 +16,20 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
-      longest_stall: < 100ms
+      max_latency: < 100ms
 
   - phase: 25 % loss towards one database
     for: 30s
     steps:
-      - loss: {towards: postgres-slave2, percent: 25%}
+      - loss: {to: postgres-slave2, percent: 25%}
     expect:
       success: ">= 95%"
 
-  - phase: all well again
+  - phase: recovered
     for: 20s
     steps:
       - heal: all

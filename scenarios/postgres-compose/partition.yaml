@@ -1,8 +1,8 @@
 scenario: partition
-about: >
-  HAProxy and one database cannot reach each other for 10 s. Packets vanish, and nobody gets an error. An open
-  session hangs until `timeout server`, 2 s. A new one goes to the other database after 300 ms, and at once when
-  HAProxy's check has marked the server down.
+description: >
+  HAProxy and one database are partitioned for 10 s: packets are dropped silently. Open sessions block until `timeout
+  server` (2 s). New sessions go to the other database after 300 ms, or immediately once the health check has marked the
+  server down.
 
 system:
   compose: docker-compose.yml
@@ -17,7 +17,7 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
@@ -28,7 +28,7 @@ phases:
       - partition: {between: haproxy, and: postgres-slave2}
     expect:
       success: ">= 99%"
-      longest_stall: < 2s
+      max_latency: < 2s
       databases: {postgres-slave1: "> 90%"}
 
   - phase: healed

@@ -1,7 +1,7 @@
 scenario: pause
-about: >
-  One database stands still for 10 s, like a machine that swaps or a virtual machine that moves. Its kernel
-  still accepts connections, so only a check that speaks PostgreSQL notices.
+description: >
+  One database is paused for 10 s, as during heavy swapping or a VM migration. Its kernel still accepts connections, so
+  only a health check that uses the PostgreSQL protocol detects the pause.
 
 system:
   compose: docker-compose.yml
@@ -16,12 +16,12 @@ clients:
     database: $.postgres_ip
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
 
-  - phase: one database stands still
+  - phase: one database is paused
     for: 10s
     steps:
       - pause: postgres-slave2
@@ -29,7 +29,7 @@ phases:
       success: ">= 90%"
       databases: {postgres-slave1: "> 90%"}
 
-  - phase: it goes on
+  - phase: resumed
     for: 20s
     steps:
       - unpause: postgres-slave2

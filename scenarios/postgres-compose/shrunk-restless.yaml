@@ -1,13 +1,13 @@
-# Made by hand from what `squall shrink scenarios/postgres-compose/explore-restless.yaml --explore` leaves, so that it
-# fails at every seed.
+# Adapted by hand from the output of `squall shrink
+# scenarios/postgres-compose/explore-restless.yaml --explore`, so that it fails with every seed.
 
 scenario: shrunk-restless
-about: >
-  backend2 has no power for less than a second. One request meets it and is answered by backend1, and nginx
-  leaves backend2 alone for 10 s (fail_timeout). backend2 is well again at once. But two seconds later
-  backend1 dies, so nginx has no server left and answers 502.
+description: >
+  backend2 loses power for under a second. One request fails over to backend1, and nginx skips backend2 for 10 s
+  (fail_timeout), although it has recovered. Two seconds later backend1 is killed, so nginx has no live upstream and
+  returns 502.
 
-verdict: failed
+expected: {verdict: failed}
 
 system:
   compose: docker-compose.yml

@@ -1,6 +1,6 @@
 scenario: steady
-about: >
-  Without a fault, requests alternate between the two backends, and their connections between the two databases.
+description: >
+  Without faults, requests alternate between the two backends, and connections alternate between the two databases.
 
 system:
   compose: docker-compose.yml
@@ -19,7 +19,7 @@ phases:
     for: 60s
     expect:
       success: 100%
-      longest_stall: < 100ms
+      max_latency: < 100ms
       backends: {backend1: 45%..55%, backend2: 45%..55%}
       databases: {postgres-slave1: 45%..55%, postgres-slave2: 45%..55%}
 

@@ -1,9 +1,9 @@
 scenario: demo-failover-as-published
-about: >
-  The failover demo as published: members that come back get requests late or never. It passes because it
-  expects what the original exercise showed. Traffic comes late to the restored replica, and never to the
-  restored backend. Each new address of a dead backend costs one request a long wait. After the only backend is
-  deleted, every request is a 502, although the rollout succeeds.
+description: >
+  The failover demo with the published configuration. The scenario passes because it expects the failures that the
+  original exercise showed. The restored replica gets traffic late, and the restored backend gets none. Each dead
+  backend address causes one slow request. After the only backend is deleted, every request returns 502, although the
+  rollout succeeds.
 
 system:
   kubernetes: [k8s/base, k8s/as-published]
@@ -14,13 +14,13 @@ system:
     k3d-registry.localhost:5000/backend: users-api
     k3d-registry.localhost:5000/nginx: nginx
   forward: {8081: svc/nginx:80}
-  # As slow as it was: the phases below stand where CoreDNS has just forgotten, or just not.
+  # Fixed control plane delays: the phases below are timed against the expiry of the CoreDNS cache.
   cluster: {spread: 0%}
 
 clients:
   - name: load-test
     get: http://localhost:8081/users
-    every: 300ms
+    think_time: 300ms
     timeout: 120s
     backend: {header: X-Upstream-Addr}
     database: {log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}
@@ -59,7 +59,7 @@ phases:
     load: off
     steps: [{scale: {postgres-replicas: 2}}]
 
-  # The demo's 12 requests, in two parts: only the survivor at first, then both.
+  # The demo's 12 requests, in two phases: first only the surviving replica serves them, then both.
   - phase: "A.restore, first"
     requests: 3
     load: on
@@ -83,12 +83,12 @@ phases:
     load: on
     expect:
       success: 100%
-      # One request tries the dead address first; all of them end at the survivor.
+      # One request tries the dead address first. The surviving backend serves all of them.
       distinct_backends: 1
       sequence:
-        - {requests: 0..19, stall: < 1s}
-        - {requests: 1, stall: '> 3s'}
-        - {requests: 0..19, stall: < 1s}
+        - {requests: 0..19, latency: < 1s}
+        - {requests: 1, latency: '> 3s'}
+        - {requests: 0..19, latency: < 1s}
 
   - phase: "B.restore, two backends"
     for: 3s
@@ -100,7 +100,7 @@ phases:
     load: on
     expect:
       success: 100%
-      # Never the new one.
+      # The new backend gets no requests.
       distinct_backends: 1
 
   - phase: "C, one backend"
@@ -126,7 +126,7 @@ phases:
     expect:
       sequence:
         - {requests: 0..3, status: 200}
-        - {requests: 1, status: [502, 504], stall: '> 2s'}
+        - {requests: 1, status: [502, 504], latency: '> 2s'}
         - {requests: '>= 1', status: 502}
 
   - phase: "C.restore, rollout status"
@@ -146,6 +146,6 @@ invariants:
 
 variants:
   late:
-    about: With most seeds the restored replica answers one of the first three requests. With this one it comes later.
+    description: With most seeds, the restored replica serves one of the first three requests. With this seed it gets traffic later.
     seed: 1
     phases: {"A.restore, first": {expect: {distinct_databases: 1}}}

@@ -1,10 +1,10 @@
 scenario: demo-failover
-about: >
-  The failover demo with the cure: no request fails while one member of each tier lives. A member that comes
-  back gets requests again. When the only backend is deleted, the errors end as soon as the next one is ready.
+description: >
+  The failover demo with the fixed configuration. No request fails while each tier has a running pod, and restored pods
+  get traffic again. When the only backend is deleted, errors stop as soon as its replacement is ready.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -16,7 +16,7 @@ system:
 clients:
   - name: load-test
     get: http://localhost:8081/users
-    every: 300ms
+    think_time: 300ms
     timeout: 120s
     backend: {header: X-Upstream-Addr}
     database: {log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}
@@ -34,7 +34,7 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 2
       databases: {pg1: 30%..70%, pg2: 30%..70%}
 
@@ -49,7 +49,7 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 2
 
   - phase: "A.restore, two replicas"
@@ -63,7 +63,7 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 2
 
   - phase: "B, one backend"
@@ -77,12 +77,12 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
-      # By now, 10 s after it came back, the second replica is known: 2 s to copy the primary, 5 s of
-      # CoreDNS, 1 s of HAProxy.
+      max_latency: < 1s
+      # HAProxy has discovered the second replica 10 s after its restart: 2 s for
+      # the base backup, 5 s of CoreDNS cache, and 1 s of HAProxy's own cache.
       distinct_databases: 2
 
-  # nginx sends requests to the second backend within 9 s: 2 s to start, 5 s of CoreDNS, 1 s of its own cache.
+  # nginx uses the second backend within 9 s: 2 s of startup, 5 s of CoreDNS cache, 1 s of its own cache.
   - phase: "B.restore, two backends"
     for: 6s
     load: off
@@ -94,7 +94,7 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 2
       databases: {pg1: '> 0%', pg2: '> 0%'}
 
@@ -114,16 +114,16 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
 
   - phase: "C.drop"
     requests: 15
     load: on
     steps: [{delete_pod: backend}]
     expect:
-      # Errors, if any: until the new pod is ready, and known. See C.restore.
+      # Requests may fail until the new pod is ready and in DNS. See C.restore.
       status: [200, 502]
-      longest_stall: < 1s
+      max_latency: < 1s
       values: [3]
 
   - phase: "C.restore, rollout status"
@@ -136,7 +136,7 @@ phases:
     expect:
       success: 100%
       values: [3]
-      longest_stall: < 1s
+      max_latency: < 1s
       sequence:
         - {requests: 12, status: 200}
 

@@ -1,10 +1,10 @@
 scenario: dns-outage
-about: >
-  Nobody gets an answer from the cluster's DNS for 20 s. nginx and HAProxy keep the addresses that they have.
-  The backend resolves its database's name for each request, as most programs do, and only that fails.
+description: >
+  Cluster DNS queries fail for 20 s. nginx and HAProxy keep their cached addresses. The backend resolves the database
+  name for each request, as most programs do, so only its requests fail.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -27,31 +27,31 @@ phases:
     for: 10s
     load: off
 
-  - phase: all well
+  - phase: baseline
     for: 10s
     load: on
     expect:
       success: 100%
 
-  - phase: nginx and HAProxy alone get no answer
+  - phase: DNS fails for nginx and HAProxy
     for: 20s
     steps:
-      - {dns: {answer: error, names: ['*'], of: [nginx, haproxy]}, for: 20s}
+      - {dns: {respond: error, names: ['*'], target: [nginx, haproxy]}, for: 20s}
     expect:
       success: 100%
-      longest_stall: < 1s
+      max_latency: < 1s
 
-  - phase: nobody gets one
+  - phase: DNS fails for the backends too
     for: 20s
     steps:
-      - {dns: {answer: error, names: ['*'], of: [nginx, haproxy, backend]}, for: 20s}
+      - {dns: {respond: error, names: ['*'], target: [nginx, haproxy, backend]}, for: 20s}
     expect:
       success: "< 50%"
 
-  - phase: all well again
+  - phase: recovered
     for: 30s
     expect:
-      # CoreDNS and nginx have to forget what they were told meanwhile.
+      # The cached DNS responses in CoreDNS and nginx must expire first.
       success: ">= 75%"
 
 invariants:

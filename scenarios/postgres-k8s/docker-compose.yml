@@ -1,9 +1,9 @@
-# The system of k8s/ without a cluster: the same images and configurations, under the names that the cluster's DNS
-# gives. Compose has no counterpart to readiness, `preStop` and rollouts.
+# The system in k8s/ for Docker Compose, with the same images, configuration and DNS names. Compose has no
+# equivalent of readiness probes, `preStop` or rollouts.
 #
 #   client -> nginx:80 -> backend-{1,2}:8000 -> haproxy:5432 -> postgres-replica-{1,2}:5432 -> postgres-primary:5432
 #
-# VARIANT  whose nginx.conf and haproxy.cfg: cured (the default), or as-published. The rest is the cure's.
+# VARIANT  selects nginx.conf and haproxy.cfg: fixed (default) or as-published. All other settings are from fixed.
 
 x-postgres: &postgres
   restart: always
@@ -91,7 +91,7 @@ services:
     container_name: haproxy
     restart: always
     volumes:
-      - ./k8s/${VARIANT:-cured}/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
+      - ./k8s/${VARIANT:-fixed}/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
     networks: [pods]
 
   backend-1:
@@ -108,10 +108,10 @@ services:
     container_name: nginx
     restart: always
     volumes:
-      - ./k8s/${VARIANT:-cured}/nginx.conf:/etc/nginx/nginx.conf:ro
-    # As published, it looks up the backends only when it starts.
+      - ./k8s/${VARIANT:-fixed}/nginx.conf:/etc/nginx/nginx.conf:ro
+    # The published configuration resolves the backends only at startup.
     depends_on: [backend-1, backend-2]
-    # The name server of the cluster is Docker's here.
+    # Map the cluster DNS name to Docker's DNS server.
     extra_hosts: ["kube-dns.kube-system.svc.cluster.local:127.0.0.11"]
     networks: [pods]
     ports: ["8081:80"]
@@ -120,7 +120,7 @@ volumes:
   data:
 
 networks:
-  # The cluster's range for pods, which pg_hba.conf admits.
+  # The cluster's pod CIDR, which pg_hba.conf allows.
   pods:
     ipam:
       config:

@@ -1,18 +1,18 @@
 scenario: node-loss
-about: >
-  A machine loses its power and comes back. Its pods are dead, but nobody says so: DNS names them until the
-  cluster gives the node up. nginx and HAProxy notice by themselves, as long as neither of them, nor the last
-  pod of a tier, was on that machine.
+description: >
+  A node loses power and restarts. DNS keeps returning its pods until the cluster marks the node as not ready. nginx and
+  HAProxy detect the failure themselves, provided the node ran neither of them nor the last pod of a tier.
 
-may_fail:
-  share: 1%
-  in: ['success in "one is dead"']
-  because: >
-    The readiness check of the backend that survives asks a replica. If that one dies during the question, the check times out. The
-    backend gives the same answer for a second, so the next probe fails, too. For about 6 s, DNS then names only the dead backend.
+allow_failure:
+  rate: 1%
+  checks: ['success in "one node is down"']
+  reason: >
+    The surviving backend's readiness check queries a replica. If that replica loses power during the query, the check
+    times out. The backend caches the result for 1 s, so the next probe also fails. For about 6 s, DNS then returns only
+    the dead backend.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -32,34 +32,34 @@ clients:
     value: $.users
 
 phases:
-  # There is one nginx, one HAProxy and one primary. Whose node dies is away until its pods are evicted, 5 minutes later. So they
-  # move away first, and one of each pair moves there.
-  - phase: the third machine is empty
+  # nginx, HAProxy and the primary have one pod each, which would be down until eviction, 5 minutes
+  # after a node failure. So first drain node-3, then move one backend and one replica onto it.
+  - phase: drain node-3
     for: 30s
     load: off
     steps:
       - {drain: node-3, for: 30s}
 
-  - phase: one of each pair moves there
+  - phase: move pods to node-3
     for: 30s
     steps:
       - {cordon: [node-1, node-2], for: 20s}
       - delete_pod: [backend-1, postgres-replicas-1]
 
-  - phase: three machines
+  - phase: three nodes
     for: 10s
     load: on
     expect:
       success: 100%
 
-  - phase: one is dead
+  - phase: one node is down
     for: 90s
     steps:
       - power_off: node-3
     expect:
       success: ">= 99%"
-      # What was on its way to the machine when it died waits for nginx (proxy_read_timeout 5s).
-      longest_stall: < 6s
+      # Requests in flight to the node when it fails block until nginx's proxy_read_timeout (5 s).
+      max_latency: < 6s
 
   - phase: it is back
     for: 60s
@@ -71,3 +71,5 @@ phases:
 invariants:
   - every-request-answered
   - recovers: {within: 30s}
+  # The node boots in 30 s plus jitter. Its pod must then become ready, and two DNS caches (5 s and 1 s) must expire.
+  - balanced-after-recovery: {within: 50s, tolerance: 2%}

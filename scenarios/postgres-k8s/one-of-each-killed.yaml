@@ -1,7 +1,7 @@
 scenario: one-of-each-killed
-about: >
-  A replica is killed, and then a backend. Each comes back. It is the system of the cluster on Compose, so that the
-  same scenario runs in the simulation and on Docker.
+description: >
+  A replica and then a backend are killed and restarted. This scenario uses the Compose version of the system, so it
+  runs both in the simulation and on Docker.
 
 system:
   compose: docker-compose.yml
@@ -20,7 +20,7 @@ clients:
     database: $.postgres_ip
 
 phases:
-  # Nobody waits for HAProxy to find the replicas.
+  # No startup dependency waits for HAProxy to discover the replicas.
   - {phase: settle, for: 5s, load: off}
 
   - phase: two of each
@@ -32,11 +32,11 @@ phases:
 
   - phase: one replica
     for: 15s
-    # Not at once, so that no request of the phase before is still on its way.
+    # Delayed, so that no request from the previous phase is still in flight.
     steps: [{at: 500ms, kill: postgres-replica-1}]
     expect:
       success: "> 99%"
-      longest_stall: < 1s
+      max_latency: < 1s
       databases: {postgres-replica-2: "> 95%"}
 
   - phase: one backend
@@ -45,9 +45,9 @@ phases:
       - start: postgres-replica-1
       - {at: 520ms, kill: backend-1}
     expect:
-      # Who waits for the dead backend when its name goes gets a 504: nginx tries no other server then.
+      # A request connecting to the dead backend when its DNS record disappears gets a 504: nginx does not retry it.
       success: "> 98%"
-      longest_stall: < 1s
+      max_latency: < 1s
       backends: {backend-2: "> 95%"}
 
   - phase: two of each again
@@ -61,3 +61,5 @@ phases:
 invariants:
   - every-request-answered
   - recovers: {within: 5s}
+  # nginx re-resolves the backends every second, and skips a failed one for 1 s. Round robin is then exact.
+  - balanced-after-recovery: {within: 5s, tolerance: 2%}

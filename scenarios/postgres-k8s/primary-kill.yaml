@@ -1,10 +1,10 @@
 scenario: primary-kill
-about: >
-  The primary is killed while users are added. It comes back on its own volume, and no acknowledged write is
-  missing, because each was on the disks of the primary and of a replica before the answer.
+description: >
+  The primary is killed during writes and restarts with its volume. No acknowledged write is lost, because each commit
+  is on the disks of the primary and one replica before the response.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -17,12 +17,12 @@ clients:
   - name: writes
     post: http://localhost:8081/users
     body: Dora
-    every: 100ms
+    think_time: 100ms
     timeout: 30s
     backend: $.pod
   - name: reads
     get: http://localhost:8081/users
-    every: 200ms
+    think_time: 200ms
     timeout: 30s
     backend: $.pod
     value: $.users
@@ -41,10 +41,10 @@ phases:
   - phase: the primary is killed
     for: 30s
     steps:
-      # Not at once, so that no write of the phase before is still on its way.
+      # Delayed, so that no write from the previous phase is still in flight.
       - {at: 100ms, kill: postgres-primary}
     expect:
-      # Reads go on; writes fail until it is back.
+      # Reads succeed. Writes fail until the primary is back.
       success: ">= 50%"
 
   - phase: writing again
@@ -52,7 +52,7 @@ phases:
     expect:
       success: 100%
 
-  - phase: what was written
+  - phase: read back
     for: 5s
     load: {writes: off}
 

@@ -1,14 +1,13 @@
 scenario: replica-lag
-about: >
-  The link from the primary to one replica becomes slow. Writes continue, because a commit waits for one replica
-  only, and no request fails. But a client that reads from the late replica does not see every acknowledged
-  write. So `no-lost-write` must not hold here.
+description: >
+  The link from the primary to one replica becomes slow. No request fails, because a commit waits for only one replica.
+  But reads from the lagging replica miss acknowledged writes, so `no-lost-write` is expected to fail.
 
 seed: 1
-verdict: failed
+expected: {verdict: failed}
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -21,12 +20,12 @@ clients:
   - name: writes
     post: http://localhost:8081/users
     body: Dora
-    every: 500ms
+    think_time: 500ms
     timeout: 30s
     backend: $.pod
   - name: reads
     get: http://localhost:8081/users
-    every: 200ms
+    think_time: 200ms
     timeout: 30s
     backend: $.pod
     database: {log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}
@@ -37,20 +36,20 @@ phases:
     for: 10s
     load: off
 
-  - phase: both follow
+  - phase: baseline
     for: 10s
     load: on
     expect:
       success: 100%
 
-  - phase: one is late
+  - phase: one replica lags
     for: 30s
     steps:
       - latency: {delay: 3s, between: postgres-primary, and: postgres-replicas-1}
     expect:
       success: ">= 99%"
 
-  - phase: both follow again
+  - phase: recovered
     for: 20s
     steps:
       - heal: all

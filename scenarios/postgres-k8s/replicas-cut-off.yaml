@@ -1,10 +1,10 @@
 scenario: replicas-cut-off
-about: >
-  Packets between HAProxy and the replicas are lost for ten seconds. Requests fail at once, since the backends are not
-  ready meanwhile, and all is well a few seconds after the packets come through again.
+description: >
+  HAProxy and the replicas are partitioned for 10 s. The backends become unready, so requests fail immediately. The
+  system recovers a few seconds after the partition heals.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -16,7 +16,7 @@ system:
 clients:
   - name: readers
     get: http://localhost:8081/users
-    every: 200ms
+    think_time: 200ms
     timeout: 30s
     database: {log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}
 
@@ -25,7 +25,7 @@ phases:
     for: 16s
     load: off
 
-  - phase: all is well
+  - phase: baseline
     for: 5s
     load: on
     expect:
@@ -37,10 +37,10 @@ phases:
     steps:
       - {partition: {between: haproxy, and: postgres-replicas}, for: 10s}
 
-  - phase: they are back
+  - phase: recovery
     for: 10s
 
-  - phase: all is well again
+  - phase: recovered
     for: 5s
     expect:
       success: 100%

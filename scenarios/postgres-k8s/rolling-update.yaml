@@ -1,10 +1,10 @@
 scenario: rolling-update
-about: >
-  The backend gets a new image, and later a restart, under load. A new pod is ready before an old one goes, and
-  the old one serves until nobody sends it requests. So no request fails.
+description: >
+  The backend is updated to a new image and later restarted, under load. No request fails: each new pod is ready before
+  an old one terminates, and old pods keep serving until they receive no more traffic.
 
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
@@ -40,7 +40,7 @@ phases:
       - set_image: {backend: "k3d-registry.localhost:5000/backend:next"}
     expect:
       success: 100%
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 4
 
   - phase: a restart
@@ -49,7 +49,7 @@ phases:
       - rollout_restart: backend
     expect:
       success: 100%
-      longest_stall: < 1s
+      max_latency: < 1s
       distinct_backends: 4
 
 invariants:

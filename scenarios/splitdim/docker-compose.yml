@@ -1,11 +1,11 @@
-# Two instances of SplitDim over one key-value store, behind nginx.
+# Two SplitDim instances behind nginx, backed by one key-value store.
 #
 #   client -> nginx:80 -> splitdim{1,2}:8080 -> kvstore:8081
 #
-# KVSTORE_MODE         local, kvstore, resilientkvstore, transactionalkvstore (the default)
-# KVSTORE_EQUAL_VALUE  refuse (the default), or accept: the lab's own store, which loses money
-# FRONT                two (the default), or one: nginx knows splitdim1 alone. For the mode local, in which
-#                      each instance has books of its own
+# KVSTORE_MODE         local, kvstore, resilientkvstore, or transactionalkvstore (default)
+# KVSTORE_EQUAL_VALUE  refuse (default), or accept: the behaviour of the course's store, which loses updates
+# FRONT                two (default), or one: nginx proxies only to splitdim1. Use it with the `local` mode,
+#                      in which each instance has its own balances
 
 x-splitdim: &splitdim
   image: squall/splitdim
@@ -15,7 +15,7 @@ x-splitdim: &splitdim
   environment:
     KVSTORE_MODE: ${KVSTORE_MODE:-transactionalkvstore}
     KVSTORE_ADDR: kvstore:8081
-  # As long as the lab gives a transfer to end.
+  # Matches the grace period of the original exercise.
   stop_grace_period: 600s
   deploy:
     resources:

@@ -1,7 +1,7 @@
 scenario: explore
-about: >
-  Any fault may hit the store and the instances, two at a time. Then everything is mended, and the books must be
-  right. With --explore the seed draws the faults.
+description: >
+  Random faults target the store and the instances, up to two at a time. After all faults are healed, the balances must
+  be correct. Use --explore to generate the faults from the seed.
 
 system:
   compose: docker-compose.yml
@@ -14,57 +14,58 @@ clients:
     post: http://localhost:8080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 100ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 100ms
     users: 6
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:8080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:8080/api/clear', every: 1s, keep_body: true}
-  - {name: calls1, get: 'http://splitdim1:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
-  - {name: calls2, get: 'http://splitdim2:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: accounts, get: 'http://localhost:8080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:8080/api/clear', think_time: 1s, keep_body: true}
+  - {name: calls1, get: 'http://splitdim1:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: calls2, get: 'http://splitdim2:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
 
 phases:
-  - phase: anything
+  - phase: random faults
     for: 20s
     explore:
       services: [kvstore, splitdim*]
-      at_once: 2
-      last: 200ms..8s
+      max_concurrent: 2
+      duration: 200ms..8s
 
   - phase: quiet
     for: 35s
     load: {transfers: off}
 
-  - phase: all well
+  - phase: recovered
     for: 5s
     expect:
       success: 100%
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 25s}
   - bounded-retries: {requests: transfers, calls: [calls1, calls2], at_most: 24}
 
 variants:
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
-    may_fail:
-      share: 35%
-      in: [balances-sum-to-zero, acknowledged-exactly-once, unknown-at-most-once, bounded-retries, success in "all well"]
-      because: >
-        A transfer is two puts. A fault between them leaves half of it, and a put whose answer is lost is done twice. `clear` then
-        answers 500. While the store is away, this mode asks again without a pause.
+    allow_failure:
+      rate: 35%
+      checks: [bank/balances-sum-to-zero, bank/acknowledged-exactly-once, bank/indeterminate-at-most-once, bounded-retries, success in "recovered"]
+      reason: >
+        A transfer is two puts. A fault between them leaves it half applied, and a put whose response is lost is applied
+        twice. `clear` then returns 500. While the store is down, this mode retries without backoff.
   resilientkvstore:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
-    may_fail:
-      share: 35%
-      in: [balances-sum-to-zero, acknowledged-exactly-once, refused-not-at-all, unknown-at-most-once, success in "all well"]
-      because: >
-        A transfer is two puts. A fault between them leaves half of it, and a put whose answer is lost is done twice. `clear` then
-        answers 500. This mode gives up at last, and then calls a transfer refused although its put may be done.
+    allow_failure:
+      rate: 35%
+      checks: [bank/balances-sum-to-zero, bank/acknowledged-exactly-once, bank/no-failed-applied, bank/indeterminate-at-most-once, success in "recovered"]
+      reason: >
+        A transfer is two puts. A fault between them leaves it half applied, and a put whose response is lost is applied
+        twice. `clear` then returns 500. After its last retry, this mode reports a transfer as failed although its put
+        may have been applied.
   transactionalkvstore: {}

@@ -1,7 +1,6 @@
 scenario: kubernetes
-about: >
-  The same services in Kubernetes: one of the instances and the store cannot reach each other for eight seconds. No money is
-  lost and none is made, there as on Docker.
+description: >
+  On Kubernetes, one instance is partitioned from the store for 8 s. As on Docker, the balances stay correct.
 
 system:
   kubernetes: [k8s]
@@ -14,13 +13,13 @@ clients:
     post: http://localhost:30080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 50ms
     users: 2
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:30080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:30080/api/clear', every: 1s, keep_body: true}
+  - {name: accounts, get: 'http://localhost:30080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:30080/api/clear', think_time: 1s, keep_body: true}
 
 phases:
   - phase: transfers
@@ -33,9 +32,9 @@ phases:
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 12s}

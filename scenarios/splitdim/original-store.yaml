@@ -1,14 +1,14 @@
 scenario: original-store
-about: >
-  The course's own store answers 200 to a put of an equal value at a stale version. If two clients read the same
-  balance and add the same amount, both are told that it worked, but one amount is lost.
+description: >
+  The course's store accepts a put with a stale version if the value is unchanged. If two clients read the same balance
+  and add the same amount, both get 200, but one update is lost.
 
 system:
   compose: docker-compose.yml
   programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
   environment: {KVSTORE_EQUAL_VALUE: accept}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 4
@@ -18,15 +18,15 @@ clients:
     post: http://localhost:8080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..2, b: 1..2, n: 1..1}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..2, b: 1..2, n: 1..1}
+    distinct: [a, b]
+    think_time: 50ms
     users: 8
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:8080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:8080/api/clear', every: 1s, keep_body: true}
-  - {name: calls1, get: 'http://splitdim1:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
-  - {name: calls2, get: 'http://splitdim2:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: accounts, get: 'http://localhost:8080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:8080/api/clear', think_time: 1s, keep_body: true}
+  - {name: calls1, get: 'http://splitdim1:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: calls2, get: 'http://splitdim2:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
 
 phases:
   - phase: transfers
@@ -37,11 +37,11 @@ phases:
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 12s}
   - bounded-retries: {requests: transfers, calls: [calls1, calls2], at_most: 24}
 
@@ -50,8 +50,8 @@ variants:
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
-    fails: [acknowledged-exactly-once]
+    expected: {failures: [bank/acknowledged-exactly-once]}
   resilientkvstore:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
-    fails: [acknowledged-exactly-once]
+    expected: {failures: [bank/acknowledged-exactly-once]}
   transactionalkvstore: {}

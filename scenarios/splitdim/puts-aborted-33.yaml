@@ -1,13 +1,13 @@
 scenario: puts-aborted-33
-about: >
-  Every third put is answered 500 and not done. This is the course's own fault, written for Istio. The
-  transactional mode sends no puts, so its transactions are aborted in the same way.
+description: >
+  A third of the puts return 500 and are not applied. This is the course's Istio fault. The transactional mode sends no
+  puts, so its transactions are aborted at the same rate.
 
 system:
   compose: docker-compose.yml
   programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 4
@@ -17,24 +17,24 @@ clients:
     post: http://localhost:8080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 50ms
     users: 8
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:8080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:8080/api/clear', every: 1s, keep_body: true}
-  - {name: calls1, get: 'http://splitdim1:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
-  - {name: calls2, get: 'http://splitdim2:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: accounts, get: 'http://localhost:8080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:8080/api/clear', think_time: 1s, keep_body: true}
+  - {name: calls1, get: 'http://splitdim1:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: calls2, get: 'http://splitdim2:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
 
 phases:
-  # Before there is any connection: those that are there already go past a fault of HTTP.
+  # Inject before any connection exists: HTTP faults do not affect established connections.
   - phase: before
     for: 1s
     load: off
     steps:
       - {chaos: faults/kvstore-500.yaml, for: 13s}
-      - {http: {port: 8081, path: /api/transaction, answer: 500, percent: 33%, of: kvstore}, for: 13s}
+      - {http: {port: 8081, path: /api/transaction, respond: 500, percent: 33%, target: kvstore}, for: 13s}
 
   - phase: transfers
     for: 12s
@@ -45,19 +45,19 @@ phases:
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 12s}
   - bounded-retries: {requests: transfers, calls: [calls1, calls2], at_most: 24}
 
 variants:
   local:
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
-    # It asks no store, so what befalls that shows nothing.
-    verdict: unknown
+    # This mode does not use the store, so a fault on the store is inconclusive.
+    expected: {verdict: inconclusive}
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
   resilientkvstore:

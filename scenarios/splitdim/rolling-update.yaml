@@ -1,7 +1,6 @@
 scenario: rolling-update
-about: >
-  A new version of SplitDim is rolled out under load. Then the store's pod is deleted, and comes back with its
-  volume.
+description: >
+  A new SplitDim version is rolled out under load. Then the store's pod is deleted and recreated with its volume.
 
 system:
   kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-transactionalkvstore.yaml]
@@ -14,13 +13,13 @@ clients:
     post: http://localhost:30080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 50ms
     users: 3
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:30080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:30080/api/clear', every: 1s, keep_body: true}
+  - {name: accounts, get: 'http://localhost:30080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:30080/api/clear', think_time: 1s, keep_body: true}
 
 phases:
   - phase: settle
@@ -43,17 +42,17 @@ phases:
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 12s}
 
 variants:
   local:
     system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-local.yaml]}
-    fails: [acknowledged-exactly-once, clear-settles]
+    expected: {failures: [bank/acknowledged-exactly-once, bank/clear-settles]}
   kvstore:
     system: {kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-kvstore.yaml]}
   resilientkvstore:

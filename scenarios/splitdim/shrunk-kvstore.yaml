@@ -1,18 +1,17 @@
 # Written by: squall shrink scenarios/splitdim/explore.yaml --variant kvstore --explore --seed 7
-# What fails: balances-sum-to-zero
+# Failed check: bank/balances-sum-to-zero
 # Before: 12 steps, 3 phases, 60s, 4 containers, at most 1450 requests
 # After 159 runs: 1 step, 2 phases, 1.05s, 4 containers, at most 8 requests
 # Replay: squall run scenarios/splitdim/shrunk-kvstore.yaml
 # Trace when this was written: e63e0bcabf71dc7f
 
 scenario: shrunk-kvstore
-about: >
-  The connections of the store are reset once, while six transfers are on their way. The store has done some of
-  the puts whose answers are lost. The simple mode takes silence for a failure and puts again, on top of its own
-  first put. Every transfer is answered 200, and the books are wrong.
+description: >
+  The store's connections are reset once, with six transfers in flight. Some puts are applied, but their responses are
+  lost. The `kvstore` mode retries them and applies them twice. Every transfer returns 200, and the balances are wrong.
 
 seed: 7
-fails: [balances-sum-to-zero]
+expected: {failures: [bank/balances-sum-to-zero]}
 
 system:
   compose: docker-compose.yml
@@ -25,25 +24,25 @@ clients:
   - name: transfers
     post: http://localhost:8080/api/transfer
     body: "{\"sender\":\"u${a}\",\"receiver\":\"u${b}\",\"amount\":${n}}"
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 1s
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 1s
     users: 6
 
   - name: accounts
     get: http://localhost:8080/api/accounts
-    every: 1s
+    think_time: 1s
     keep_body: true
 
 phases:
-  - phase: anything
+  - phase: random faults
     for: 750ms
     steps:
-      - {at: 50ms, reset: {towards: kvstore}}
+      - {at: 50ms, reset: {to: kvstore}}
 
   - phase: quiet
     for: 300ms
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
+  - bank/balances-sum-to-zero

@@ -1,13 +1,13 @@
 scenario: skewed-clocks
-about: >
-  The clocks of an instance and of the store jump apart, and one runs fast. Nothing in the system may depend on
+description: >
+  The clocks of one instance and the store jump in opposite directions, and one drifts. The system must not depend on
   the wall clock.
 
 system:
   compose: docker-compose.yml
   programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 4
@@ -17,33 +17,33 @@ clients:
     post: http://localhost:8080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 50ms
     users: 8
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:8080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:8080/api/clear', every: 1s, keep_body: true}
-  - {name: calls1, get: 'http://splitdim1:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
-  - {name: calls2, get: 'http://splitdim2:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: accounts, get: 'http://localhost:8080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:8080/api/clear', think_time: 1s, keep_body: true}
+  - {name: calls1, get: 'http://splitdim1:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: calls2, get: 'http://splitdim2:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
 
 phases:
   - phase: transfers
     for: 12s
     steps:
-      - {at: 3s, clock: {offset: 5m, of: splitdim1}, for: 8s}
-      - {at: 5s, clock: {offset: -10m, drift: 500ppm, of: kvstore}, for: 6s}
+      - {at: 3s, clock: {offset: 5m, target: splitdim1}, for: 8s}
+      - {at: 5s, clock: {offset: -10m, drift: 500ppm, target: kvstore}, for: 6s}
 
   - phase: quiet
     for: 20s
     load: {transfers: off}
 
 invariants:
-  - balances-sum-to-zero
-  - acknowledged-exactly-once
-  - refused-not-at-all
-  - unknown-at-most-once
-  - clear-settles
+  - bank/balances-sum-to-zero
+  - bank/acknowledged-exactly-once
+  - bank/no-failed-applied
+  - bank/indeterminate-at-most-once
+  - bank/clear-settles
   - answered-within: {client: transfers, deadline: 12s}
   - bounded-retries: {requests: transfers, calls: [calls1, calls2], at_most: 24}
 

@@ -1,14 +1,14 @@
 scenario: store-missing
-about: >
-  There is no store. A transfer must be refused in time. The simple mode tries as long as it lives, even for
-  clients that left long ago.
+description: >
+  The store is not deployed, so transfers must fail before their deadline. The `kvstore` mode retries indefinitely, even
+  after the client has disconnected.
 
 system:
   compose: docker-compose.yml
   programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
-  without: [kvstore]
+  exclude: [kvstore]
 
-# Between two zones of a provider, so that there is always something on its way.
+# Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
 seed: 4
@@ -18,15 +18,15 @@ clients:
     post: http://localhost:8080/api/transfer
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
-    draw: {a: 1..20, b: 1..20, n: 1..100}
-    differ: [a, b]
-    every: 50ms
+    generate: {a: 1..20, b: 1..20, n: 1..100}
+    distinct: [a, b]
+    think_time: 50ms
     users: 8
     timeout: 30s
-  - {name: accounts, get: 'http://localhost:8080/api/accounts', every: 1s, keep_body: true}
-  - {name: clear, get: 'http://localhost:8080/api/clear', every: 1s, keep_body: true}
-  - {name: calls1, get: 'http://splitdim1:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
-  - {name: calls2, get: 'http://splitdim2:8080/metrics', every: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: accounts, get: 'http://localhost:8080/api/accounts', think_time: 1s, keep_body: true}
+  - {name: clear, get: 'http://localhost:8080/api/clear', think_time: 1s, keep_body: true}
+  - {name: calls1, get: 'http://splitdim1:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
+  - {name: calls2, get: 'http://splitdim2:8080/metrics', think_time: 1s, value: {metric: splitdim_store_calls_total}}
 
 phases:
   - phase: transfers
@@ -45,7 +45,7 @@ variants:
     system: {environment: {KVSTORE_MODE: local, FRONT: one}}
   kvstore:
     system: {environment: {KVSTORE_MODE: kvstore}}
-    fails: [answered-within, bounded-retries]
+    expected: {failures: [answered-within, bounded-retries]}
   resilientkvstore:
     system: {environment: {KVSTORE_MODE: resilientkvstore}}
   transactionalkvstore: {}

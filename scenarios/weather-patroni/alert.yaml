@@ -1,13 +1,13 @@
 scenario: alert
-about: >
-  The leader's agent is stopped, so `pg_down` fires and a message is sent. When the agent is started again, the
-  alert resolves and another message says so.
+description: >
+  The leader's Patroni agent is stopped, so the `pg_down` alert fires and a notification is sent. After the agent
+  restarts, the alert resolves and a second notification is sent.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  up_within: 120s
-  switches: []   # Prometheus and its helpers only watch, and the search for their races would double the time
+  startup_timeout: 120s
+  preemptions: []   # the monitoring stack is not under test, and preempting it would double the run time
 
 network: {latency: 200us, jitter: 50us}
 
@@ -24,22 +24,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -52,7 +52,7 @@ phases:
     expect:
       longest_outage: < 10s
 
-  - phase: all well
+  - phase: recovered
     for: 75s
     expect:
       success: 100%
@@ -61,16 +61,16 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 5s}
-  - alerts: {expect: [{alert: pg_down, phase: fault, fires_within: 60s, resolves_within: 60s}]}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 5s}
+  - postgres/alerts: {expect: [{alert: pg_down, phase: fault, fires_within: 60s, resolves_within: 60s}]}
 
 variants:
   races:
-    system: {switches: null}
+    system: {preemptions: null}

@@ -1,13 +1,13 @@
 scenario: both-down
-about: >
-  Both databases are killed under 100 requests a second. The API answers from its cache or with 503 as long as
-  necessary, and recovers by itself when a database is back. The original died of it: 133 restarts in 36 days.
+description: >
+  Both databases are killed under 100 requests per second. The API serves from its cache or returns 503, and recovers
+  when a database is back. The original API crashed instead: 133 restarts in 36 days.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -24,22 +24,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 10/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -52,7 +52,7 @@ phases:
     expect:
       success: '>= 85%'
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
@@ -61,17 +61,17 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 60s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 60s}
 
 variants:
   degrade: {}
   crash:
     system: {environment: {ON_DATABASE_LOSS: crash}}
-    fails: [never-restarts, 'success in "fault"']
+    expected: {failures: [never-restarts, 'success in "fault"']}

@@ -1,12 +1,12 @@
 scenario: busy
-about: >
-  The leader's processor is 90 % busy and its disk is slow, under load. Nobody notices.
+description: >
+  The leader has 90% CPU load and a slow disk while serving requests. Clients are not affected.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -23,22 +23,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 20/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -47,13 +47,13 @@ phases:
   - phase: fault
     for: 60s
     steps:
-      - {stress: {cpu: 2, load: 45%, of: leader}, for: 60s}
-      - {disk: {slow: 5ms, of: leader}, for: 60s}
+      - {stress: {cpu: 2, load: 45%, target: leader}, for: 60s}
+      - {disk: {slow: 5ms, target: leader}, for: 60s}
     expect:
       success: 100%
       latency: {p99: < 1s}
 
-  - phase: all well
+  - phase: recovered
     for: 30s
     expect:
       success: 100%
@@ -62,23 +62,23 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 2s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 2s}
 
 variants:
   short: {}
-  # The load of the original exercise: 800 requests a second for two minutes.
+  # The load of the original exercise: 800 requests per second for two minutes.
   original-load:
     clients: {reads: {rate: 720/s}, writes: {rate: 80/s}}
     phases:
       fault:
         for: 120s
         steps:
-          - {stress: {cpu: 2, load: 45%, of: leader}, for: 120s}
-          - {disk: {slow: 5ms, of: leader}, for: 120s}
+          - {stress: {cpu: 2, load: 45%, target: leader}, for: 120s}
+          - {disk: {slow: 5ms, target: leader}, for: 120s}

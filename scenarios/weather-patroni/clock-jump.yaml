@@ -1,13 +1,13 @@
 scenario: clock-jump
-about: >
-  The clocks of the leader and of a member of etcd jump by five minutes, and another one runs fast. Leases and
-  deadlines use monotonic time, so nothing happens.
+description: >
+  The clocks of the leader and one etcd member jump by five minutes, and the replica's clock drifts. Leases and
+  deadlines use monotonic time, so there is no failover.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -24,22 +24,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -48,13 +48,13 @@ phases:
   - phase: fault
     for: 50s
     steps:
-      - {clock: {offset: 5m, of: leader}, for: 40s}
-      - {clock: {offset: -5m, of: etcd0}, for: 40s}
-      - {at: 5s, clock: {drift: 1000ppm, of: replica}, for: 30s}
+      - {clock: {offset: 5m, target: leader}, for: 40s}
+      - {clock: {offset: -5m, target: etcd0}, for: 40s}
+      - {at: 5s, clock: {drift: 1000ppm, target: replica}, for: 30s}
     expect:
       success: 100%
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
@@ -63,11 +63,11 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 1s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 1s}

@@ -1,14 +1,14 @@
 scenario: diverged
-about: >
-  The leader is cut off from its replica, so it acknowledges writes that nobody else has. Then its machine loses
-  its power, and the replica leads. The old leader comes back with a log that diverged, and is rewound. If its
-  disk makes the rewind fail, somebody must make the member anew by hand.
+description: >
+  The leader is partitioned from its replica and acknowledges unreplicated writes. It then loses power, and the replica
+  is promoted. The old leader restarts with a diverged WAL and is rewound. If a disk error makes the rewind fail, the
+  member must be reinitialized manually.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -25,22 +25,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -52,7 +52,7 @@ phases:
       - {at: 5s, partition: {between: pg0, and: pg1}, for: 10s}
       - {at: 14s, power_off: leader, for: 50s}
 
-  - phase: all well
+  - phase: recovered
     for: 40s
     expect:
       success: 100%
@@ -61,27 +61,27 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 35s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 35s}
 
 variants:
   rewound: {}
   reinitialised:
-    # In the original exercise pg_rewind failed. So here the old leader's disk refuses to remove files during the rewind.
-    # Somebody makes the member anew and makes it the leader, which only works if that went well. At this seed pg1 leads
-    # first.
+    # In the original exercise pg_rewind failed. Here, file removal fails on the old
+    # leader's disk during the rewind. The member is then reinitialized and promoted, which
+    # succeeds only if the reinitialization did. With this seed, pg1 is the first leader.
     phases:
-      - phase: it comes up
+      - phase: startup
         for: 30s
         load: off
 
-      - phase: calm
+      - phase: baseline
         for: 10s
         load: on
         expect:
@@ -92,15 +92,15 @@ variants:
         steps:
           - {at: 5s, partition: {between: pg0, and: pg1}, for: 10s}
           - {at: 14s, power_off: leader, for: 50s}
-          - {at: 60s, disk: {errors: EIO, operations: [remove], path: /var/lib/postgresql/data/base/*, of: replica}, for: 30s}
+          - {at: 60s, disk: {errors: EIO, operations: [remove], path: /var/lib/postgresql/data/base/*, target: replica}, for: 30s}
 
-      - phase: by hand
+      - phase: manual reinit
         for: 60s
         steps:
-          - {at: 0s, exec: {in: leader, command: [curl, -s, -d, '{"force": true}', 'http://pg1:8008/reinitialize']}}
-          - {at: 30s, exec: {in: leader, command: [curl, -s, -d, '{"candidate": "pg1"}', 'http://localhost:8008/failover']}}
+          - {at: 0s, exec: {target: leader, command: [curl, -s, -d, '{"force": true}', 'http://pg1:8008/reinitialize']}}
+          - {at: 30s, exec: {target: leader, command: [curl, -s, -d, '{"candidate": "pg1"}', 'http://localhost:8008/failover']}}
 
-      - phase: all well
+      - phase: recovered
         for: 20s
         expect:
           success: 100%
@@ -109,4 +109,4 @@ variants:
         for: 15s
         load: off
         steps:
-          - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+          - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}

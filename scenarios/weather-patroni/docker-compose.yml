@@ -1,13 +1,13 @@
-# A weather service on PostgreSQL, which Patroni keeps available over etcd, and which Prometheus watches.
+# A weather API on PostgreSQL, with Patroni and etcd for failover and Prometheus for monitoring.
 #
 #   client -> nginx:80 -> weather{1,2,3}:8080 -> haproxy:5000 (leader), :5001 (replicas) -> pg{0,1}:5432
-#                              pg{0,1}: an agent (REST on 8008) and its PostgreSQL -> etcd{0,1,2}:2379
+#   pg{0,1}: a Patroni agent (REST on 8008) and PostgreSQL -> etcd{0,1,2}:2379
 #   prometheus:9090 scrapes all of them and exporter{0,1}:9187 -> alertmanager:9093 -> telegram:8081
 #
 # Two databases, as in the original exercise; `--profile three` adds pg2 and its exporter.
 #
-# ON_DATABASE_LOSS  degrade (the default), or crash: the original, which dies when there is no database
-# PATRONI_YML       the agents' configuration: patroni.yml (the default), or another file of patroni/
+# ON_DATABASE_LOSS  degrade (default), or crash: the API exits without a database, like the original
+# PATRONI_YML       Patroni configuration file in patroni/ (default: patroni.yml)
 
 x-etcd: &etcd
   image: quay.io/coreos/etcd:v3.4.23
@@ -24,23 +24,23 @@ x-etcd: &etcd
 x-patroni: &patroni
   image: squall/patroni
   build: {context: ../.., dockerfile: scenarios/weather-patroni/images/patroni.Dockerfile}
-  command: [squall-node, patroni, /etc/patroni/patroni.yml]
-  # Somebody must wait for PostgreSQL's processes when they end.
+  command: [squall-service, patroni, /etc/patroni/patroni.yml]
+  # An init process must reap PostgreSQL's orphaned processes.
   init: true
-  # A clean stop writes everything out first.
+  # A clean shutdown needs time to flush all data.
   stop_grace_period: 60s
 
 x-weather: &weather
   image: squall/weather-api
   build: {context: ../.., dockerfile: scenarios/weather-patroni/images/node.Dockerfile}
-  command: [squall-node, weather-api]
+  command: [squall-service, weather-api]
   restart: always
   environment:
     ConnectionStrings__PgConnection: Host=haproxy;Port=5000;Database=weather;Username=weather;Password=weather
     ConnectionStrings__PgReadConnection: Host=haproxy;Port=5001;Database=weather;Username=weather;Password=weather
     ASPNETCORE_URLS: http://+:8080
     ON_DATABASE_LOSS: ${ON_DATABASE_LOSS:-degrade}
-  # What the original's pods may use.
+  # The resource limits of the original's pods.
   deploy:
     resources:
       limits: {cpus: "0.25", memory: 256M}
@@ -48,7 +48,7 @@ x-weather: &weather
 x-exporter: &exporter
   image: prometheuscommunity/postgres-exporter:v0.11.1
   build: {context: ., dockerfile: images/exporter.Dockerfile}
-  # The rules need `pg_up` alone.
+  # The alerting rules need only `pg_up`.
   command: [postgres_exporter, --disable-default-metrics, --disable-settings-metrics, --no-collector.database, --no-collector.bgwriter]
   restart: always
 
@@ -176,19 +176,19 @@ services:
     volumes:
       - ./monitor/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro
 
-  # What would be api.telegram.org.
+  # Stub for api.telegram.org.
   telegram:
     image: squall/telegram
     build: {context: ../.., dockerfile: scenarios/weather-patroni/images/node.Dockerfile}
-    command: [squall-node, telegram]
+    command: [squall-service, telegram]
     container_name: telegram
     ports: ["8081:8081"]
 
-  # Puts the group to the test, past the proxy; not part of the system.
+  # Test workload that writes directly to the members, bypassing HAProxy. Not part of the system.
   witness:
-    image: squall/pg-witness
+    image: squall/postgres-workload
     build: {context: ../.., dockerfile: scenarios/weather-patroni/images/node.Dockerfile}
-    command: [squall-node, pg-witness]
+    command: [squall-service, postgres-workload]
     container_name: witness
     profiles: [witness]
     environment:

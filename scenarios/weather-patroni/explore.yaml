@@ -1,22 +1,22 @@
 scenario: explore
-about: >
-  Any fault may hit the databases and etcd, two at a time. Then everything is mended, and the group must write
-  again. With --explore the seed draws the faults. The file as it stands has Patroni's problem that
-  same-timeline.yaml shows, and a few seeds of a thousand find it. `asynchronous` and `synchronous` do not have
-  it. `whole` also has the proxy and the API, under load.
+description: >
+  Random faults target the databases and etcd, up to two at a time. After all faults are healed, the cluster must accept
+  writes again. Use --explore to generate the faults from the seed. A few seeds in a thousand trigger the Patroni bug in
+  same-timeline.yaml; the variants `asynchronous` and `synchronous` avoid it. `whole` adds the proxy and the API under
+  load.
 
-may_fail:
-  share: 1%
-  in: [one-primary, loss-bounded]
-  because: >
-    Two members may each begin a timeline with the same number. The old leader is then not rewound: see same-timeline.yaml.
+allow_failure:
+  rate: 1%
+  checks: [postgres/one-primary, postgres/bounded-loss]
+  reason: >
+    Two members may each start a timeline with the same ID. The old leader is then not rewound: see same-timeline.yaml.
 
 system:
   compose: docker-compose.yml
   profiles: [witness, three]
-  without: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
+  exclude: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
   environment: {MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}
-  up_within: 120s
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -26,47 +26,47 @@ clients:
   - {name: pulse, get: 'http://localhost:8090/healthz', rate: 1/s, timeout: 5s}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 25s
 
-  - phase: anything
+  - phase: random faults
     for: 90s
     explore:
       services: [pg*, etcd*]
       faults: [kill, stop, power_off, isolate, partition, one_way, loss, latency, reset, stress, disk, clock]
-      at_once: 2
-      last: 1s..40s
+      max_concurrent: 2
+      duration: 1s..40s
 
-  - phase: it mends
+  - phase: recovery
     for: 60s
 
   - phase: read back
     for: 15s
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 130s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 130s}
 
 variants:
   asynchronous:
-    may_fail: {share: 0%}
+    allow_failure: {rate: 0%}
     system: {environment: {PATRONI_YML: unique.yml}}
   synchronous:
-    may_fail: {share: 0%}
+    allow_failure: {rate: 0%}
     system: {environment: {PATRONI_YML: synchronous.yml}}
     invariants:
-      - one-primary
-      - no-fail-back: {within: 60s}
-      - acknowledged-kept
-      - writes-go-on: {within: 130s}
+      - postgres/one-primary
+      - postgres/no-failback: {within: 60s}
+      - postgres/durable
+      - postgres/available: {within: 130s}
   whole:
-    may_fail: {share: 0%}
+    allow_failure: {rate: 0%}
     system:
-      without: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
+      exclude: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
       environment: {PATRONI_YML: unique.yml}
     clients:
       - name: reads
@@ -79,29 +79,29 @@ variants:
         post: http://localhost:8080/Cities
         headers: {content-type: application/json}
         body: '{"name":"${name}"}'
-        draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+        generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
         rate: 2/s
         timeout: 20s
         keep_alive: true
         backend: {header: X-Upstream-Addr}
     phases:
-      - phase: it comes up
+      - phase: startup
         for: 30s
         load: off
 
-      - phase: anything
+      - phase: random faults
         for: 90s
         load: on
         explore:
           services: [pg*, etcd*, haproxy]
           faults: [kill, stop, power_off, isolate, partition, one_way, loss, latency, reset, stress, disk, clock]
-          at_once: 2
-          last: 1s..40s
+          max_concurrent: 2
+          duration: 1s..40s
 
-      - phase: it mends
+      - phase: recovery
         for: 60s
 
-      - phase: all well
+      - phase: recovered
         for: 20s
         expect:
           success: 100%
@@ -110,10 +110,10 @@ variants:
         for: 15s
         load: off
         steps:
-          - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+          - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
     invariants:
-      - one-primary
-      - no-fail-back: {within: 60s}
-      - never-restarts: {of: 'weather*'}
-      - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-      - writes-go-on: {within: 130s}
+      - postgres/one-primary
+      - postgres/no-failback: {within: 60s}
+      - never-restarts: {target: 'weather*'}
+      - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+      - postgres/available: {within: 130s}

@@ -1,16 +1,15 @@
 scenario: failover
-about: >
-  How long nobody can write, over many seeds: the leader is stopped cleanly, killed, loses its power, or is cut
-  off from all others, at a moment that the seed draws. There are only PostgreSQL, the agents and etcd, and a
-  witness that writes twenty times a second. Run it as a sweep: squall sweep
-  scenarios/weather-patroni/failover.yaml --variant kill --explore --seeds 0..500 --figure failover_ms
+description: >
+  Measures write downtime when the leader is stopped, is killed, loses power or is isolated at a random time. Only
+  PostgreSQL, Patroni, etcd and a workload with 20 writes per second run. Use it in a sweep: squall sweep
+  scenarios/weather-patroni/failover.yaml --variant kill --explore --seeds 0..500 --metric failover_ms
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, prometheus, alertmanager, telegram]
+  exclude: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, prometheus, alertmanager, telegram]
   environment: {RATE: '20'}
-  up_within: 120s
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -18,10 +17,10 @@ clients:
   - {name: pulse, get: 'http://localhost:8090/healthz', rate: 1/s, timeout: 5s}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
 
   - phase: fault
@@ -29,19 +28,19 @@ phases:
     explore:
       faults: [stop]
       services: [leader]
-      at_once: 1
-      last: 50s..60s
+      max_concurrent: 1
+      duration: 50s..60s
 
   - phase: read back
     for: 15s
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 35s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 35s}
 
 variants:
   stop: {}

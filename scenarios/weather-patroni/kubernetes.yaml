@@ -1,12 +1,12 @@
 scenario: kubernetes
-about: >
-  On Kubernetes, both databases are scaled away for 40 seconds, under 100 requests a second. The pods of the API
-  survive. Those of the original exercise die again and again (it counted 133 restarts in 36 days).
+description: >
+  On Kubernetes, both databases are scaled to zero for 40 s under 100 requests per second. The API pods keep running. In
+  the `crash` variant they restart repeatedly, as in the original exercise (133 restarts in 36 days).
 
 system:
   kubernetes: [k8s/]
   forward: {8080: svc/nginx:80}
-  up_within: 120s
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -22,17 +22,17 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Hobbiton, Rivendell, Dale]}
+    generate: {name: [Bree, Hobbiton, Rivendell, Dale]}
     rate: 10/s
     timeout: 20s
     keep_alive: true
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 40s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -43,21 +43,21 @@ phases:
     steps:
       - scale: {pg: 0}
 
-  - phase: they are back
+  - phase: recovery
     for: 60s
     steps:
       - scale: {pg: 2}
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
 
 invariants:
-  - never-restarts: {of: 'weather-api*'}
+  - never-restarts: {target: 'weather-api*'}
 
 variants:
   degrade: {}
   crash:
     system: {kubernetes: [k8s/etcd.yaml, k8s/postgres.yaml, k8s/weather.yaml, k8s/crash.yaml]}
-    fails: [never-restarts]
+    expected: {failures: [never-restarts]}

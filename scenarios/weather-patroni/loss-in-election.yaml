@@ -1,13 +1,12 @@
 scenario: loss-in-election
-about: >
-  A part of the packets to and from both members is lost while the leader's agent is stopped. The election must
-  succeed in spite of the loss.
+description: >
+  Both members have packet loss while the leader's Patroni agent is stopped. The election must still succeed.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -24,22 +23,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -48,13 +47,13 @@ phases:
   - phase: fault
     for: 90s
     steps:
-      - {loss: {percent: 25%, of: [pg0, pg1]}, for: 60s}
+      - {loss: {percent: 25%, target: [pg0, pg1]}, for: 60s}
       - {at: 10s, stop: leader, for: 60s}
 
-  - phase: it mends
+  - phase: recovery
     for: 30s
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
@@ -63,13 +62,13 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
 
 variants:
   25-percent: {}
@@ -77,11 +76,11 @@ variants:
     phases:
       fault:
         steps:
-          - {loss: {percent: 50%, of: [pg0, pg1]}, for: 60s}
+          - {loss: {percent: 50%, target: [pg0, pg1]}, for: 60s}
           - {at: 10s, stop: leader, for: 60s}
   75-percent:
     phases:
       fault:
         steps:
-          - {loss: {percent: 75%, of: [pg0, pg1]}, for: 60s}
+          - {loss: {percent: 75%, target: [pg0, pg1]}, for: 60s}
           - {at: 10s, stop: leader, for: 60s}

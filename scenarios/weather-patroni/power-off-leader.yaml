@@ -1,12 +1,12 @@
 scenario: power-off-leader
-about: >
-  The leader's machine loses its power for a minute.
+description: >
+  The leader's host loses power for a minute.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -23,22 +23,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -51,7 +51,7 @@ phases:
     expect:
       longest_outage: < 45s
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
@@ -60,21 +60,21 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 35s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 35s}
 
 variants:
   two: {}
   synchronous:
     system: {profiles: [witness, three], environment: {PATRONI_YML: synchronous.yml, MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}}
     invariants:
-      - one-primary
-      - no-fail-back: {within: 60s}
-      - never-restarts: {of: 'weather*'}
-      - acknowledged-kept
+      - postgres/one-primary
+      - postgres/no-failback: {within: 60s}
+      - never-restarts: {target: 'weather*'}
+      - postgres/durable

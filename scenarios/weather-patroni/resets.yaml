@@ -1,13 +1,13 @@
 scenario: resets
-about: >
-  Every two seconds all connections of the leader are reset, for half a minute: with etcd, with HAProxy,
-  with the replica. The original exercise planned this and never described it.
+description: >
+  For 30 s, the leader's connections to etcd, HAProxy and the replica are reset every 2 s. The original exercise planned
+  this experiment but reported no results.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -24,22 +24,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -66,7 +66,7 @@ phases:
     expect:
       longest_outage: < 15s
 
-  - phase: all well
+  - phase: recovered
     for: 30s
     expect:
       success: 100%
@@ -75,14 +75,14 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 10s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 10s}
 
 variants:
   alone:

@@ -1,31 +1,30 @@
 scenario: same-timeline
-about: >
-  The leader's machine loses its power for a second, and later two members begin timelines with the same number.
-  The leader is back before its key expires, and leads again, on a new timeline of which its replica hears
-  nothing. Then it dies, and the replica begins a timeline with the same number. Nobody sees that the old
-  leader, once it is back, has other rows: this is Patroni's issue 1251. Found by `squall sweep
-  scenarios/weather-patroni/explore.yaml --explore`, in 3 seeds of 1,000.
+description: >
+  Reproduces Patroni issue 1251. The leader loses power for 1 s, restarts before its key expires, and starts a new
+  timeline that its partitioned replica never receives. The leader is then killed, and the replica starts a timeline
+  with the same ID. The old leader rejoins with diverged rows, undetected. Found by `squall sweep
+  scenarios/weather-patroni/explore.yaml --explore` in a few of 1,000 seeds.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
 seed: 1
-fails: [one-primary, loss-bounded]
+expected: {failures: [postgres/one-primary, postgres/bounded-loss]}
 
 clients:
   - {name: pulse, get: 'http://localhost:8090/healthz', rate: 1/s, timeout: 5s}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
 
   - phase: fault
@@ -38,17 +37,16 @@ phases:
   - phase: read back
     for: 15s
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 45s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 45s}
 
 variants:
   patroni: {}
   unique:
     system: {environment: {PATRONI_YML: unique.yml}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,19 +1,19 @@
 # Written by: squall shrink scenarios/weather-patroni/both-down.yaml --variant crash --seed 1
-# What fails: never-restarts
+# Failed check: never-restarts
 # Before: 2 steps, 5 phases, 165s, 11 containers, at most 12002 requests
 # After 13 runs: 1 step, 1 phase, 90s, 11 containers, at most 8101 requests
 # Replay: squall run scenarios/weather-patroni/shrunk-crash.yaml
 # Trace when this was written: ae5982c9ed66d0df
 
 scenario: shrunk-crash
-about: "What is left of both-down (crash) at seed 1: never-restarts does not hold."
+description: "Shrunk from both-down (crash) at seed 1: never-restarts fails."
 seed: 1
-fails: [never-restarts]
+expected: {failures: [never-restarts]}
 
 system:
   compose: docker-compose.yml
   environment: {ON_DATABASE_LOSS: crash}
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
   profiles: witness
 
 network: {jitter: 50us}
@@ -26,7 +26,7 @@ clients:
     keep_alive: true
     backend: {header: x-upstream-addr}
 
-roles: {leader: {of: pg*, last_said: the leader with the lock}, replica: {of: pg*, not: leader}}
+roles: {leader: {among: pg*, last_logged: the leader with the lock}, replica: {among: pg*, not: leader}}
 
 phases:
   - phase: fault
@@ -35,4 +35,4 @@ phases:
       - {at: 5s, kill: [pg0, pg1], for: 40s}
 
 invariants:
-  - never-restarts: {of: [weather*]}
+  - never-restarts: {target: [weather*]}

@@ -1,15 +1,14 @@
 scenario: split
-about: >
-  The network splits in two. Two of the three databases and two members of etcd are on one side, and one of each
-  is on the other. If the leader is in the smaller part, the larger part elects another one. If it is in the
-  larger part, nothing changes.
+description: >
+  The network is partitioned, with two databases and two etcd members on one side and one of each on the other. If the
+  leader is in the minority, the majority elects a new one. Otherwise there is no failover.
 
 system:
   compose: docker-compose.yml
   profiles: [witness, three]
-  without: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
+  exclude: [exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
   environment: {MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}
-  up_within: 120s
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -26,23 +25,23 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
-  third: {of: 'pg*', not: [leader, replica]}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
+  third: {among: 'pg*', not: [leader, replica]}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -53,7 +52,7 @@ phases:
     steps:
       - {at: 5s, partition: {between: [leader, etcd0], and: [replica, third, etcd1, etcd2, haproxy, nginx, weather1, weather2, weather3]}, for: 60s}
 
-  - phase: all well
+  - phase: recovered
     for: 40s
     expect:
       success: 100%
@@ -62,14 +61,14 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 35s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 35s}
 
 variants:
   leader-in-the-minority: {}

@@ -1,12 +1,12 @@
 scenario: steady
-about: >
-  There is no fault. Every request is answered, one member leads, and no alert fires.
+description: >
+  Without faults, every request succeeds, there is one leader, and no alert fires.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  up_within: 120s
-  switches: []   # Prometheus and its helpers only watch, and the search for their races would double the time
+  startup_timeout: 120s
+  preemptions: []   # the monitoring stack is not under test, and preempting it would double the run time
 
 network: {latency: 200us, jitter: 50us}
 
@@ -23,18 +23,18 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 60s
     load: on
     expect:
@@ -44,22 +44,22 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 1s}
-  - alerts
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 1s}
+  - postgres/alerts
 
 variants:
   two: {}
   synchronous:
     system: {profiles: [witness, three], environment: {PATRONI_YML: synchronous.yml, MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}}
     invariants:
-      - one-primary
-      - no-fail-back: {within: 60s}
-      - never-restarts: {of: 'weather*'}
-      - acknowledged-kept
+      - postgres/one-primary
+      - postgres/no-failback: {within: 60s}
+      - never-restarts: {target: 'weather*'}
+      - postgres/durable

@@ -1,12 +1,12 @@
 scenario: switchover
-about: >
-  The replica is asked to lead.
+description: >
+  A planned switchover promotes the replica.
 
 system:
   compose: docker-compose.yml
   profiles: [witness]
-  without: [exporter0, exporter1, prometheus, alertmanager, telegram]
-  up_within: 120s
+  exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
+  startup_timeout: 120s
 
 network: {latency: 200us, jitter: 50us}
 
@@ -23,22 +23,22 @@ clients:
     post: http://localhost:8080/Cities
     headers: {content-type: application/json}
     body: '{"name":"${name}"}'
-    draw: {name: [Bree, Dale, Hobbiton, Rivendell]}
+    generate: {name: [Bree, Dale, Hobbiton, Rivendell]}
     rate: 5/s
     timeout: 20s
     keep_alive: true
     backend: {header: X-Upstream-Addr}
 
 roles:
-  leader: {of: 'pg*', last_said: the leader with the lock}
-  replica: {of: 'pg*', not: leader}
+  leader: {among: 'pg*', last_logged: the leader with the lock}
+  replica: {among: 'pg*', not: leader}
 
 phases:
-  - phase: it comes up
+  - phase: startup
     for: 30s
     load: off
 
-  - phase: calm
+  - phase: baseline
     for: 10s
     load: on
     expect:
@@ -47,11 +47,11 @@ phases:
   - phase: fault
     for: 40s
     steps:
-      - {at: 5s, exec: {in: replica, command: [sh, -c, "curl -s -d '{\"candidate\": \"'$PATRONI_NAME'\"}' http://localhost:8008/failover"]}}
+      - {at: 5s, exec: {target: replica, command: [sh, -c, "curl -s -d '{\"candidate\": \"'$PATRONI_NAME'\"}' http://localhost:8008/failover"]}}
     expect:
       longest_outage: < 10s
 
-  - phase: all well
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
@@ -60,11 +60,11 @@ phases:
     for: 15s
     load: off
     steps:
-      - {at: 0s, exec: {in: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
+      - {at: 0s, exec: {target: witness, command: [curl, -s, -X, POST, 'http://localhost:8090/stop']}}
 
 invariants:
-  - one-primary
-  - no-fail-back: {within: 60s}
-  - never-restarts: {of: 'weather*'}
-  - loss-bounded: {maximum_lag_bytes: 1048576, ttl: 30s}
-  - writes-go-on: {within: 5s}
+  - postgres/one-primary
+  - postgres/no-failback: {within: 60s}
+  - never-restarts: {target: 'weather*'}
+  - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
+  - postgres/available: {within: 5s}

@@ -1,4 +1,5 @@
-//! Tells the program which commit it is built from, for `--version`. Without a repository there is only a number.
+//! Embeds the git commit in `--version`. Outside a git repository, only the version number is
+//! shown.
 
 use std::process::Command;
 

@@ -1,10 +1,10 @@
 scenario: first-try
-about: A stack as its author has it, of whose service nobody says which program plays it.
+description: An unmodified Compose project whose application images have no configured program, so stubs replace them.
 system: {compose: docker-compose.yml}
 clients:
   - {name: reads, get: http://localhost:9999/orders, rate: 20/s, backend: $.backend_id, database: $.postgres_ip, value: $.users}
   - {name: writes, post: http://localhost:9999/orders, rate: 5/s}
 phases:
-  - {phase: nobody waits for the database, for: 2s}
-  - {phase: all, for: 5s, expect: {success: 100%, only_databases: [db]}}
+  - {phase: database startup, for: 2s}
+  - {phase: steady state, for: 5s, expect: {success: 100%, only_databases: [db]}}
 invariants: [no-lost-write, no-repeated-write]

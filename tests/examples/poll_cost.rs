@@ -1,11 +1,11 @@
-//! What one poll of a task costs in our services on a real machine: the CPU time of a service's
-//! thread, user and system, divided by the polls that its runtime counted.
+//! Measures the real cost of one task poll in Squall's services: the user and system CPU time of a
+//! service's thread, divided by its runtime's poll count.
 //!
 //!     cargo run --release -p squall-tests --example poll_cost > /dev/null
 //!
-//! The services write to standard output as they do in production; the figures go to standard error.
-//! They are the reason for a scenario's default of `cpu: {poll: …}`; see docs/src/cpu.md.
-#![allow(clippy::unwrap_used, clippy::disallowed_methods)] // real threads, on purpose
+//! The services log to stdout as in production; the results go to stderr. They justify the default
+//! of the scenario key `cpu: {poll: …}`; see docs/src/cpu.md.
+#![allow(clippy::unwrap_used, clippy::disallowed_methods)] // uses real threads
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,12 +15,12 @@ use std::time::Duration;
 
 use squall_host::launch::{Files, MountedFile};
 use squall_host::net::TcpStream;
-use squall_host::{Host, Launch, Shutdown};
+use squall_host::{Host, ProcessSpec, Shutdown};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::{Builder, RuntimeMetrics};
 use tokio::time::{Instant, sleep};
 
-const LASTS: Duration = Duration::from_secs(5);
+const DURATION: Duration = Duration::from_secs(5);
 const CONNECTIONS: usize = 32;
 
 const NGINX_CONF: &str = "
@@ -35,24 +35,24 @@ http {
     }
 }";
 
-/// A service on a thread and a runtime of its own.
+/// A service running on its own thread and runtime.
 struct Service {
     name: &'static str,
     metrics: RuntimeMetrics,
-    /// Of its thread: nanoseconds on a CPU, first.
+    /// Path of the thread's `schedstat` file, whose first field is CPU time in nanoseconds.
     schedstat: PathBuf,
 }
 
 impl Service {
     fn start(name: &'static str, args: &[&str], env: &[(&str, &str)]) -> Self {
         let conf = MountedFile { shown_as: "nginx.conf".into(), content: NGINX_CONF.into() };
-        let launch = Launch {
+        let launch = ProcessSpec {
             args: args.iter().map(|arg| (*arg).to_owned()).collect(),
             env: env.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
             files: Files::mounted(BTreeMap::from([("/etc/nginx/nginx.conf".to_owned(), conf)])),
-            ..Launch::default()
+            ..ProcessSpec::default()
         };
-        let program = (squall_node::programs()[name].load)(&launch).unwrap();
+        let program = (squall_service::programs()[name].load)(&launch).unwrap();
         let (sender, receiver) = channel();
         std::thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build().unwrap();
@@ -60,7 +60,8 @@ impl Service {
             sender.send((runtime.metrics(), thread)).unwrap();
             let (_running, shutdown) = Shutdown::new();
             runtime.block_on(async {
-                // On a task, as in production, so that the main loop's polls are counted as well.
+                // Spawn the main loop as a task, as in production, so that its polls are counted
+                // too.
                 let main = tokio::spawn(program.start(Host::real(), shutdown));
                 main.await.unwrap().unwrap();
             });
@@ -69,8 +70,8 @@ impl Service {
         Self { name, metrics, schedstat: PathBuf::from("/proc").join(thread).join("schedstat") }
     }
 
-    /// Polls, and nanoseconds of CPU time.
-    fn used(&self) -> (u64, u64) {
+    /// Returns the poll count and the CPU time in nanoseconds.
+    fn usage(&self) -> (u64, u64) {
         let stat = std::fs::read_to_string(&self.schedstat).unwrap();
         let cpu_ns = stat.split(' ').next().unwrap().parse().unwrap();
         (self.metrics.worker_poll_count(0), cpu_ns)
@@ -87,18 +88,18 @@ async fn main() {
     ];
     sleep(Duration::from_secs(1)).await;
     for path in ["/health", "/data"] {
-        let before = services.each_ref().map(Service::used);
+        let before = services.each_ref().map(Service::usage);
         let clients: Vec<_> = (0..CONNECTIONS).map(|_| tokio::spawn(client(path))).collect();
         let mut requests = 0_u64;
         for client in clients {
             requests += client.await.unwrap();
         }
         for (service, before) in services.iter().zip(before) {
-            let after = service.used();
+            let after = service.usage();
             let (polls, cpu_ns) = (after.0 - before.0, after.1 - before.1);
             if polls > requests / 2 {
                 eprintln!(
-                    "GET {path:8} {:10} {:6.2} us a poll, {:5.2} polls and {:6.1} us a request",
+                    "GET {path:8} {:10} {:6.2} us/poll, {:5.2} polls and {:6.1} us per request",
                     service.name,
                     cpu_ns as f64 / polls as f64 / 1e3,
                     polls as f64 / requests as f64,
@@ -109,21 +110,21 @@ async fn main() {
     }
 }
 
-/// Asks through nginx, again and again; how many answers it got.
+/// Sends requests through nginx in a loop and returns the number of responses.
 async fn client(path: &str) -> u64 {
     let nginx = SocketAddr::from(([127, 0, 0, 1], 28080));
     let mut stream = Host::real().net.connect(nginx).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: nginx\r\n\r\n");
     let (begun, mut answers) = (Instant::now(), 0);
-    while begun.elapsed() < LASTS {
+    while begun.elapsed() < DURATION {
         stream.write_all(request.as_bytes()).await.unwrap();
-        read_answer(&mut stream).await;
+        read_response(&mut stream).await;
         answers += 1;
     }
     answers
 }
 
-async fn read_answer(stream: &mut TcpStream) {
+async fn read_response(stream: &mut TcpStream) {
     let mut answer = Vec::new();
     loop {
         assert_ne!(stream.read_buf(&mut answer).await.unwrap(), 0, "closed");

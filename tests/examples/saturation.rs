@@ -1,5 +1,5 @@
-//! The saturation curve of one service: offered load against latency and goodput, beside what
-//! queueing theory says.
+//! Prints the saturation curve of one service: latency and goodput by offered load, compared with
+//! the prediction of queueing theory.
 //!
 //!     cargo run --release -p squall-tests --example saturation
 #![allow(clippy::unwrap_used, missing_docs, unreachable_pub)]
@@ -14,7 +14,7 @@ use squall_fault::cpu::{CpuLoad, CpuModel};
 
 const LOADS: [f64; 12] = [0.1, 0.3, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 1.0, 1.1, 1.25, 1.5];
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// Of the plot, in characters.
+/// Plot width in characters.
 const WIDTH: f64 = 40.0;
 
 fn main() {
@@ -23,13 +23,14 @@ fn main() {
     curve(1, 1);
 }
 
-/// `workers` busy loops beside the service, on one core: each poll takes 1 + `workers` times as long.
+/// Prints one curve. With `workers` busy loops on the service's core, each poll takes 1 + `workers`
+/// times as long.
 fn curve(cores: u32, workers: u32) {
     let service = SERVICE * (1 + workers);
     let capacity = f64::from(cores) / service.as_secs_f64();
     println!(
         "\n{cores} core(s), {workers} stressor(s), {SERVICE:?} for each request: \
-         capacity {capacity:.0}/s; the client gives up after {TIMEOUT:?}\n"
+         capacity {capacity:.0}/s; client timeout {TIMEOUT:?}\n"
     );
     println!("  load  offered/s  wait ms  theory ms    p99 ms  goodput/s");
     for load in LOADS {
@@ -41,7 +42,7 @@ fn curve(cores: u32, workers: u32) {
             requests: 20_000,
             timeout: TIMEOUT,
         });
-        // The stress that service time has grown by is not waiting.
+        // The extra service time caused by stress is not queueing delay.
         let wait = measured.wait.saturating_sub(service - SERVICE);
         let theory = if load < 1.0 {
             format!("{:9.2}", ms(theory(cores, load, service)))

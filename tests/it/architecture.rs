@@ -1,4 +1,4 @@
-//! The crate graph is the architecture (docs, "Architecture"); these are its rules.
+//! Enforces the rules for the crate dependency graph (see "Architecture" in the book).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// `cargo metadata`, of the workspace alone or with all that it depends on.
+/// Runs `cargo metadata` with `extra` arguments and returns its output.
 fn metadata(extra: &[&str]) -> Value {
     let output = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--locked", "--offline"])
@@ -20,8 +20,8 @@ fn metadata(extra: &[&str]) -> Value {
 }
 
 struct Member {
-    folder: String,
-    /// What it is built with; not what it is tested with.
+    directory: String,
+    /// Normal dependencies, excluding dev- and build-dependencies.
     imports: Vec<String>,
 }
 
@@ -31,29 +31,30 @@ fn members() -> BTreeMap<String, Member> {
     let packages = metadata["packages"].as_array().unwrap();
     let member = |package: &Value| {
         let manifest = PathBuf::from(package["manifest_path"].as_str().unwrap());
-        let folder = manifest.parent().unwrap().strip_prefix(&root).unwrap().display().to_string();
+        let directory =
+            manifest.parent().unwrap().strip_prefix(&root).unwrap().display().to_string();
         let dependencies = package["dependencies"].as_array().unwrap();
         let imports = dependencies.iter().filter(|dependency| dependency["kind"].is_null());
         let imports =
             imports.map(|dependency| dependency["name"].as_str().unwrap().to_owned()).collect();
-        (package["name"].as_str().unwrap().to_owned(), Member { folder, imports })
+        (package["name"].as_str().unwrap().to_owned(), Member { directory, imports })
     };
     packages.iter().map(member).collect()
 }
 
-fn is_ours(name: &str) -> bool {
+fn is_workspace_crate(name: &str) -> bool {
     name == "squall" || name.starts_with("squall-")
 }
 
-/// Whether a crate is a part of the service that `member` is, or is a part of, too. Parts are in their service's folder
-/// (`services/doubles/postgres/sql`), and do not import the service itself.
-fn is_part(import: &Member, member: &Member) -> bool {
-    let part: Vec<&str> = import.folder.split('/').collect();
-    part.len() > 3 && member.folder.starts_with(&part[..3].join("/"))
+/// Returns true if `import` is a subcrate of the service that `member` belongs to. Subcrates are in
+/// their service's directory (`services/emulators/postgres/sql`) and do not import the service.
+fn is_subcrate(import: &Member, member: &Member) -> bool {
+    let part: Vec<&str> = import.directory.split('/').collect();
+    part.len() > 3 && member.directory.starts_with(&part[..3].join("/"))
 }
 
 #[test]
-fn services_import_the_host_and_never_the_simulator_nor_each_other() {
+fn services_do_not_depend_on_simulator_or_other_services() {
     let allowed = [
         "squall-host",
         "squall-http1",
@@ -65,24 +66,24 @@ fn services_import_the_host_and_never_the_simulator_nor_each_other() {
     ];
     let members = members();
     for (name, member) in &members {
-        // `squall-turmoil` is not a service: it is for tests that are played by turmoil.
-        let is_service = member.folder.starts_with("services/");
-        if !is_service || ["squall-node", "squall-turmoil"].contains(&name.as_str()) {
+        // `squall-turmoil` is not a service but an adapter for turmoil tests.
+        let is_service = member.directory.starts_with("services/");
+        if !is_service || ["squall-service", "squall-turmoil"].contains(&name.as_str()) {
             continue;
         }
-        for import in member.imports.iter().filter(|import| is_ours(import)) {
+        for import in member.imports.iter().filter(|import| is_workspace_crate(import)) {
             assert!(
-                allowed.contains(&import.as_str()) || is_part(&members[import], member),
-                "{name} imports {import}; services meet on the wire"
+                allowed.contains(&import.as_str()) || is_subcrate(&members[import], member),
+                "{name} imports {import}; services may interact only over the network"
             );
         }
         let turmoil = member.imports.iter().find(|import| import.starts_with("turmoil"));
-        assert_eq!(turmoil, None, "{name}: the simulated network is the engine's");
+        assert_eq!(turmoil, None, "{name}: services must not depend on turmoil");
     }
 }
 
 #[test]
-fn the_simulator_imports_what_its_layer_may() {
+fn simulator_crates_respect_layering() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("squall-fault", &[] as &[&str]),
         ("squall-image", &[]),
@@ -91,16 +92,30 @@ fn the_simulator_imports_what_its_layer_may() {
         ("squall-engine", &["squall-fault", "squall-host"]),
         ("squall-guest", &["squall-fault", "squall-host", "squall-units", "squall-yaml"]),
         ("squall-calibrate", &["squall-engine", "squall-fault", "squall-host"]),
-        ("squall-cluster", &["squall-fault", "squall-host", "squall-record", "squall-yaml"]),
-        ("squall-chaos", &["squall-cluster", "squall-fault", "squall-host", "squall-yaml"]),
-        ("squall-check", &["squall-record", "squall-units", "squall-yaml"]),
-        // Neither the engine nor real programs nor Docker: who only reads scenarios needs none of them.
+        ("squall-container", &["squall-fault", "squall-host", "squall-record", "squall-yaml"]),
         (
-            "squall-story",
+            "squall-compose",
+            &["squall-container", "squall-fault", "squall-host", "squall-record", "squall-yaml"],
+        ),
+        (
+            "squall-kubernetes",
+            &["squall-container", "squall-fault", "squall-host", "squall-record", "squall-yaml"],
+        ),
+        ("squall-chaos", &["squall-fault", "squall-host", "squall-yaml"]),
+        ("squall-check", &["squall-record", "squall-units", "squall-yaml"]),
+        // The invariants of the reference systems. Only `squall` and `squall-cli` import them.
+        ("squall-ha-counter-invariants", &["squall-check", "squall-record", "squall-yaml"]),
+        ("squall-splitdim-invariants", &["squall-check", "squall-record"]),
+        ("squall-weather-patroni-invariants", &["squall-check", "squall-record"]),
+        // Reading scenarios must not require the engine, guest support or Docker.
+        (
+            "squall-scenario",
             &[
                 "squall-chaos",
                 "squall-check",
-                "squall-cluster",
+                "squall-compose",
+                "squall-container",
+                "squall-kubernetes",
                 "squall-fault",
                 "squall-host",
                 "squall-record",
@@ -109,71 +124,75 @@ fn the_simulator_imports_what_its_layer_may() {
             ],
         ),
         (
-            "squall-stage",
+            "squall-runner",
             &[
                 "squall-chaos",
                 "squall-check",
                 "squall-clients",
-                "squall-cluster",
+                "squall-container",
                 "squall-fault",
                 "squall-host",
                 "squall-record",
-                "squall-story",
+                "squall-scenario",
                 "squall-yaml",
             ],
         ),
         (
-            "squall-simulated",
+            "squall-platform-simulated",
             &[
                 "squall-chaos",
-                "squall-cluster",
+                "squall-compose",
+                "squall-container",
+                "squall-kubernetes",
                 "squall-engine",
                 "squall-fault",
                 "squall-guest",
                 "squall-host",
                 "squall-image",
                 "squall-record",
-                "squall-stage",
-                "squall-story",
+                "squall-runner",
+                "squall-scenario",
                 "squall-yaml",
             ],
         ),
         (
-            "squall-real",
+            "squall-platform-common",
             &[
-                "squall-cluster",
+                "squall-container",
                 "squall-fault",
                 "squall-host",
                 "squall-record",
-                "squall-stage",
-                "squall-story",
+                "squall-runner",
+                "squall-scenario",
             ],
         ),
         (
-            "squall-kubernetes",
+            "squall-platform-kubernetes",
             &[
                 "squall-chaos",
-                "squall-cluster",
+                "squall-container",
+                "squall-kubernetes",
                 "squall-fault",
                 "squall-host",
                 "squall-image",
-                "squall-real",
+                "squall-platform-common",
                 "squall-record",
-                "squall-stage",
-                "squall-story",
+                "squall-runner",
+                "squall-scenario",
             ],
         ),
         (
-            "squall-docker",
+            "squall-platform-docker",
             &[
-                "squall-real",
+                "squall-platform-common",
                 "squall-chaos",
-                "squall-cluster",
+                "squall-compose",
+                "squall-container",
                 "squall-fault",
                 "squall-host",
                 "squall-record",
-                "squall-stage",
-                "squall-story",
+                "squall-runner",
+                "squall-scenario",
                 "squall-yaml",
             ],
         ),
@@ -185,41 +204,45 @@ fn the_simulator_imports_what_its_layer_may() {
                 "squall-fault",
                 "squall-host",
                 "squall-record",
-                "squall-stage",
-                "squall-story",
+                "squall-runner",
+                "squall-scenario",
             ],
         ),
         (
             "squall",
             &[
+                "squall-ha-counter-invariants",
+                "squall-splitdim-invariants",
+                "squall-weather-patroni-invariants",
                 "squall-check",
                 "squall-cli",
-                "squall-cluster",
+                "squall-compose",
+                "squall-container",
                 "squall-engine",
                 "squall-explore",
                 "squall-fault",
                 "squall-guest",
                 "squall-host",
-                "squall-node",
+                "squall-service",
                 "squall-record",
                 "squall-report",
-                "squall-simulated",
-                "squall-stage",
-                "squall-story",
+                "squall-platform-simulated",
+                "squall-runner",
+                "squall-scenario",
             ],
         ),
     ]);
     let members = members();
     for (name, member) in &members {
-        // `squall-cli` puts the parts together.
+        // `squall-cli` may depend on every crate.
         let has_rule = allowed.contains_key(name.as_str()) || name == "squall-cli";
         assert!(
-            has_rule || !member.folder.starts_with("sim/"),
-            "{name}: add a row above: what it may import"
+            has_rule || !["sim/", "scenarios/"].iter().any(|top| member.directory.starts_with(top)),
+            "{name}: add its allowed dependencies to the table above"
         );
     }
     for (name, allowed) in allowed {
-        let ours = members[name].imports.iter().filter(|import| is_ours(import));
+        let ours = members[name].imports.iter().filter(|import| is_workspace_crate(import));
         for import in ours {
             assert!(allowed.contains(&import.as_str()), "{name} imports {import}");
         }
@@ -227,27 +250,27 @@ fn the_simulator_imports_what_its_layer_may() {
 }
 
 #[test]
-fn an_example_runs_without_the_simulator() {
+fn examples_do_not_depend_on_simulator() {
     let members = members();
-    let examples = || members.values().filter(|m| m.folder.starts_with("examples/"));
+    let examples = || members.values().filter(|m| m.directory.starts_with("examples/"));
     assert!(examples().next().is_some());
     for example in examples() {
-        let ours = example.imports.iter().filter(|import| is_ours(import));
+        let ours = example.imports.iter().filter(|import| is_workspace_crate(import));
         let allowed = ["squall-clients", "squall-host"];
         let others: Vec<_> = ours.filter(|import| !allowed.contains(&import.as_str())).collect();
-        assert_eq!(others, [""; 0], "{}", example.folder);
+        assert_eq!(others, [""; 0], "{}", example.directory);
     }
 }
 
-/// What is built into a production binary, and into the tests of those who have turmoil.
+/// Checks the transitive dependencies of the production binary and of users' turmoil tests.
 #[test]
-fn production_and_tests_with_turmoil_do_not_link_the_engine() {
+fn service_binary_and_turmoil_adapter_do_not_link_engine() {
     let members = members();
-    let mut reached = vec!["squall-node".to_owned(), "squall-turmoil".to_owned()];
+    let mut reached = vec!["squall-service".to_owned(), "squall-turmoil".to_owned()];
     let mut next = 0;
     while let Some(name) = reached.get(next).cloned() {
         next += 1;
-        for import in members[&name].imports.iter().filter(|import| is_ours(import)) {
+        for import in members[&name].imports.iter().filter(|import| is_workspace_crate(import)) {
             if !reached.contains(import) {
                 reached.push(import.clone());
             }
@@ -258,10 +281,10 @@ fn production_and_tests_with_turmoil_do_not_link_the_engine() {
 }
 
 #[test]
-fn no_container_of_a_lab_runs_as_root() {
+fn reference_system_containers_do_not_run_as_root() {
     let mut files = Vec::new();
-    let labs = squall_tests::root().join("scenarios");
-    walk(&labs, "Dockerfile", &mut files);
+    let systems = squall_tests::root().join("scenarios");
+    walk(&systems, "Dockerfile", &mut files);
     assert!(files.len() > 10, "{files:?}");
     for file in files {
         let text = fs::read_to_string(&file).unwrap();
@@ -272,10 +295,10 @@ fn no_container_of_a_lab_runs_as_root() {
 }
 
 #[test]
-fn every_crate_takes_its_lints_and_edition_from_the_workspace() {
+fn crates_inherit_workspace_lints_and_edition() {
     for (name, member) in members() {
         let manifest =
-            fs::read_to_string(squall_tests::root().join(&member.folder).join("Cargo.toml"))
+            fs::read_to_string(squall_tests::root().join(&member.directory).join("Cargo.toml"))
                 .unwrap();
         for wanted in
             ["[lints]\nworkspace = true", "edition.workspace = true", "license.workspace = true"]
@@ -284,24 +307,24 @@ fn every_crate_takes_its_lints_and_edition_from_the_workspace() {
         }
         let described =
             manifest.lines().any(|line| line.starts_with("description = \"") && line.len() > 20);
-        assert!(described, "{name}: say in `description` what it is for");
+        assert!(described, "{name}: add a `description` to its Cargo.toml");
     }
 }
 
-/// All Rust files of the workspace's members.
+/// Returns all Rust files of the workspace members.
 fn sources() -> Vec<PathBuf> {
     let root = squall_tests::root();
     let mut found = Vec::new();
     for member in members().values() {
-        walk(&root.join(&member.folder), ".rs", &mut found);
+        walk(&root.join(&member.directory), ".rs", &mut found);
     }
-    assert!(found.len() > 50, "the walk finds the sources");
+    assert!(found.len() > 50, "too few source files found");
     found
 }
 
-/// The files below a folder whose names end like this, without those of crates further down.
-fn walk(folder: &Path, end: &str, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap() {
+/// Collects the files under `directory` whose names end with `end`, skipping nested crates.
+fn walk(directory: &Path, end: &str, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             if !path.join("Cargo.toml").exists() {
@@ -313,15 +336,16 @@ fn walk(folder: &Path, end: &str, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// One program for each crate: each of them links all that the crate depends on.
+/// Each crate may have only one integration test binary, because every such binary links all of the
+/// crate's dependencies.
 #[test]
-fn tests_of_a_crate_are_one_program() {
+fn each_crate_has_at_most_one_integration_test_binary() {
     for package in metadata(&["--no-deps"])["packages"].as_array().unwrap() {
         let targets = package["targets"].as_array().unwrap().iter();
         let tests = targets.filter(|target| target["kind"][0] == "test");
         let names: Vec<&str> = tests
             .map(|test| test["name"].as_str().unwrap())
-            // It forks, which libtest's threads forbid.
+            // This test binary forks, which is unsafe with libtest's threads.
             .filter(|name| *name != "isolated")
             .collect();
         assert!(
@@ -332,19 +356,19 @@ fn tests_of_a_crate_are_one_program() {
     }
 }
 
-/// As `cargo machete` does, with nothing to install.
+/// Equivalent to `cargo machete`, without having to install it.
 #[test]
 fn every_dependency_is_used() {
     let mut unused = Vec::new();
     for package in metadata(&["--no-deps"])["packages"].as_array().unwrap() {
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
-        let folder = manifest.parent().unwrap();
+        let directory = manifest.parent().unwrap();
         let mut files = Vec::new();
-        walk(folder, ".rs", &mut files);
+        walk(directory, ".rs", &mut files);
         let is_test = |path: &PathBuf| {
-            let path = path.strip_prefix(folder).unwrap();
-            let folders = ["tests", "it", "benches", "examples"];
-            folders.iter().any(|folder| path.starts_with(folder))
+            let path = path.strip_prefix(directory).unwrap();
+            let directories = ["tests", "it", "benches", "examples"];
+            directories.iter().any(|directory| path.starts_with(directory))
         };
         let (tests, shipped): (Vec<_>, Vec<_>) = files.into_iter().partition(is_test);
         let (tests, shipped) = (words(&tests), words(&shipped));
@@ -355,19 +379,19 @@ fn every_dependency_is_used() {
             let word = name.replace('-', "_");
             let is_of_tests = dependency["kind"] == "dev";
             let is_used = shipped.contains(&word) || is_of_tests && tests.contains(&word);
-            if !is_used && !is_excused(&manifest, name) {
+            if !is_used && !is_exempt(&manifest, name) {
                 unused.push(format!("{}: {name}", package["name"]));
             }
         }
     }
     assert!(
         unused.is_empty(),
-        "remove them, make them dev-dependencies, or write `# Unused; why it is here` above:\n{}",
+        "unused dependencies; remove them, move them to dev-dependencies, or add `# Unused; REASON` above:\n{}",
         unused.join("\n")
     );
 }
 
-/// All words of the code in these files and in those that they include by `#[path]` from elsewhere.
+/// Returns all words outside comments in `files` and in the files that they include with `#[path]`.
 pub(crate) fn words(files: &[PathBuf]) -> BTreeSet<String> {
     let mut files = files.to_vec();
     let mut words = BTreeSet::new();
@@ -392,8 +416,8 @@ pub(crate) fn words(files: &[PathBuf]) -> BTreeSet<String> {
     words
 }
 
-/// Whether a comment above a dependency, or above its section, says why it is there.
-fn is_excused(manifest: &str, name: &str) -> bool {
+/// Returns true if an `# Unused` comment precedes the dependency or its section header.
+fn is_exempt(manifest: &str, name: &str) -> bool {
     let lines: Vec<&str> = manifest.lines().collect();
     let is_it = |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(" ="));
     let at = lines.iter().position(is_it).unwrap();
@@ -402,21 +426,41 @@ fn is_excused(manifest: &str, name: &str) -> bool {
 }
 
 #[test]
-fn every_module_says_what_it_is_for() {
+fn every_module_has_a_doc_comment() {
     for path in sources() {
         if path.ends_with("tests.rs") {
-            continue; // the tests of the module that it belongs to
+            continue; // unit tests of the parent module
         }
         let text = fs::read_to_string(&path).unwrap();
-        assert!(text.starts_with("//! "), "{}: open with `//!`: what it is for", path.display());
+        assert!(text.starts_with("//! "), "{}: add a `//!` module comment", path.display());
+    }
+}
+
+/// The workspace denies the `unsafe_code` lint, so this test only has to find the attributes that
+/// override it.
+#[test]
+fn unsafe_code_is_allowed_only_in_one_sys_module_per_crate() {
+    let lint = concat!("unsafe", "_code"); // split, so that this file does not match
+    let root = squall_tests::root();
+    let manifest = fs::read_to_string(root.join("Cargo.toml")).unwrap();
+    assert!(manifest.contains(&format!("\n{lint} = \"deny\"")));
+    for (name, member) in members() {
+        let mut files = Vec::new();
+        walk(&root.join(&member.directory), ".rs", &mut files);
+        files.retain(|file| words(std::slice::from_ref(file)).contains(lint));
+        assert!(
+            files.len() <= 1 && files.iter().all(|file| file.ends_with("sys.rs")),
+            "{name}: move unsafe code into one `sys` module: {files:?}"
+        );
     }
 }
 
 #[test]
-fn no_module_keeps_a_mutable_global() {
-    // The boundary to libc looks its functions up once; the panic hook is installed once; a name for
-    // an in-memory database must differ from every other in the process and is never shown.
-    let allowed = ["sim/engine/src/boundary.rs", "sim/engine/src/broken.rs"];
+fn no_module_has_mutable_globals() {
+    // Exceptions: the libc interposer resolves its symbols once, and the panic hook is installed
+    // once. Others, such as the counter for unique in-memory database names, are marked at their
+    // definition.
+    let allowed = ["sim/engine/src/interpose/sys.rs", "sim/engine/src/failure.rs"];
     for path in sources() {
         let shown = path.strip_prefix(squall_tests::root()).unwrap().display().to_string();
         if allowed.contains(&shown.as_str()) || !shown.contains("/src/") {
@@ -429,10 +473,10 @@ fn no_module_keeps_a_mutable_global() {
                 ["Mutex", "RwLock", "Atomic", "OnceLock", "LazyLock", "OnceCell", "static mut"]
                     .iter()
                     .any(|kind| line.contains(kind));
-            let is_excused = line.contains("// process-wide:");
+            let is_exempt = line.contains("// process-wide:");
             assert!(
-                !(is_static && is_mutable) || is_excused,
-                "{shown}:{}: a global that one run leaves to the next; if it can never show, say why \
+                !(is_static && is_mutable) || is_exempt,
+                "{shown}:{}: a mutable global leaks state between runs; if no run can observe it, explain why \
                  with `// process-wide: …`",
                 index + 1
             );
@@ -441,7 +485,7 @@ fn no_module_keeps_a_mutable_global() {
 }
 
 #[test]
-fn dependencies_come_from_one_registry_under_known_licences() {
+fn dependencies_are_from_registry_with_allowed_licences() {
     const LICENCES: [&str; 11] = [
         "MIT",
         "Apache-2.0",
@@ -466,11 +510,11 @@ fn dependencies_come_from_one_registry_under_known_licences() {
         let source = package["source"].as_str().unwrap_or_default();
         assert!(source.starts_with("registry+"), "{name} comes from {source}");
         let licence = package["license"].as_str().unwrap_or_default().replace('/', " OR ");
-        // One alternative of the expression must be known in all of its parts.
+        // At least one `OR` alternative must consist only of allowed licences.
         let is_known = licence.split(" OR ").any(|alternative| {
             let parts = alternative.split(" AND ").map(|part| part.trim_matches(['(', ')', ' ']));
             parts.into_iter().all(|part| LICENCES.contains(&part))
         });
-        assert!(is_known, "{name} is licensed `{licence}`");
+        assert!(is_known, "{name} has the disallowed licence `{licence}`");
     }
 }

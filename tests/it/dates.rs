@@ -1,7 +1,7 @@
-//! Every service's `Date` header shows its own host's clock, whoever answered on the same thread
-//! before.
+//! Each service's `Date` header uses its own host's clock.
 //!
-//! hyper's own header comes from a cache for each thread, and one thread runs every host.
+//! hyper caches the header per thread, and all hosts run on one thread, so hyper's default could
+//! return another host's time.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use squall_engine::{Config, Control, HostId, HostSpec, run};
 use squall_fault::clock::ClockSkew;
 use squall_host::launch::{Files, MountedFile};
-use squall_host::{Host, Launch};
+use squall_host::{Host, ProcessSpec};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
@@ -29,15 +29,15 @@ fn start(control: &Control, host: HostId, program: &str) {
         content: "events {} http { server { listen 5000; return 200 yes; } }".into(),
     };
     let urls = |flag| format!("--{flag}-client-urls=http://0.0.0.0:{PORT}");
-    let launch = Launch {
+    let launch = ProcessSpec {
         args: match program {
             "etcd" => vec![urls("listen"), urls("advertise")],
             _ => Vec::new(),
         },
         files: Files::mounted(BTreeMap::from([("/etc/nginx/nginx.conf".to_owned(), conf)])),
-        ..Launch::default()
+        ..ProcessSpec::default()
     };
-    let loaded = (squall_node::programs()[program].load)(&launch).unwrap();
+    let loaded = (squall_service::programs()[program].load)(&launch).unwrap();
     control.start(host, move |host, shutdown| loaded.start(host, shutdown));
 }
 
@@ -53,7 +53,8 @@ async fn date(host: &Host, server: SocketAddr) -> String {
     dates[0]["date: ".len()..].to_owned()
 }
 
-/// What the same program says on a host whose clock is right and on one that is a day behind, in turn.
+/// Returns the `Date` headers of `program` on a host with a correct clock, on a host that is one
+/// day behind, and on the first host again.
 fn dates(program: &'static str) -> Vec<String> {
     let outcome = run(Config::default(), async move |control: Control| {
         let (right, right_address) = host(&control, 1);
@@ -69,7 +70,7 @@ fn dates(program: &'static str) -> Vec<String> {
                 Ok(())
             })
         });
-        let asking = control.run_beside(client, move |host| {
+        let asking = control.exec(client, move |host| {
             Box::pin(async move {
                 sleep(Duration::from_secs(10)).await;
                 let mut dates = Vec::new();
@@ -85,7 +86,7 @@ fn dates(program: &'static str) -> Vec<String> {
 }
 
 #[test]
-fn a_date_is_that_of_the_host_that_answers() {
+fn date_header_uses_clock_of_responding_host() {
     let expected = [
         "Wed, 01 Jan 2025 00:00:10 GMT",
         "Tue, 31 Dec 2024 00:00:10 GMT",

@@ -1,19 +1,19 @@
-//! What a story asks of a cluster is checked before anything runs, and stays what it asks for.
+//! Kubernetes steps are validated before a run and have the expected effect.
 
 use squall_record::State;
-use squall_story::file::Scenario;
-use squall_tests::{plan_of, play, root};
+use squall_scenario::file::Scenario;
+use squall_tests::{plan_scenario, root, run_seed};
 
 const SYSTEM: &str = "\
 system:
-  kubernetes: [k8s/base, k8s/cured]
+  kubernetes: [k8s/base, k8s/fixed]
   programs:
     k3d-registry.localhost:5000/postgres-*: postgres
     k3d-registry.localhost:5000/haproxy: haproxy
     k3d-registry.localhost:5000/backend: users-api
     k3d-registry.localhost:5000/nginx: nginx
   forward: {8081: svc/nginx:80}
-clients: [{name: load, get: 'http://localhost:8081/users', every: 300ms, value: $.users}]
+clients: [{name: load, get: 'http://localhost:8081/users', think_time: 300ms, value: $.users}]
 ";
 
 fn scenario(system: &str, phases: &str) -> Scenario {
@@ -21,15 +21,15 @@ fn scenario(system: &str, phases: &str) -> Scenario {
     Scenario::read("x.yaml".into(), &text).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// Everything that is wrong with a story, without its file.
-fn complaints(system: &str, phases: &str, folder: &str) -> Vec<String> {
-    let folder = root().join("scenarios").join(folder);
-    let problems = plan_of(scenario(system, phases), &folder).unwrap_err();
+/// Returns the validation error messages of a scenario, without their locations.
+fn validation_errors(system: &str, phases: &str, directory: &str) -> Vec<String> {
+    let directory = root().join("scenarios").join(directory);
+    let problems = plan_scenario(scenario(system, phases), &directory).unwrap_err();
     problems.0.iter().map(|problem| problem.message.clone()).collect()
 }
 
 #[test]
-fn names_of_a_cluster_are_looked_up() {
+fn unknown_workload_and_node_names_are_rejected() {
     let phases = "phases:
   - phase: a
     for: 10s
@@ -42,11 +42,11 @@ fn names_of_a_cluster_are_looked_up() {
   - {phase: b, wait: {rollout: web, within: 5s}}
 ";
     assert_eq!(
-        complaints(SYSTEM, phases, "postgres-k8s"),
+        validation_errors(SYSTEM, phases, "postgres-k8s"),
         [
             "no workload `bakend` in the system",
-            "`backend` has no power of its own: it is not a node",
-            "no node `agent-9` in the cluster",
+            "`backend` is not a node; only nodes can be powered off or on",
+            "unknown node `agent-9` in the cluster",
             "no workload `bakend` in the system",
             "no workload `nginx-1` in the system",
             "no workload `web` in the system",
@@ -55,7 +55,7 @@ fn names_of_a_cluster_are_looked_up() {
 }
 
 #[test]
-fn compose_has_no_kubectl() {
+fn kubernetes_steps_are_rejected_for_compose() {
     let system = "\
 system: {compose: docker-compose.yml, programs: {squall/users-api: users-api}}
 clients: [{name: load, get: 'http://localhost:8080/data', rate: 1/s}]
@@ -65,16 +65,16 @@ clients: [{name: load, get: 'http://localhost:8080/data', rate: 1/s}]
   - {phase: b, wait: {rollout: backend1, within: 5s}}
 ";
     assert_eq!(
-        complaints(system, phases, "postgres-compose"),
+        validation_errors(system, phases, "postgres-compose"),
         [
-            "`kubectl delete pod backend1` in a system of Compose",
-            "`wait: {rollout: …}` in a system of Compose",
+            "`kubectl delete pod backend1` is not available in a Compose system",
+            "`wait: {rollout: …}` is not available in a Compose system",
         ]
     );
 }
 
 #[test]
-fn a_rollout_ends_with_new_pods_and_a_drain_with_none_on_the_node() {
+fn rollout_replaces_pods_and_drain_empties_node() {
     let phases = "phases:
   - {phase: settle, for: 15s, load: off}
   - phase: another image
@@ -82,13 +82,13 @@ fn a_rollout_ends_with_new_pods_and_a_drain_with_none_on_the_node() {
     steps: [{set_image: {backend: 'k3d-registry.localhost:5000/backend:next'}}]
   - {phase: no node, for: 60s, steps: [{drain: agent-1}]}
 ";
-    let folder = root().join("scenarios/postgres-k8s");
-    let plan = plan_of(scenario(SYSTEM, phases), &folder);
+    let directory = root().join("scenarios/postgres-k8s");
+    let plan = plan_scenario(scenario(SYSTEM, phases), &directory);
     let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
-    let record = play(&plan, 1).unwrap();
+    let record = run_seed(&plan, 1).unwrap();
     let rollout = &record.summary.phases[1].expectations[0];
-    assert_eq!((rollout.what.as_str(), rollout.holds), ("rollout of backend", Some(true)));
-    // What the record's changes come to: the pods that there are at the end.
+    assert_eq!((rollout.what.as_str(), rollout.passed), ("rollout of backend", Some(true)));
+    // Replay the recorded state changes to get the final set of pods.
     let mut pods = std::collections::BTreeMap::new();
     let mut revisions = std::collections::BTreeSet::new();
     for change in &record.changes {

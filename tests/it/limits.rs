@@ -1,4 +1,4 @@
-//! The page "What a run can't show" is made of what each crate says about itself, under `# Simplified` in its `lib.rs`.
+//! Generates the book's limitations page from the `# Simplified` section in each crate's `lib.rs`.
 
 use std::fs;
 
@@ -7,33 +7,36 @@ use squall_tests::root;
 const PAGE: &str = "docs/src/limits.md";
 
 const HEAD: &str = "\
-# What a run can't show
+# Limitations
 
-Squall plays your system, and a play leaves things out. If your question is about one of these, a run that passes does
-not answer it. This page is made of what each part of the code says about itself.
+A simulation simplifies the real system. A passing run does not verify the behaviours listed here. This page is
+generated from the documentation of each crate.
 
-A run's report also names every setting of *your* files that it accepted and did not play. `squall check FILE` does so
-without a run. [What the doubles do](doubles.md) has the details of each program, and what it refuses.
+The report of a run also lists every setting in your files that was accepted but ignored. `squall validate FILE` prints
+the same list without a run. [Emulators](emulators.md) describes each emulator and the settings that it rejects.
 ";
 
-/// Who plays what, in the order of the page.
-const PARTS: [(&str, &str); 11] = [
-    ("sim/engine", "Machines and network"),
+/// Crate directories and their headings, in page order.
+const PARTS: [(&str, &str); 14] = [
+    ("sim/engine", "Hosts and network"),
     ("sim/guest", "Real programs"),
-    ("sim/cluster", "Docker Compose and Kubernetes"),
+    ("sim/orchestrators/container", "Containers"),
+    ("sim/orchestrators/compose", "Docker Compose"),
+    ("sim/orchestrators/kubernetes", "Kubernetes"),
     ("sim/chaos", "Chaos Mesh and Istio"),
-    ("services/doubles/nginx", "nginx"),
-    ("services/doubles/haproxy", "HAProxy"),
-    ("services/doubles/postgres", "PostgreSQL"),
-    ("services/doubles/patroni", "Patroni"),
-    ("services/doubles/etcd", "etcd"),
-    ("services/doubles/telegram", "Telegram's Bot API"),
-    ("services/doubles/shell", "Commands of small images"),
+    ("services/emulators/nginx", "nginx"),
+    ("services/emulators/haproxy", "HAProxy"),
+    ("services/emulators/postgres", "PostgreSQL"),
+    ("services/emulators/patroni", "Patroni"),
+    ("services/emulators/etcd", "etcd"),
+    ("services/emulators/telegram", "Telegram Bot API"),
+    ("services/emulators/shell", "Shell commands"),
+    ("services/emulators/stub", "The stub"),
 ];
 
-/// What stands under `# Simplified` in a crate's documentation.
-fn simplified(folder: &str) -> String {
-    let file = root().join(folder).join("src/lib.rs");
+/// Returns the `# Simplified` section of a crate's documentation.
+fn simplified(directory: &str) -> String {
+    let file = root().join(directory).join("src/lib.rs");
     let text = fs::read_to_string(&file).unwrap();
     let documentation = text.lines().map_while(|line| line.strip_prefix("//!"));
     let section: Vec<&str> = documentation
@@ -45,17 +48,17 @@ fn simplified(folder: &str) -> String {
     let section = section.join("\n").trim().to_owned();
     assert!(
         section.starts_with("- "),
-        "{} does not say, under `//! # Simplified`, what a run can't show",
+        "{} must list its limitations under `//! # Simplified`",
         file.display()
     );
     section
 }
 
 #[test]
-fn the_page_is_what_the_code_says() {
+fn limitations_page_matches_crate_docs() {
     let mut page = HEAD.to_owned();
-    for (folder, title) in PARTS {
-        page.push_str(&format!("\n## {title}\n\n{}\n", simplified(folder)));
+    for (directory, title) in PARTS {
+        page.push_str(&format!("\n## {title}\n\n{}\n", simplified(directory)));
     }
     if fs::read_to_string(root().join(PAGE)).unwrap_or_default() != page {
         let new = std::env::temp_dir().join("limits.md");
@@ -65,10 +68,10 @@ fn the_page_is_what_the_code_says() {
 }
 
 #[test]
-fn every_double_is_on_the_page() {
-    for double in fs::read_dir(root().join("services/doubles")).unwrap() {
-        let name = double.unwrap().file_name().into_string().unwrap();
-        let folder = format!("services/doubles/{name}");
-        assert!(PARTS.iter().any(|(part, _)| *part == folder), "{folder}");
+fn limitations_page_lists_every_emulator() {
+    for emulator in fs::read_dir(root().join("services/emulators")).unwrap() {
+        let name = emulator.unwrap().file_name().into_string().unwrap();
+        let directory = format!("services/emulators/{name}");
+        assert!(PARTS.iter().any(|(part, _)| *part == directory), "{directory}");
     }
 }

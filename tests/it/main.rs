@@ -1,39 +1,44 @@
-//! Tests of the whole workspace.
+//! Workspace-wide tests.
 //!
-//! | test | what it holds |
+//! | module | what it checks |
 //! |---|---|
-//! | `app` | a stack of strangers is played |
-//! | `architecture` | who may import whom, under which licences, and that every module says what it is for |
-//! | `determinism` | one seed, one trace: at two positions in a process, and in two processes |
-//! | `engine` | what a host of the simulation sees of time, network, disk and processors |
-//! | `databases` | what a fault of its disk takes from a database |
-//! | `testbed` | a run whose testbed breaks has no verdict |
-//! | `planted` | defects that are planted on purpose are found |
-//! | `kubernetes` | what a story asks of a cluster is checked, and done |
-//! | `labs` | scenarios in `scenarios/` end as their files say; the ignored test plays all |
-//! | `limits` | the book says what a run can't show, as the code does |
-//! | `names` | the book names what there is |
-//! | `phrases` | texts use the usual words |
-//! | `shown` | the book shows what is seen |
-//! | `tutorials` | so do those of systems as tutorials have them |
+//! | `app` | a Compose project runs with stubs and no configuration |
+//! | `architecture` | dependency rules, licences and module comments |
+//! | `databases` | the effect of disk faults on a database |
+//! | `dates` | `Date` headers use each host's clock |
+//! | `determinism` | a seed gives the same trace in different processes |
+//! | `engine` | time, network, disk and CPU as observed by a simulated host |
+//! | `fuzz` | SplitDim and the counter under fault schedules that proptest generates |
+//! | `injected_bugs` | deliberately injected bugs are detected |
+//! | `invariants` | registered invariants parse, serialize and match the book |
+//! | `kubernetes` | Kubernetes steps are validated and executed |
+//! | `limits`, `reference` | generated book pages are up to date |
+//! | `names` | paths and identifiers in the book exist |
+//! | `phrases` | text uses standard terms |
+//! | `reference_systems` | scenarios in `scenarios/` have their expected results |
+//! | `book_output` | output quoted in the book matches a real run |
+//! | `simulator_errors` | a simulator error produces no verdict |
+//! | `tutorials` | systems modelled on common tutorials pass |
 //!
-//! Deliberately absent: tests of one crate but the engine; they are beside it.
+//! Out of scope: tests of a single crate other than the engine; they are in that crate.
 #![allow(clippy::unwrap_used)]
 
 mod app;
 mod architecture;
+mod book_output;
 mod databases;
 mod dates;
 mod determinism;
 mod engine;
+mod fuzz;
+#[cfg(debug_assertions)] // Release builds contain no injected bugs.
+mod injected_bugs;
+mod invariants;
 mod kubernetes;
-mod labs;
 mod limits;
 mod names;
 mod phrases;
-#[cfg(debug_assertions)] // A release build has no defects.
-mod planted;
 mod reference;
-mod shown;
-mod testbed;
+mod reference_systems;
+mod simulator_errors;
 mod tutorials;

@@ -1,4 +1,4 @@
-//! What the book and the READMEs name exists: paths of the repository, types and functions of the code.
+//! Checks that the paths, types and functions mentioned in the book and the READMEs exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,8 +8,8 @@ use squall_tests::{root, texts};
 
 use crate::architecture::words;
 
-/// Names of other people's code, and paths in the reader's own project.
-const OTHERS: [&str; 10] = [
+/// Third-party identifiers, and paths in the reader's own project.
+const EXTERNAL: [&str; 10] = [
     "Age",
     "ETag",
     "HashKV",
@@ -23,23 +23,24 @@ const OTHERS: [&str; 10] = [
 ];
 
 #[test]
-fn what_the_book_names_exists() {
+fn paths_and_identifiers_in_book_exist() {
     let code = texts(&["rs", "yaml", "toml", "sh", "py", "js", "conf", "json", "txt"]);
     let others = code.iter().filter(|path| !path.ends_with("names.rs"));
     let words = words(&others.cloned().collect::<Vec<_>>());
     let fence = Regex::new(r"(?ms)^ *```.*?^ *```").unwrap();
     let span = Regex::new("`([^`]+)`").unwrap();
-    // Its arguments are not looked at.
+    // Function arguments are ignored.
     let name = Regex::new(r"^&?((?:\w+::)+\w+|[A-Z]\w*[a-z]\w*)(?:\(.*\))?$").unwrap();
     let file = Regex::new(r"^[\w.*-]+(/[\w.*-]+)+/?$|^[\w-]+\.rs$").unwrap();
     let mut gone = Vec::new();
-    for page in texts(&["md"]) {
+    // The changelog lists old names.
+    for page in texts(&["md"]).into_iter().filter(|page| !page.ends_with("CHANGELOG.md")) {
         let text = fs::read_to_string(&page).unwrap();
         let text = fence.replace_all(&text, |block: &regex::Captures<'_>| {
             "\n".repeat(block[0].matches('\n').count())
         });
-        for said in span.captures_iter(&text) {
-            let it = &said[1];
+        for code_span in span.captures_iter(&text) {
+            let it = &code_span[1];
             let (is_there, it) = if file.is_match(it) {
                 (is_file(it, page.parent().unwrap(), &code), it)
             } else if let Some(name) = name.captures(it) {
@@ -48,32 +49,34 @@ fn what_the_book_names_exists() {
             } else {
                 continue;
             };
-            if !is_there && !OTHERS.contains(&it) {
-                let line = text[..said.get(0).unwrap().start()].matches('\n').count() + 1;
+            if !is_there && !EXTERNAL.contains(&it) {
+                let line = text[..code_span.get(0).unwrap().start()].matches('\n').count() + 1;
                 let page = page.strip_prefix(root()).unwrap().display();
                 gone.push(format!("{page}:{line}: `{it}`"));
             }
         }
     }
-    assert!(gone.is_empty(), "these are gone:\n{}", gone.join("\n"));
+    assert!(gone.is_empty(), "these names do not exist:\n{}", gone.join("\n"));
 }
 
-/// Whether a path leads somewhere, from the root or from the page's folder. One that begins with no folder of ours is
-/// somebody else's. A name alone is that of a source file anywhere.
-fn is_file(path: &str, folder: &Path, code: &[PathBuf]) -> bool {
+/// Returns true if `path` exists relative to the workspace root or the page's directory. A path
+/// whose first component is not in the repository is external and accepted. A bare file name may
+/// match any source file.
+fn is_file(path: &str, directory: &Path, code: &[PathBuf]) -> bool {
     let Some((first, _)) = path.split_once('/') else {
         return code.iter().any(|file| file.ends_with(path));
     };
-    let from = [&root(), folder].map(|folder| folder.join(first));
-    let is_ours = !["*", "target"].contains(&first) && from.iter().any(|folder| folder.exists());
-    !is_ours || [&root(), folder].iter().any(|folder| leads(folder, path))
+    let from = [&root(), directory].map(|directory| directory.join(first));
+    let is_ours =
+        !["*", "target"].contains(&first) && from.iter().any(|directory| directory.exists());
+    !is_ours || [&root(), directory].iter().any(|directory| glob_exists(directory, path))
 }
 
-/// Whether there is something at a path, in which `*` stands for any one name.
-fn leads(folder: &Path, path: &str) -> bool {
+/// Returns true if `path` exists under `directory`. `*` matches any one path component.
+fn glob_exists(directory: &Path, path: &str) -> bool {
     let Some((before, after)) = path.split_once("*/") else {
-        return folder.join(path.trim_end_matches(['*', '/'])).exists();
+        return directory.join(path.trim_end_matches(['*', '/'])).exists();
     };
-    let folders = fs::read_dir(folder.join(before)).into_iter().flatten().flatten();
-    folders.into_iter().any(|folder| leads(&folder.path(), after))
+    let directories = fs::read_dir(directory.join(before)).into_iter().flatten().flatten();
+    directories.into_iter().any(|directory| glob_exists(&directory.path(), after))
 }

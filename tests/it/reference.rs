@@ -1,22 +1,23 @@
-//! The reference of all keys in the book is made of the reader's types.
+//! Generates the book's scenario key reference from the JSON schema.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
-use squall_story::file::schema;
+use squall_scenario::file::schema;
 
 const HEAD: &str = "\
-# Every key of a scenario file
+# Scenario key reference
 
-This page is made of the types that read the file. `[]` stands for each entry of a list, and `NAME` for a name that you
-choose. [Scenario files](scenarios.md) has an example of each key, and says more about some.
+This page is generated from the scenario schema. `[]` denotes each list entry, and `NAME` a name that you choose.
+[Scenario files](scenarios.md) has an example of each key and more detail on some.
 
-| key | what it says |
+| key | description |
 |---|---|
 ";
 
-/// Rows of a table, depth first; a key has one row, whatever else can stand beside it.
+/// Builds the table rows depth first, with one row per key even if it occurs in several
+/// alternatives.
 struct Rows {
     schema: Value,
     seen: BTreeSet<String>,
@@ -44,11 +45,11 @@ impl Rows {
             let path = format!("{path}.{key}");
             let path = path.trim_start_matches('.');
             if self.seen.insert(path.to_owned()) {
-                // What a variant does is said of the variant, not of its key.
-                let says = value["description"].as_str().or(node["description"].as_str());
-                let says = says.unwrap_or_else(|| panic!("nobody says what `{path}` is"));
-                let says = says.replace('\n', " ").replace('|', "\\|");
-                self.text.push_str(&format!("| `{path}` | {says} |\n"));
+                // For an enum variant, the description is on the variant and not on its key.
+                let doc = value["description"].as_str().or(node["description"].as_str());
+                let doc = doc.unwrap_or_else(|| panic!("`{path}` has no doc comment"));
+                let doc = doc.replace('\n', " ").replace('|', "\\|");
+                self.text.push_str(&format!("| `{path}` | {doc} |\n"));
                 self.add(value, path);
             }
         }
@@ -56,9 +57,12 @@ impl Rows {
 }
 
 #[test]
-fn the_book_has_every_key() {
-    let app = squall_app::schema();
-    let schema = schema(&[("app", app), ("run", squall_guest::schema())].into());
+fn key_reference_matches_schema() {
+    let stub = squall_stub::schema();
+    let schema = schema(
+        &[("stub", stub), ("run", squall_guest::schema())].into(),
+        &squall_tests::invariants(),
+    );
     let (seen, text) = (BTreeSet::new(), HEAD.to_owned());
     let mut rows = Rows { schema: schema.clone(), seen, text };
     rows.add(&schema, "");

@@ -1,15 +1,15 @@
-//! Systems in the manner of common tutorials are played, with a program of the user's own.
+//! Runs systems modelled on common Kubernetes tutorials.
 
 use squall_record::Verdict;
-use squall_tests::{plan, play, root};
+use squall_tests::{plan, root, run_seed};
 
 #[test]
-fn a_guestbook_init_containers_and_an_ingress_are_played() {
+fn guestbook_and_init_container_tutorials_pass() {
     for file in ["guestbook/guestbook.yaml", "init-containers/wait-for-db.yaml"] {
         let plan = plan(&root().join("scenarios/tutorials").join(file));
         let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
         for seed in [1, 2] {
-            let record = play(&plan, seed).unwrap();
+            let record = run_seed(&plan, seed).unwrap();
             let summary = &record.summary;
             assert_eq!(summary.verdict, Verdict::Passed, "{file} with seed {seed}: {summary:#?}");
         }

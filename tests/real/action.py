@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Plays `action.yml` as GitHub does: its shell steps, with the variables that a runner sets. `target/dist` is the release
-(`.ci/release`). Needs PyYAML."""
+"""Runs the shell steps of `action.yml` with the environment variables of a GitHub runner. Serves `target/dist` (built by
+`cargo xtask release`) as the release. Needs PyYAML."""
 
 import functools
 import http.server
@@ -23,11 +23,11 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-def play(runner, server, inputs):
-    """Plays the steps of a job in `runner`, and gives the status of the first that fails."""
+def run_action(runner, server, inputs):
+    """Runs the steps in the directory `runner`. Returns the exit status of the first failing step, or 0."""
     for name in ("GITHUB_PATH", "GITHUB_STEP_SUMMARY"):
         (runner / name).touch()
-    inputs = {name: inputs.get(name, about["default"]) for name, about in ACTION["inputs"].items()}
+    inputs = {name: inputs.get(name, spec["default"]) for name, spec in ACTION["inputs"].items()}
     context = {f"inputs.{name}": value for name, value in inputs.items()}
     context |= {"github.action_repository": "owner/squall", "github.action_ref": "v1", "runner.temp": str(runner)}
     filled = functools.partial(re.sub, r"\$\{\{ *([\w.]+) *\}\}", lambda name: context[name[1]])
@@ -51,18 +51,18 @@ def play(runner, server, inputs):
     return 0
 
 
-with tempfile.TemporaryDirectory() as folder:
-    folder = pathlib.Path(folder)
-    shutil.copytree(ROOT / "target/dist", folder / "owner/squall/releases/download/v1")
-    handler = functools.partial(Quiet, directory=folder)
+with tempfile.TemporaryDirectory() as directory:
+    directory = pathlib.Path(directory)
+    shutil.copytree(ROOT / "target/dist", directory / "owner/squall/releases/download/v1")
+    handler = functools.partial(Quiet, directory=directory)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        runner = folder / "runner"
+        runner = directory / "runner"
         runner.mkdir()
         address = f"http://127.0.0.1:{server.server_port}"
-        assert play(runner, address, {"scenario": ".", "options": "--seed 7"}) == 0
+        assert run_action(runner, address, {"scenario": ".", "options": "--seed 7"}) == 0
         reports = {path.name for path in (runner / "squall-reports").iterdir()}
         assert reports == {"run.html", "junit.xml"}, reports
         assert "without api-1" in (runner / "GITHUB_STEP_SUMMARY").read_text()
-        assert play(runner, address, {"scenario": "missing.yaml"}) == 254
+        assert run_action(runner, address, {"scenario": "missing.yaml"}) == 254
         server.shutdown()

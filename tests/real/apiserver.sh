@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Starts an API server of Kubernetes for itself, without a cluster, and has `apiserver.py` ask it. What has changed since
-# the last time is in `git diff`, and the test of `sim/cluster/tests/it/apiserver.rs` says where `squall check` differs.
+# Starts a standalone Kubernetes API server and runs `apiserver.py` against it. `git diff` then shows changed responses,
+# and the test in `sim/orchestrators/kubernetes/tests/it/apiserver.rs` reports where `squall validate` differs.
 #
-# Needs etcd, kubectl, openssl, and kube-apiserver: conda-forge has it in `kubernetes-server`, of many versions.
+# Needs etcd, kubectl, openssl and kube-apiserver (conda-forge's `kubernetes-server` package has many versions).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -26,16 +26,16 @@ export KUBECONFIG=$state/kubeconfig
 cat >"$KUBECONFIG" <<C
 apiVersion: v1
 kind: Config
-clusters: [{name: judge, cluster: {server: "$url", insecure-skip-tls-verify: true}}]
+clusters: [{name: local, cluster: {server: "$url", insecure-skip-tls-verify: true}}]
 users: [{name: admin, user: {token: $token}}]
-contexts: [{name: judge, context: {cluster: judge, user: admin}}]
-current-context: judge
+contexts: [{name: local, context: {cluster: local, user: admin}}]
+current-context: local
 C
 for _ in {1..120}; do
     kubectl get --raw /readyz >/dev/null 2>&1 && break
     sleep 0.5
 done
-# Who makes it in a cluster is not here, and no pod is taken without it.
+# No controller manager runs here to create the default service account, and pods are rejected without it.
 kubectl create serviceaccount default >/dev/null || { tail -5 "$state"/*.log >&2; exit 1; }
 tests/real/apiserver.py
-cargo test --locked -p squall-cluster --test it apiserver
+cargo test --locked -p squall-kubernetes --test it apiserver

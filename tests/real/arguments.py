@@ -1,19 +1,19 @@
 #!/usr/bin/env python3
-"""Does each directive take the arguments that it takes in the real program, and no others?
+"""Checks that each directive accepts the same arguments in the emulator as in the real program.
 
     tests/real/arguments.py nginx|haproxy [WORD...]
 
-Every directive that the double knows is written with arguments of many kinds, in every block, and twice. The real program
-(Debian's packages nginx and haproxy) tests each file, and so does the double. Printed are the lines on which they differ,
-without those that Squall refuses by name because it cannot play them; WORDs limit it to the directives that contain one.
-SQUALL_NODE names another squall-node than the one of the debug build. The exit status is 1 if the double takes what the
-real program refuses.
+Each directive that the emulator supports is tested with many kinds of arguments, in every block, and repeated. Both the
+real program (Debian's nginx or haproxy) and the emulator validate each file. Prints the lines on which they disagree,
+except those that Squall explicitly rejects as unsupported. WORDs restrict the test to directives that contain one.
+SQUALL_SERVICE is the binary to test (default: the debug build). Exits with 1 if the emulator accepts a line that the real
+program rejects.
 """
 import concurrent.futures as futures, itertools, os, pathlib, re, subprocess, sys, tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-NODE = os.environ.get("SQUALL_NODE", ROOT / "target/debug/squall-node")
-# Numbers, sizes, times, switches, paths, names, addresses; then the words that some directive has for itself.
+SERVICE = os.environ.get("SQUALL_SERVICE", ROOT / "target/debug/squall-service")
+# Generic arguments (numbers, sizes, durations, flags, paths, names, addresses), then directive-specific keywords.
 WORDS = """
 ""|0|1|2|9|40|600|5000|-1|1x|1.5|8k|64k|1m|1g|1s|1ms|30s|1h 30m|on|off|x|a=b|/a|$host|127.0.0.1|127.0.0.1:80|on on|1 2
 2 8k|0 8k|8k 2|8 4k|1 2 3|x y|x y z|/a 1 2|/a 1 2 3|/a 1 2 3 4|a b c d e f|10s 5s|10s x
@@ -58,12 +58,12 @@ BLOCKS = {
     "upstream": "events {{}}\nhttp {{ upstream u {{ server 127.0.0.1:9;\n{}\n}} server {{ listen 8100; }} }}\n",
 }
 HAPROXY_WORDS = """
-""|0|1|2|9|50|300|1024|20000|-1|1x|1.5|8k|1s|1ms|100us|30s|1w|on|off|x|a=b|/a|FOLDER/a|127.0.0.1|127.0.0.1:80|127.0.0.1:80 local0|1 2
+""|0|1|2|9|50|300|1024|20000|-1|1x|1.5|8k|1s|1ms|100us|30s|1w|on|off|x|a=b|/a|DIRECTORY/a|127.0.0.1|127.0.0.1:80|127.0.0.1:80 local0|1 2
 1 2 3|x y|x y z|global|none|all|auto|required|root|info|err|a,b|http|tcp|1s 2s|50%|10-20|1/1|1/all|auto:1/1-4 0-3|1-4 0-3|local|
-memory|epoll|user root|mode 600|mode x|user root group root mode 600|socket FOLDER/s|socket FOLDER/s mode 600 level admin|socket FOLDER/s x
+memory|epoll|user root|mode 600|mode x|user root group root mode 600|socket DIRECTORY/s|socket DIRECTORY/s mode 600 level admin|socket DIRECTORY/s x
 timeout 30s|timeout x|timeout|maxconn 10|maxconn x|bind-process 1|proc.x int(1)|proc.x 1|proc.x|x int(1)|proc.x x|no-sslv3|no-sslv3 x
 h1-case-adjust a A|content-length Content-Length|text|first|source|leastconn 5|roundrobin|random|uri|hdr(a)|map-based|consistent|map-based sdbm x
-request header Host len 10|request header Host|cookie a len 10|algo gzip|type text/html|algo x|level alert|from a|from a@b|503 FOLDER/x|503 /a
+request header Host len 10|request header Host|cookie a len 10|algo gzip|type text/html|algo x|level alert|from a|from a@b|503 DIRECTORY/x|503 /a
 200|503|503 503|conn-failure|conn-failure x|never|enable|uri /a|refresh 5s|auth a:b|a insert|a insert indirect nocache|a prefix|insert
 string a|comment a|connect|send a|expect string a|expect x|send|expect status 200|expect status x|send meth GET|send meth|lua|check
 """
@@ -76,87 +76,87 @@ SECTIONS = {
     "listen": "defaults\n mode http\nlisten l\n bind *:8200\n {}\n server s 127.0.0.1:9\n",
     "resolvers": "listen l\n bind *:8200\nresolvers r\n nameserver n 127.0.0.1:53\n {}\n",
 }
-BY_NAME = re.compile(r"Squall('s nginx)? (does not|plays|connects|asks)|that Squall's nginx can read")
+UNSUPPORTED = re.compile(r"emulator (does not|supports|connects|queries|cannot compile)|unsupported log format")
 
 
 class Program:
-    def __init__(self, name, folder):
-        self.name, self.folder, self.count = name, folder, 0
+    def __init__(self, name, directory):
+        self.name, self.directory, self.count = name, directory, 0
         self.test = {
-            "nginx": [["nginx", "-t", "-p", folder, "-c"], [NODE, "nginx", "-t", "-p", folder, "-c"]],
-            "haproxy": [["haproxy", "-c", "-f"], [NODE, "haproxy", "-c", "-f"]],
+            "nginx": [["nginx", "-t", "-p", directory, "-c"], [SERVICE, "nginx", "-t", "-p", directory, "-c"]],
+            "haproxy": [["haproxy", "-c", "-f"], [SERVICE, "haproxy", "-c", "-f"]],
         }[name]
 
-    def judge(self, text):
-        """What the real program and the double say of a file; empty where they take it."""
+    def validate(self, text):
+        """Returns the error messages of the real program and the emulator; a message is empty if the file is accepted."""
         self.count += 1
-        file = pathlib.Path(self.folder) / f"{self.count}.cfg"
+        file = pathlib.Path(self.directory) / f"{self.count}.cfg"
         file.write_text(text)
-        said = []
+        errors = []
         for test in self.test:
             run = subprocess.run([*test, file], capture_output=True, text=True)
             lines = [l for l in run.stderr.splitlines() if not re.search("NOTICE|warn|WARNING", l)]
-            said.append((" ".join(lines[:2]) or "?") if run.returncode else "")
+            errors.append((" ".join(lines[:2]) or "?") if run.returncode else "")
         file.unlink()
-        return said
+        return errors
 
 
 def nginx(program, name):
-    """Every difference of one directive."""
+    """Yields both programs' results for each test line of one directive."""
     words = WORDS + NGINX_WORDS + (LISTEN if name == "listen" else []) + (SERVER if name == "server" else [])
     tried_all = False
     for block, text in BLOCKS.items():
-        def judge(line):
-            return block, line, *program.judge(text.format(line))
-        first = judge(f"{name} 1;")
+        def validate(line):
+            return block, line, *program.validate(text.format(line))
+        first = validate(f"{name} 1;")
         yield first
         if "not allowed here" in first[2]:
             continue
         good = None
         for word in words if not tried_all or name in ("server", "proxy_redirect") else good_before:
-            tried = judge(f"{name} {word};")
+            tried = validate(f"{name} {word};")
             yield tried
             if not tried[2]:
                 good = good or [word]
-        yield judge(f"{name};")
-        yield judge(f"{name} on {{ }}")
-        yield judge(f"{name} {{ }}")
+        yield validate(f"{name};")
+        yield validate(f"{name} on {{ }}")
+        yield validate(f"{name} {{ }}")
         if good:
-            yield judge(f"{name} {good[0]}; {name} {good[0]};")
+            yield validate(f"{name} {good[0]}; {name} {good[0]};")
             good_before, tried_all = good, True
         elif not tried_all:
             good_before = []
 
 
 def haproxy(program, name):
-    """Every difference of one keyword; its section and what precedes it are part of the name."""
+    """Yields both programs' results for each test line of one keyword. `name` includes the section and any prefix."""
     section, line = name.split(" ", 1)
-    # A line is read by the same code in all proxies.
+    # All proxy sections share one parser, so the others need only a sample of the arguments.
     step = 1 if section in ("global", "listen", "resolvers") else 12
     for word in [None, *HAPROXY_WORDS][::step]:
         line_now = line if word is None else f"{line} {word}"
-        text = SECTIONS[section].format(line_now.replace("FOLDER", program.folder))
-        tried = section, line_now, *program.judge(text)
+        text = SECTIONS[section].format(line_now.replace("DIRECTORY", program.directory))
+        tried = section, line_now, *program.validate(text)
         yield tried
         if word is None and re.search("unknown keyword|not allowed|only allowed", tried[2]) and tried[3]:
             return
 
 
 def names(program):
-    """What is written with every argument."""
-    doubles = ROOT / "services/doubles"
+    """Returns the directives to test, extracted from the emulator's source."""
+    emulators = ROOT / "services/emulators"
     if program == "nginx":
-        source = doubles / "nginx/src/config"
+        source = emulators / "nginx/src/config"
         names = re.findall(r'^ +\(?"([a-z]\w+)",(?: [A-Z]|$)', (source / "directives.rs").read_text(), re.M)
         return names + re.findall(r"^    (\w+): .* in [A-Z |]+;", (source / "settings.rs").read_text(), re.M)
-    source = doubles / "haproxy/src/config"
+    source = emulators / "haproxy/src/config"
 
     def words(file, table):
-        text = (source / file).read_text().split(f"{table}: ", 1)[1].split("refused: ", 1)[0]
+        text = (source / file).read_text().split(f"{table}: ", 1)[1].split("rejected: ", 1)[0]
         return re.findall(r'^ +\(?"([a-z][\w.-]+)",', text, re.M)
     timeouts = words("lines.rs", "TIMEOUTS") + ["client-hs", "tarpit", "x"]
     keywords, options = words("keywords.rs", "KEYWORDS"), words("keywords.rs", "OPTIONS")
-    binds = words("bind.rs", "WITHOUT_EFFECT") + ["maxconn", "backlog", "tcp-ut"]
+    binds = words("bind.rs", "IGNORED_OPTIONS") + ["maxconn", "backlog", "tcp-ut"]
     return [
         *(f"global {word}" for word in words("global.rs", "KEYWORDS") + ["nbproc", "tune.maxaccept", "tune.ssl.cachesize"]),
         *(f"{section} {word}" for word in keywords for section in ["listen", "defaults", "frontend", "backend"]),
@@ -174,18 +174,18 @@ def names(program):
 def main():
     name, *wanted = sys.argv[1:]
     variants = {"nginx": nginx, "haproxy": haproxy}[name]
-    count = strict = mild = 0
-    with tempfile.TemporaryDirectory() as folder, futures.ThreadPoolExecutor(4) as pool:
-        program = Program(name, folder)
+    count = strict = lenient = 0
+    with tempfile.TemporaryDirectory() as directory, futures.ThreadPoolExecutor(4) as pool:
+        program = Program(name, directory)
         some = [n for n in names(name) if not wanted or any(w in n for w in wanted)]
-        for block, line, real, double in itertools.chain.from_iterable(pool.map(lambda n: list(variants(program, n)), some)):
+        for block, line, real, emulated in itertools.chain.from_iterable(pool.map(lambda n: list(variants(program, n)), some)):
             count += 1
-            if bool(real) == bool(double) or BY_NAME.search(double):
+            if bool(real) == bool(emulated) or UNSUPPORTED.search(emulated):
                 continue
-            strict, mild = strict + bool(double), mild + bool(real)
-            print(f"{'refused' if double else 'taken'}  [{block}] {line}\n    {(double or real)[:170]}", flush=True)
-    print(f"{count} lines: {strict} refused that {name} takes, {mild} taken that {name} refuses")
-    sys.exit(mild > 0)
+            strict, lenient = strict + bool(emulated), lenient + bool(real)
+            print(f"{'rejected' if emulated else 'accepted'}  [{block}] {line}\n    {(emulated or real)[:170]}", flush=True)
+    print(f"{count} lines: {strict} rejected that {name} accepts, {lenient} accepted that {name} rejects")
+    sys.exit(lenient > 0)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 scenario: every fault
-about: >
-  Plays what can be done to a real stack, and expects to see it: `squall run tests/real/docker.yaml --on docker`.
+description: >
+  Injects every fault that Docker supports and checks its effect: `squall run tests/real/docker.yaml --on docker`.
 
 system:
   compose: ../../scenarios/postgres-compose/docker-compose.yml
@@ -15,7 +15,7 @@ clients:
   - {name: inside, get: 'http://backend1:5000/health', rate: 2/s, timeout: 3s}
 
 phases:
-  - {phase: calm, for: 4s, expect: {success: 100%}}
+  - {phase: baseline, for: 4s, expect: {success: 100%}}
 
   - phase: partition
     for: 6s
@@ -24,76 +24,76 @@ phases:
     expect:
       databases: {postgres-slave1: "> 85%"}
 
-  - phase: a client is cut off
+  - phase: client partitioned
     for: 6s
     steps:
       - {at: 1s, partition: {between: load, and: nginx}, for: 3s}
     expect:
-      longest_stall: "> 2s"
-      latency: {p50: "< 100ms"} # of the other one
+      max_latency: "> 2s"
+      latency: {p50: "< 100ms"} # the other client is unaffected
 
   - phase: loss
     for: 10s
     steps:
       - {loss: {percent: 40%, between: nginx, and: backend1}, for: 9s}
     expect:
-      longest_stall: "> 190ms" # the first retransmission
+      max_latency: "> 190ms" # the first retransmission
 
   - phase: pause
     for: 8s
     steps:
       - {pause: backend1, for: 4s}
-      - {at: 1s, stress: {of: backend2, cpu: 1}, for: 4s}
-      - {at: 6s, exec: {in: backend1, command: [sh, -c, "exit 0"]}}
+      - {at: 1s, stress: {target: backend2, cpu: 1}, for: 4s}
+      - {at: 6s, exec: {target: backend1, command: [sh, -c, "exit 0"]}}
     expect:
       backends: {backend2: "> 55%"}
 
   - phase: a database is reset, a backend restarts
     for: 8s
     steps:
-      # psql ends with 2 when its connection does, and otherwise after 4 s with 0.
-      - {exec: {in: postgres-slave2, command: [psql, -h, postgres-slave1, -U, postgres, -c, SELECT pg_sleep(4)], status: 2}}
+      # psql exits with 2 if its connection is reset, and otherwise with 0 after 4 s.
+      - {exec: {target: postgres-slave2, command: [psql, -h, postgres-slave1, -U, postgres, -c, SELECT pg_sleep(4)], status: 2}}
       - {at: 1s, reset: {between: postgres-slave2, and: postgres-slave1}}
       - {at: 1s, restart: backend2}
 
-  - phase: a backend is new
+  - phase: backend recreated
     for: 10s
     steps:
       - {recreate: backend1}
 
-  - phase: half of the messages are answered by somebody else
+  - phase: injected 503 for half of the requests
     for: 6s
     steps:
-      - {http: {port: 5000, answer: 503, percent: 50%, of: [backend1, backend2]}, for: 6s}
+      - {http: {port: 5000, respond: 503, percent: 50%, target: [backend1, backend2]}, for: 6s}
     expect:
       status: {503: 35%..65%}
       backends: {backend1: 30%..70%}
 
-  - phase: a name is gone
+  - phase: DNS errors
     for: 6s
     steps:
-      - {dns: {answer: error, names: ['haproxy*'], of: backend1}, for: 5s}
+      - {dns: {respond: error, names: ['haproxy*'], target: backend1}, for: 5s}
     expect:
       backends: {backend2: "> 55%"}
 
-  - phase: a database loses its power
+  - phase: database power loss
     for: 10s
     steps:
       - {power_off: postgres-slave2, for: 5s}
     expect:
       databases: {postgres-slave1: "> 60%"}
 
-  - phase: a disk is full, and a core is busy for a third of the time
+  - phase: full disk and CPU stress
     for: 6s
     steps:
-      - {disk: {full: true, of: postgres-slave2}, for: 3s}
-      - {stress: {cpu: 1, load: 33%, of: backend1}, for: 4s}
-      - {at: 1s, exec: {in: postgres-slave2, command: [dd, if=/dev/zero, of=/var/tmp/more, bs=1M, count=1], status: 1}}
-      - {at: 5s, exec: {in: postgres-slave2, command: [dd, if=/dev/zero, of=/var/tmp/more, bs=1M, count=1]}}
+      - {disk: {full: true, target: postgres-slave2}, for: 3s}
+      - {stress: {cpu: 1, load: 33%, target: backend1}, for: 4s}
+      - {at: 1s, exec: {target: postgres-slave2, command: [dd, if=/dev/zero, of=/var/tmp/more, bs=1M, count=1], status: 1}}
+      - {at: 5s, exec: {target: postgres-slave2, command: [dd, if=/dev/zero, of=/var/tmp/more, bs=1M, count=1]}}
 
-  - phase: a backend is behind a narrow link
+  - phase: bandwidth limit on a backend
     for: 8s
     steps:
-      - {rate: {rate: 16kbit, burst: 1500B, queue: 64KiB, towards: backend1}, for: 7s}
+      - {rate: {rate: 16kbit, burst: 1500B, queue: 64KiB, to: backend1}, for: 7s}
     expect:
       backends: {backend2: "> 80%"}

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Plays real programs that no other test knows: each is killed and cut off, twice with one seed, and must serve again and
-# leave one trace. The table of docs/src/guests.md says how they do.
+# Runs real programs that no other test covers. Each is killed and partitioned, twice with the same seed, and must
+# recover and produce identical traces. The results are in docs/src/guests.md.
 #
-#   tests/real/guests.sh [PROGRAM…]        files of tests/real/guests/programs
+#     tests/real/guests.sh [PROGRAM…]        names of files in tests/real/guests/programs
 #
-# The first line of each file names the packages that it needs: Debian's, and with `npm:` or `pypi:` those of others, which
-# must be installed for everybody. A program without its packages is skipped.
-# SQUALL is the command, target/release/squall unless said otherwise.
+# The first line of each file lists the required packages: Debian packages, or `npm:` and `pypi:` packages installed
+# system-wide. A program with missing packages is skipped. SQUALL is the binary to test (default:
+# target/release/squall).
 set -uo pipefail
 cd "$(dirname "$0")/guests"
 squall=$(realpath "${SQUALL:-../../../target/release/squall}")
@@ -28,11 +28,11 @@ for program in "$@"; do
     packages=$(sed -n '1s/^# //p' "programs/$program.sh")
     if ! found=$(versions $packages | paste -sd, ; exit "${PIPESTATUS[0]}"); then
         echo "skipped $program: needs $packages"
-    elif said=$("$squall" run guests.yaml --variant "$program" --twice 2>&1 </dev/null); then
+    elif output=$("$squall" run guests.yaml --variant "$program" --check-determinism 2>&1 </dev/null); then
         echo "passed  $program: $found"
     else
         echo "failed  $program: $found"
-        grep -E '✗|^error|differ|broken' <<<"$said" | head -n 5
+        grep -E 'FAIL|^error|differ|simulator error' <<<"$output" | head -n 5
         status=1
     fi
 done

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Measures on a real cluster how long it takes to hear of things, for the table in `docs/src/kubernetes.md`.
+"""Measures control plane latencies on a real cluster, for the table in `docs/src/kubernetes.md`.
 
-    tests/real/kubernetes.py               on kubectl's current context, in a namespace of its own
+    tests/real/kubernetes.py               on kubectl's current context, in a temporary namespace
     ROUNDS=3 IMAGE=busybox tests/real/kubernetes.py
 
-Needs kubectl and a cluster with two nodes that has the image, or can pull it. All times are seconds by this machine's
-clock, from what `kubectl get --watch` tells and from what a client in the cluster meets. The namespace is deleted at
-the end.
+Needs kubectl and a cluster with two nodes that has the image, or can pull it. Times are in seconds on the local clock,
+taken from `kubectl get --watch` events and from a client's requests. The namespace is deleted at the end.
 """
 
 import json
@@ -49,7 +48,7 @@ def apply(*objects):
 
 
 class Watch:
-    """What becomes of pods: (time, name, event, ready, phase)."""
+    """Records pod watch events as (time, name, event, ready, phase)."""
 
     def __init__(self):
         command = ["kubectl", "-n", SPACE, "get", "pods", "--watch", "--output-watch-events", "-o", "json"]
@@ -61,7 +60,7 @@ class Watch:
         text = ""
         for line in self.process.stdout:
             text += line
-            # An event is one line, or ends with a bracket that is not indented.
+            # An event is either one line or ends with an unindented closing brace.
             if not line.startswith(('{"', "}")):
                 continue
             event, text = json.loads(text), ""
@@ -71,14 +70,14 @@ class Watch:
             self.seen.append((time.time(), pod["metadata"]["name"], event["type"], ready, pod["status"]["phase"]))
 
     def wait(self, since, wanted, within_s=60):
-        """The time of the first event since then that is wanted."""
+        """Returns the time of the first event at or after `since` that matches `wanted`."""
         until = time.time() + within_s
         while time.time() < until:
             for event in list(self.seen):
                 if event[0] >= since and wanted(event):
                     return event[0]
             time.sleep(0.005)
-        raise SystemExit(f"nothing came of it: {self.seen[-5:]}")
+        raise SystemExit(f"timed out waiting for a pod event; last events: {self.seen[-5:]}")
 
 
 def pods(app):
@@ -87,17 +86,17 @@ def pods(app):
 
 
 def show(what, values, unit=" s"):
-    middle = statistics.median(values)
+    median = statistics.median(values)
     digits = 0 if unit != " s" else 1
-    print(f"| {what} | {middle:.{digits}f}{unit} | {min(values):.{digits}f} to {max(values):.{digits}f} |", flush=True)
+    print(f"| {what} | {median:.{digits}f}{unit} | {min(values):.{digits}f} to {max(values):.{digits}f} |", flush=True)
 
 
 def rolled_out(name):
     kubectl("rollout", "status", f"deployment/{name}", "--timeout=120s")
 
 
-def starts_and_ends(watch):
-    """From a pod's creation to Ready, and from its last process to the end of its object."""
+def starts_and_deletions(watch):
+    """Measures the time from pod creation to Ready, and from the delete request to the removal of the object."""
     ready, gone, inits = [], [], []
     for number in range(ROUNDS):
         name = f"one-{number}"
@@ -120,13 +119,13 @@ def starts_and_ends(watch):
         created = watch.wait(begin, lambda event: event[1] == name)
         inits.append(watch.wait(begin, lambda event: event[1] == name and event[3]) - created)
         kubectl("delete", "pod", name, "--wait=false")
-    show("a pod is created, until it is ready", ready)
-    show("the same with three init containers that do nothing", inits)
-    show("a pod that obeys SIGTERM at once is deleted, until its object is gone", gone)
+    show("pod creation to Ready", ready)
+    show("pod creation to Ready, with three no-op init containers", inits)
+    show("pod deletion to object removal, if it exits immediately on SIGTERM", gone)
 
 
 class Client:
-    """Asks a port 50 times a second, each time by a new connection."""
+    """Sends 50 requests per second, each on a new connection."""
 
     def __init__(self, address):
         self.address, self.bad = address, []
@@ -147,7 +146,7 @@ class Client:
 
 
 def crashes():
-    """A server of two crashes: how many of 50 requests a second are refused, and for how long."""
+    """Crashes one of two servers and measures how many requests fail, and for how long."""
     ready = {"tcpSocket": {"port": 8080}, "periodSeconds": 1}
     service = {"type": "NodePort", "selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 8080}]}
     apply(
@@ -168,11 +167,11 @@ def crashes():
         bad = list(client.bad)
         refused.append(len(bad))
         lengths.append(bad[-1] - bad[0] if bad else 0.0)
-        # A second crash of the same pod would wait for its back-off.
+        # Replace the pod: a second crash would be subject to restart back-off.
         kubectl("delete", "pod", name, "--wait=false")
         rolled_out("web")
-    show("one server of two crashes, until the last request is refused", lengths)
-    show("requests that are refused by then, of 50 a second", refused, "")
+    show("crash of one of two servers to the last refused request", lengths)
+    show("requests refused in that time, at 50/s", refused, "")
 
 
 def rollouts():
@@ -186,13 +185,13 @@ def rollouts():
     before = sorted(pods("web"))
     kubectl("set", "image", "deployment/web", f"main={IMAGE}")
     time.sleep(3)
-    print(f"| `set image` with the image that they have replaces | {len(set(pods('web')) - set(before))} of 2 pods | |", flush=True)
+    print(f"| `set image` with an unchanged image replaces | {len(set(pods('web')) - set(before))} of 2 pods | |", flush=True)
 
 
-def endings(watch):
-    """A pod that says from its end on that it is not ready, and hooks with a command that is not there."""
-    unready, asked = [], []
-    probe = {"exec": {"command": ["sh", "-c", "echo asked >/proc/1/fd/1; test ! -e /tmp/stop"]}, "periodSeconds": 1, "failureThreshold": 1}
+def terminations(watch):
+    """Measures readiness probing of a terminating pod whose preStop hook makes the probe fail."""
+    unready, probed = [], []
+    probe = {"exec": {"command": ["sh", "-c", "echo probed >/proc/1/fd/1; test ! -e /tmp/stop"]}, "periodSeconds": 1, "failureThreshold": 1}
     hook = {"preStop": {"exec": {"command": ["sh", "-c", "touch /tmp/stop; sleep 10"]}}}
     apply(deployment("ends", "trap 'exit 0' TERM; while :; do sleep 0.1; done", 1, readinessProbe=probe, lifecycle=hook))
     for _ in range(ROUNDS):
@@ -204,16 +203,16 @@ def endings(watch):
         kubectl("delete", "pod", name, "--wait=false")
         unready.append(watch.wait(begin, lambda event: event[1] == name and not event[3]) - begin)
         watch.wait(begin, lambda event: event[1:3] == (name, "DELETED"))
-        asked.append(len(log.communicate(timeout=30)[0].splitlines()) - 1)
-    show("a pod says from its end on that it is not ready, until the cluster knows", unready)
-    show("how often it is asked in the 10 s of its `preStop`", asked, "")
+        probed.append(len(log.communicate(timeout=30)[0].splitlines()) - 1)
+    show("pod deletion to not Ready, if the probe fails from then on", unready)
+    show("readiness probes during its 10 s `preStop` hook", probed, "")
 
 
 def hooks():
-    """A script with a command that is not there holds SIGTERM back for as long as its others take."""
-    for script in ["touch /tmp/stop; sleep 5", "nobody-knows-this; sleep 5"]:
+    """Measures how long a preStop script delays SIGTERM, including a script with an unknown command."""
+    for script in ["touch /tmp/stop; sleep 5", "no-such-command; sleep 5"]:
         hook = {"preStop": {"exec": {"command": ["sh", "-c", script]}}}
-        apply(deployment("hook", "trap 'echo told; exit 0' TERM; while :; do sleep 0.1; done", 1, lifecycle=hook))
+        apply(deployment("hook", "trap 'echo terminated; exit 0' TERM; while :; do sleep 0.1; done", 1, lifecycle=hook))
         rolled_out("hook")
         time.sleep(2)
         [name] = pods("hook")
@@ -228,14 +227,14 @@ def hooks():
 def main():
     subprocess.run(["kubectl", "create", "namespace", SPACE], check=True, capture_output=True)
     try:
-        # The namespace's service account comes a moment later.
+        # The namespace's default service account is created asynchronously.
         time.sleep(2)
         watch = Watch()
-        print("| what | middle | from, to |\n|---|---|---|", flush=True)
-        starts_and_ends(watch)
+        print("| measurement | median | range |\n|---|---|---|", flush=True)
+        starts_and_deletions(watch)
         crashes()
         rollouts()
-        endings(watch)
+        terminations(watch)
         hooks()
         watch.process.kill()
     finally:

@@ -1,8 +1,8 @@
 scenario: every fault of a cluster
-about: >
-  Plays what can be done to a real cluster, and expects to see it: `squall run tests/real/kubernetes.yaml --on kubernetes`.
-  The nodes are `node-1` and `node-2`, and the control plane is on neither of them. Where the nodes are not on this machine, or you are
-  not root, pods of Squall's do it: play the variant `from-afar`, without what only a program on this machine can do.
+description: >
+  Injects every fault that Kubernetes supports and checks its effect: `squall run tests/real/kubernetes.yaml --on kubernetes`.
+  The nodes are `node-1` and `node-2`, and the control plane is on neither of them. If the nodes are remote or you are
+  not root, Squall injects faults from helper pods: use the variant `remote`, which omits faults that need local access.
 
 system:
   kubernetes: [../../scenarios/splitdim/k8s]
@@ -13,9 +13,9 @@ clients:
   - {name: load, get: 'http://localhost:30080/api/accounts', rate: 20/s, timeout: 3s}
 
 phases:
-  - {phase: calm, for: 4s, expect: {success: 100%}}
+  - {phase: baseline, for: 4s, expect: {success: 100%}}
 
-  - phase: a pod is killed, and a container of another one
+  - phase: pod kill and container kill
     for: 12s
     steps:
       - chaos:
@@ -32,7 +32,7 @@ phases:
     expect:
       success: 85%..99%
 
-  - phase: nobody reaches the store
+  - phase: store partitioned
     for: 8s
     steps:
       - at: 2s
@@ -48,28 +48,28 @@ phases:
             target: {mode: all, selector: {labelSelectors: {app: kvstore}}}
             duration: 3s
     expect:
-      longest_stall: "> 2s"
+      max_latency: "> 2s"
 
-  - phase: the store answers with errors, and then has no name
+  - phase: store HTTP errors, then DNS errors
     for: 12s
     steps:
-      - {http: {port: 8081, path: '/api/*', answer: 503, of: kvstore}, for: 3s}
-      # Connections that are open stay as they are.
+      - {http: {port: 8081, path: '/api/*', respond: 503, target: kvstore}, for: 3s}
+      # The HTTP fault affects only new connections, so reset the open ones.
       - {at: 500ms, reset: {between: splitdim, and: kvstore}}
-      - {at: 6s, dns: {answer: error, names: ['*'], of: splitdim}, for: 3s}
+      - {at: 6s, dns: {respond: error, names: ['*'], target: splitdim}, for: 3s}
       - {at: 6500ms, reset: {between: splitdim, and: kvstore}}
     expect:
       success: "< 90%"
 
-  - phase: the store stands still, and then has no processor for itself
+  - phase: store paused, then under CPU stress
     for: 8s
     steps:
       - {at: 1s, pause: kvstore, for: 2s}
-      - {at: 4s, stress: {cpu: 2, of: kvstore}, for: 3s}
+      - {at: 4s, stress: {cpu: 2, target: kvstore}, for: 3s}
     expect:
-      longest_stall: "> 1s"
+      max_latency: "> 1s"
 
-  - phase: clients reach nobody, and then from far away
+  - phase: client partition, then latency
     for: 10s
     steps:
       - {at: 1s, partition: {between: load, and: splitdim}, for: 2s}
@@ -77,24 +77,25 @@ phases:
       - {at: 7s, reset: {between: load, and: splitdim}}
     expect:
       success: "< 100%"
-      longest_stall: "> 1s"
+      max_latency: "> 1s"
 
-  - phase: a node loses its power
+  - phase: node power loss
     for: 60s
     steps:
       - {at: 1s, power_off: node-2, for: 50s}
     expect:
       success: "< 90%"
 
-  - phase: it is back
+  - phase: node recovered
     for: 30s
     expect:
-      # Each node remembers for two minutes where it has sent a connection from the same port that had no answer.
+      # For two minutes, each node remembers the destination of an unanswered connection and reuses it for the same
+      # source port.
       success: "> 70%"
 
 variants:
-  from-afar:
+  remote:
     phases:
-      the store answers with errors, and then has no name: {for: 1s, steps: [], expect: {success: 100%}}
-      a node loses its power: {for: 1s, steps: [], expect: {success: 100%}}
-      it is back: {for: 5s}
+      store HTTP errors, then DNS errors: {for: 1s, steps: [], expect: {success: 100%}}
+      node power loss: {for: 1s, steps: [], expect: {success: 100%}}
+      node recovered: {for: 5s}

@@ -1,10 +1,10 @@
-# Ports for scripts that start programs on this machine, to be sourced. Such a script has `running`, the number of each
-# process by its name; `work`, the folder of their logs; and `start_timeout_s`.
+# Port helpers, sourced by scripts that start local programs. The script must define `running` (pid by process name),
+# `work` (the log directory) and `start_timeout_s`.
 # shellcheck shell=bash disable=SC2154
 
 open_port() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
-# free_port: sets $port to one that nothing listens on, below the ephemeral range
+# free_port: sets $port to an unused port below the ephemeral range.
 port=
 declare -A taken=()
 free_port() {
@@ -15,7 +15,7 @@ free_port() {
     taken[$port]=yes
 }
 
-# await NAME PORT: until something listens there; gives up when the process ends or time is over
+# await NAME PORT: waits until PORT is listening. Exits if the process exits or the timeout expires.
 await() {
     local name=$1 at=$2 deadline=$((SECONDS + start_timeout_s))
     while ! open_port "$at"; do

@@ -1,32 +1,32 @@
 #!/usr/bin/env bash
-# Holds squall-node against real programs, on real sockets of the loopback.
+# Tests squall-service against real programs over loopback sockets.
 #
-#   tests/real/run.sh            everything; about a minute and a half
-#   SECONDS_EACH=1 ROUNDS=1 tests/real/run.sh
+#     tests/real/run.sh            all checks; about 90 seconds
+#     SECONDS_EACH=1 ROUNDS=1 tests/real/run.sh
 #
-# What it shows
-#   a  psql and pgbench talk to `squall-node postgres`: a SELECT, prepared statements in the simple and
-#      in the extended protocol, an error with its SQLSTATE, a transaction rolled back, a wrong password
-#   b  wrk through `squall-node nginx` to `squall-node users-api`, and through real nginx with the
-#      same nginx.conf: no errors, and the requests/s of both
-#   c  psql and pgbench through `squall-node haproxy` to a real PostgreSQL, and through real HAProxy
-#      with the same haproxy.cfg: no errors, and the transactions/s of both
+# Checks
+#     a  psql and pgbench against `squall-service postgres`: a SELECT, prepared statements in the simple and
+#        extended protocols, an error with its SQLSTATE, a rolled-back transaction, a wrong password
+#     b  wrk through `squall-service nginx` to `squall-service users-api`, and through real nginx with the
+#        same nginx.conf: no errors, and the requests/s of both
+#     c  psql and pgbench through `squall-service haproxy` to a real PostgreSQL, and through real HAProxy
+#        with the same haproxy.cfg: no errors, and the transactions/s of both
 #
-# Needs `cargo build --release --bin squall-node --features all` (or SQUALL_NODE=FILE), and from Debian:
-#   apt-get install --no-install-recommends postgresql-15 nginx-light haproxy wrk curl
-# It installs nothing, keeps its files in one temporary folder, and ends everything that it started.
-# As root it runs PostgreSQL as the user postgres, for PostgreSQL refuses to run as root.
+# Needs `cargo build --release --bin squall-service --features all` (or SQUALL_SERVICE=FILE), and from Debian:
+#     apt-get install --no-install-recommends postgresql-15 nginx-light haproxy wrk curl
+# Installs nothing, writes only to one temporary directory, and stops every process that it starts. As root, it runs
+# PostgreSQL as the postgres user, because PostgreSQL does not run as root.
 #
-# Settings
-#   SECONDS_EACH  length of each measurement (3)
-#   ROUNDS        the two programs take turns so often; the mean counts (2)
+# Environment
+#     SECONDS_EACH  duration of each measurement (default: 3)
+#     ROUNDS        alternating measurements per program; the mean is reported (default: 2)
 #
-# Exit: 0 everything holds, 1 something does not, 2 nothing was shown since something is missing.
-# The speeds are printed, never judged: they are the machine's.
+# Exit status: 0 if all checks pass, 1 if one fails, 2 if a prerequisite is missing. Throughput depends on the machine,
+# so it is printed but not checked.
 set -uo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-node=${SQUALL_NODE:-$root/target/release/squall-node}
+service=${SQUALL_SERVICE:-$root/target/release/squall-service}
 seconds_each=${SECONDS_EACH:-3}
 rounds=${ROUNDS:-2}
 pg_bin=/usr/lib/postgresql/15/bin
@@ -38,27 +38,27 @@ checks=0
 declare -A running=()
 work=
 
-# --- what must be there --------------------------------------------------------------------------
+# --- prerequisites -------------------------------------------------------------------------------
 
 missing=()
 for tool in psql pgbench initdb postgres nginx haproxy wrk curl; do
     command -v "$tool" >/dev/null || missing+=("$tool")
 done
-if [ ! -x "$node" ]; then
-    missing+=("$node")
+if [ ! -x "$service" ]; then
+    missing+=("$service")
 fi
 if [ ${#missing[@]} -gt 0 ]; then
     {
-        echo "SKIPPED, NOTHING WAS SHOWN: missing ${missing[*]}"
+        echo "SKIPPED: missing ${missing[*]}"
         echo "  apt-get install --no-install-recommends postgresql-15 nginx-light haproxy wrk curl"
-        echo "  cargo build --release --bin squall-node --features all"
+        echo "  cargo build --release --bin squall-service --features all"
     } >&2
     exit 2
 fi
 
 # --- processes and ports -------------------------------------------------------------------------
 
-# start NAME COMMAND...: in the background, its output in $work/NAME.log
+# start NAME COMMAND...: runs COMMAND in the background, logging to $work/NAME.log.
 start() {
     local name=$1
     shift
@@ -66,7 +66,7 @@ start() {
     running[$name]=$!
 }
 
-# stop NAME: asks, waits 10 s, insists
+# stop NAME: sends SIGTERM, then SIGKILL after 10 s.
 stop() {
     local name=$1 pid=${running[$1]:-}
     [ -n "$pid" ] || return 0
@@ -77,7 +77,7 @@ stop() {
         sleep 0.1
     done
     if kill -KILL "$pid" 2>/dev/null; then
-        check "$name stops when it is asked to" false
+        check "$name exits on SIGTERM" false
     fi
     wait "$pid" 2>/dev/null
 }
@@ -103,14 +103,14 @@ check() {
     shift
     checks=$((checks + 1))
     if "$@"; then
-        echo "  ✓ $what"
+        echo "  PASS $what"
     else
-        echo "  ✗ $what"
+        echo "  FAIL $what"
         failures=$((failures + 1))
     fi
 }
 
-# matches TEXT REGEX: over the whole text, which may have several lines
+# matches TEXT REGEX: matches against the whole text, which may span several lines.
 matches() {
     [[ $1 =~ $2 ]] && return
     printf 'expected /%s/ in:\n%s\n' "$2" "$1" | sed 's/^/      /'
@@ -123,11 +123,11 @@ lacks() {
     return 1
 }
 
-# cpu_ms NAME: what the process and its children have used
+# cpu_ms NAME: prints the CPU time of the process and its children in milliseconds.
 cpu_ms() {
     local stat ticks=0 fields pid=${running[$1]}
     for stat in /proc/[0-9]*/stat; do
-        # The name in brackets may hold blanks. After it: state, parent, ..., user time, system time.
+        # The command name in parentheses may contain spaces. It is followed by state, ppid, ..., utime, stime.
         fields=$(cat "$stat" 2>/dev/null) || continue
         read -r -a fields <<<"${fields%% *} ${fields##*) }"
         if [ "${fields[0]}" = "$pid" ] || [ "${fields[2]}" = "$pid" ]; then
@@ -137,7 +137,7 @@ cpu_ms() {
     echo $((ticks * 1000 / $(getconf CLK_TCK)))
 }
 
-# per_item NAME CPU_MS_BEFORE ITEMS: microseconds of CPU since then for each item
+# per_item NAME CPU_MS_BEFORE ITEMS: prints the CPU microseconds per item since CPU_MS_BEFORE.
 per_item() { awk -v ms="$(($(cpu_ms "$1") - $2))" -v items="${3:-0}" 'BEGIN { printf "%.1f", (items ? ms * 1000 / items : 0) }'; }
 
 # mean NUMBER...; ratio A B
@@ -151,11 +151,11 @@ chmod 755 "$work"
 export PGCONNECT_TIMEOUT=10 PGUSER=postgres PGDATABASE=postgres PGHOST=127.0.0.1 PSQLRC=/dev/null
 unset PGSERVICE PGSSLMODE PGOPTIONS
 
-echo "a  psql $(psql --version | awk '{ print $3 }') to squall-node postgres"
+echo "a  psql $(psql --version | awk '{ print $3 }') to squall-service postgres"
 free_port; stub=$port
-# As in the official image, the loopback would need no password.
+# Require a password: by default, as in the official image, loopback connections are trusted.
 echo "host all all all scram-sha-256" >"$work/pg_hba.conf"
-start postgres env POSTGRES_PASSWORD=secret "$node" postgres \
+start postgres env POSTGRES_PASSWORD=secret "$service" postgres \
     -c "port=$stub" -c listen_addresses=127.0.0.1 -c "hba_file=$work/pg_hba.conf"
 await postgres "$stub"
 
@@ -177,7 +177,7 @@ SELECT * FROM nothing_here;
 SQL
 )" 'ERROR: +42P01: relation "nothing_here" does not exist'
 
-check "an error of syntax with its place" matches "$(stub_psql -At <<'SQL'
+check "a syntax error with its position" matches "$(stub_psql -At <<'SQL'
 SELEC 1;
 \errverbose
 SQL
@@ -190,7 +190,7 @@ INSERT INTO users VALUES (1, 'Bob');
 SQL
 )" 'ERROR: +23505: duplicate key value violates unique constraint'
 
-check "a transaction rolled back leaves nothing" matches "$(stub_psql -At <<'SQL'
+check "ROLLBACK discards changes" matches "$(stub_psql -At <<'SQL'
 BEGIN;
 INSERT INTO users VALUES (2, 'Bob');
 SELECT 'inside', count(*) FROM users;
@@ -199,7 +199,7 @@ SELECT 'after', count(*) FROM users;
 SQL
 )" $'inside\\|2\nROLLBACK\nafter\\|1'
 
-check "a failed transaction refuses all but ROLLBACK" matches "$(stub_psql -At -v VERBOSITY=verbose <<'SQL'
+check "a failed transaction rejects statements until it ends" matches "$(stub_psql -At -v VERBOSITY=verbose <<'SQL'
 BEGIN;
 SELECT 1 / 0;
 SELECT 1;
@@ -226,10 +226,10 @@ stop postgres
 
 # --- b: wrk, Squall and nginx ----------------------------------------------------------------------
 
-echo "b  wrk to squall-node users-api, through squall-node nginx and through nginx $(nginx -v 2>&1 | sed 's|.*/||')"
+echo "b  wrk to squall-service users-api, through squall-service nginx and through nginx $(nginx -v 2>&1 | sed 's|.*/||')"
 free_port; app=$port
 free_port; web=$port
-start users-api env LISTEN="127.0.0.1:$app" BACKEND_ID=backend1 "$node" users-api
+start users-api env LISTEN="127.0.0.1:$app" BACKEND_ID=backend1 "$service" users-api
 await users-api "$app"
 
 # nginx_conf UPSTREAM_LINE PROXY_LINES
@@ -269,17 +269,17 @@ declare -A rate=() cpu_us=()
 web_round() {
     local program=$1 conf=$2 out before
     if [ "$program" = squall-nginx ]; then
-        start squall-nginx "$node" nginx -c "$work/$conf.conf"
+        start squall-nginx "$service" nginx -c "$work/$conf.conf"
     else
         start nginx nginx -e /dev/stderr -c "$work/$conf.conf" -g "daemon off;"
     fi
     await "$program" "$web"
-    check "$program, upstream $conf: one answer" matches "$(curl -s -m 10 "http://127.0.0.1:$web/health")" '^OK'
+    check "$program, upstream $conf: single request succeeds" matches "$(curl -s -m 10 "http://127.0.0.1:$web/health")" '^OK'
     before=$(cpu_ms "$program")
     out=$(timeout $((seconds_each + 30)) wrk -t1 -c16 -d"${seconds_each}s" "http://127.0.0.1:$web/health" 2>&1)
     cpu_us[$program.$conf]+=" $(per_item "$program" "$before" "$(awk '/requests in/ { print $1 }' <<<"$out")")"
-    check "$program, upstream $conf: wrk sees no error" lacks "$out" 'Socket errors|Non-2xx|unable'
-    check "$program, upstream $conf: wrk counts" matches "$out" 'Requests/sec: +[0-9]'
+    check "$program, upstream $conf: wrk reports no errors" lacks "$out" 'Socket errors|Non-2xx|unable'
+    check "$program, upstream $conf: wrk reports a request rate" matches "$out" 'Requests/sec: +[0-9]'
     rate[$program.$conf]+=" $(awk '/Requests\/sec/ { print $2 }' <<<"$out")"
     stop "$program"
 }
@@ -296,7 +296,7 @@ stop users-api
 # --- c: psql, pgbench, Squall and HAProxy -----------------------------------------------------
 
 echo "c  psql and pgbench to PostgreSQL $(postgres --version | awk '{ print $3 }')," \
-    "through squall-node haproxy and through HAProxy $(haproxy -v | awk 'NR == 1 { print $3 }')"
+    "through squall-service haproxy and through HAProxy $(haproxy -v | awk 'NR == 1 { print $3 }')"
 free_port; database=$port
 free_port; proxy=$port
 as_postgres=()
@@ -305,7 +305,7 @@ if [ "$(id -u)" = 0 ]; then
     as_postgres=(setpriv --reuid=postgres --regid=postgres --clear-groups)
     chown postgres "$work/pg"
 fi
-# The first `setpriv … initdb` must not write into the caller's folder, which it may not read.
+# Run initdb from /, because the postgres user may have no access to the caller's directory.
 if ! (cd / && "${as_postgres[@]}" initdb -D "$work/pg/data" -U postgres -A trust -N) >"$work/initdb.log" 2>&1; then
     cat "$work/initdb.log" >&2
     exit 1
@@ -343,16 +343,16 @@ processed() { awk '/actually processed/ { print $NF }' <<<"$1"; }
 database_round() {
     local program=$1 out before
     if [ "$program" = squall-haproxy ]; then
-        start squall-haproxy "$node" haproxy -f "$work/haproxy.cfg"
+        start squall-haproxy "$service" haproxy -f "$work/haproxy.cfg"
     else
         start haproxy haproxy -db -f "$work/haproxy.cfg"
     fi
     await "$program" "$proxy"
-    check "$program: psql gets an answer of the real server" matches \
+    check "$program: forwards a query result" matches \
         "$(psql -p "$proxy" -XAtc 'SHOW server_version; SELECT count(*) FROM pgbench_accounts' 2>&1)" $'^15\\..*\n100000$'
-    check "$program: psql gets an error of the real server" matches \
+    check "$program: forwards a server error" matches \
         "$(psql -p "$proxy" -XAt -v VERBOSITY=verbose -c 'SELECT 1 / 0' 2>&1)" 'ERROR: +22012: division by zero'
-    check "$program: 1 MB goes through whole" matches \
+    check "$program: forwards a 1 MB result intact" matches \
         "$(psql -p "$proxy" -XAtc "SELECT repeat('x', 1000000)" 2>&1 | wc -c)" '^1000001$'
     before=$(cpu_ms "$program")
     out=$(timeout $((seconds_each + 30)) pgbench -p "$proxy" -n -S -M prepared -c 8 -T "$seconds_each" 2>&1)
@@ -379,9 +379,9 @@ out=$(timeout $((seconds_each + 30)) pgbench -p "$database" -n -S -C -c 4 -T "$s
 rate[none.each]=$(awk '/^tps/ { print $3 }' <<<"$out")
 stop postgres
 
-# --- what came of it -----------------------------------------------------------------------------
+# --- results -------------------------------------------------------------------------------------
 
-# The lists of numbers are meant to fall apart into words.
+# Word splitting of the number lists is intended.
 # shellcheck disable=SC2086
 # line WHAT OURS THEIRS DIRECT
 line() {
@@ -394,15 +394,15 @@ line() {
 }
 echo
 echo "  mean of $rounds x $seconds_each s, $(nproc) cores shared by all programs"
-printf '  %-38s %32s   %22s\n' "" "each second" "CPU of the proxy, us each"
+printf '  %-38s %32s   %22s\n' "" "requests/s" "proxy CPU, us/request"
 printf '  %-38s %7s %7s %5s %8s   %7s %7s %5s\n' "" ours real ratio direct ours real ratio
-line "HTTP, Squall : nginx, upstream kept open" squall-nginx.keepalive nginx.keepalive none.web
-line "the same, upstream opened each time" squall-nginx.close nginx.close none.web
+line "HTTP, Squall : nginx, keep-alive" squall-nginx.keepalive nginx.keepalive none.web
+line "HTTP, new upstream connection each" squall-nginx.close nginx.close none.web
 line "SELECT, Squall : HAProxy, 8 sessions" squall-haproxy.open haproxy.open none.open
-line "the same, a session for each" squall-haproxy.each haproxy.each none.each
+line "SELECT, new session per query" squall-haproxy.each haproxy.each none.each
 echo
 if [ "$failures" -gt 0 ]; then
-    echo "failed: $failures of $checks checks do not hold"
+    echo "failed: $failures of $checks checks"
     exit 1
 fi
-echo "passed: $checks checks hold"
+echo "passed: $checks checks"

@@ -1,4 +1,5 @@
-//! The client of the service. What it calls `reqwest` has the methods of that crate, over the host's own network.
+//! HTTP client for the notes service. It uses a `reqwest`-compatible API on top of the host's
+//! network.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use squall_host::Host;
 
 use crate::Notes;
 
-/// For a request and its answer; the backup's neighbour waits for no more.
+/// Timeout for a whole request, including the primary's requests to the backup.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -17,7 +18,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of the instance at `address`, `HOST:PORT`.
+    /// Creates a client for the instance at `address` (`HOST:PORT`).
     pub fn new(host: &Host, address: &str) -> Self {
         Self {
             http: reqwest::Client::new(&host.net).timeout(TIMEOUT),
@@ -25,7 +26,7 @@ impl Client {
         }
     }
 
-    /// Writes a note; it is safe once this returns `Ok`.
+    /// Writes a note. The note is durable once this returns `Ok`.
     pub async fn put(&self, id: &str, text: &str) -> Result<(), Error> {
         let request = self.http.put(format!("{}/{id}", self.notes));
         let answer = request.body(text.to_owned()).send().await?;

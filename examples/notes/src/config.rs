@@ -1,4 +1,4 @@
-//! The environment, read.
+//! Configuration from environment variables.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -7,20 +7,20 @@ use squall_host::{Diagnostic, Diagnostics};
 
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where it listens: `LISTEN`.
+    /// Listen address (`LISTEN`).
     pub listen: SocketAddr,
-    /// `HOST:PORT` of the backup, if it has one: `BACKUP`.
+    /// The backup's `HOST:PORT`, if there is a backup (`BACKUP`).
     pub backup: Option<String>,
-    /// Its log: `LOG`, an absolute path.
+    /// Absolute path of the log file (`LOG`).
     pub log: String,
-    /// When it says that a note is safe: `ACKNOWLEDGE`, `safe` or `early`.
+    /// When a write is acknowledged (`ACKNOWLEDGE`: `safe` or `early`).
     pub acknowledge: Acknowledge,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acknowledge {
     Safe,
-    /// At once: quick, and wrong. The defect that the tests find.
+    /// Acknowledges a write before it is durable. This is the bug that the tests detect.
     Early,
 }
 
@@ -40,23 +40,23 @@ impl Config {
         Self { backup: Some(address.to_owned()), ..Self::default() }
     }
 
-    /// Reads the environment; all that is wrong with it at once.
+    /// Parses the environment variables and reports all invalid values together.
     pub fn read(env: &BTreeMap<String, String>) -> Result<Self, Diagnostics> {
         let mut config = Self::default();
         let mut problems = Vec::new();
-        let mut complain = |key: &str, value: &str, help: &str| {
-            problems.push(Diagnostic::new(format!("{key}={value} means nothing")).help(help));
+        let mut reject = |key: &str, value: &str, help: &str| {
+            problems.push(Diagnostic::new(format!("invalid value {key}={value}")).help(help));
         };
         if let Some(text) = env.get("LISTEN") {
             match text.parse() {
                 Ok(listen) => config.listen = listen,
-                Err(_) => complain("LISTEN", text, "write for example 0.0.0.0:8080"),
+                Err(_) => reject("LISTEN", text, "write for example 0.0.0.0:8080"),
             }
         }
         match env.get("ACKNOWLEDGE").map(String::as_str) {
             None | Some("safe") => {}
             Some("early") => config.acknowledge = Acknowledge::Early,
-            Some(text) => complain("ACKNOWLEDGE", text, "write `safe` or `early`"),
+            Some(text) => reject("ACKNOWLEDGE", text, "write `safe` or `early`"),
         }
         config.backup = env.get("BACKUP").cloned();
         if let Some(log) = env.get("LOG") {

@@ -1,19 +1,20 @@
-//! Notes that survive: a primary writes each note to its log, sends it to a backup, and acknowledges
-//! it once both have it on disk. A backup is the same service without a backup of its own.
+//! A replicated note store. The primary appends each note to its log, sends it to a backup, and
+//! acknowledges it once both have it on disk. A backup is the same service with no backup
+//! configured.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
-//! | `PUT /notes/ID` with a text | 201 when the note is safe; 503 when it may be lost |
+//! | `PUT /notes/ID` with a text | 201 if the note is durable; 503 if it may be lost |
 //! | `GET /notes` | all notes as JSON, `{"ID": "text"}` |
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | `config` | the environment, read |
-//! | `log` | notes on disk, one line each |
-//! | `client` | the client of the service, which the primary uses as well |
+//! | `config` | configuration from environment variables |
+//! | `log` | the on-disk log, one line per note |
+//! | `client` | the HTTP client, also used by the primary |
 //!
-//! The service knows nothing of Squall but [`squall_host::Host`], which gives it its sockets and its
-//! disk. Deliberately absent: choosing a new primary, and catching up a backup that was away.
+//! The service gets its sockets and disk from [`squall_host::Host`] and does not depend on the
+//! simulator. Out of scope: failover, and resynchronizing a backup after an outage.
 
 mod client;
 mod config;
@@ -27,7 +28,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
 use axum::{Json, Router};
-use squall_host::{Diagnostics, Facts, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 use tokio::sync::Mutex;
 
 pub use client::Client;
@@ -36,13 +37,15 @@ use log::Log;
 
 pub type Notes = BTreeMap<String, String>;
 
-/// Reads the environment; for a simulation that reads a Compose file.
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Creates the program from its environment variables, for simulations that load a Compose file.
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = Config::read(&launch.env)?;
-    Ok(Loaded::new(Facts::default(), move |host, shutdown| run(config.clone(), host, shutdown)))
+    Ok(Program::new(ProgramInfo::default(), move |host, shutdown| {
+        run(config.clone(), host, shutdown)
+    }))
 }
 
-/// Serves until a stop is asked for.
+/// Serves requests until shutdown is requested.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> io::Result<()> {
     let (log, notes) = Log::open(host.disk.clone(), &config.log).await?;
     let backup = config.backup.as_deref();
@@ -74,24 +77,24 @@ async fn read(State(app): State<Arc<App>>) -> Json<Notes> {
 }
 
 async fn write(State(app): State<Arc<App>>, Path(id): Path<String>, text: String) -> StatusCode {
-    // Kept to the end: notes reach log and backup in one order.
+    // Hold the lock throughout, so that the log and the backup receive notes in the same order.
     let mut notes = app.notes.lock().await;
     notes.insert(id.clone(), text.clone());
     if app.acknowledge == Acknowledge::Early {
         let app = app.clone();
-        tokio::spawn(async move { app.make_safe(&id, &text).await });
+        tokio::spawn(async move { app.persist(&id, &text).await });
         return StatusCode::CREATED;
     }
-    match app.make_safe(&id, &text).await {
+    match app.persist(&id, &text).await {
         Ok(()) => StatusCode::CREATED,
-        // It may be there or not; whoever asked has to ask again.
+        // The write may or may not have been applied, so the client must retry.
         Err(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
 impl App {
-    /// Puts a note where it survives: on this disk and on the backup's.
-    async fn make_safe(&self, id: &str, text: &str) -> io::Result<()> {
+    /// Writes a note durably to the local log and to the backup.
+    async fn persist(&self, id: &str, text: &str) -> io::Result<()> {
         self.log.append(id, text).await?;
         match &self.backup {
             Some(backup) => backup.put(id, text).await.map_err(io::Error::other),

@@ -1,6 +1,6 @@
-//! Notes on disk, one line of JSON each.
+//! The on-disk log, with one JSON line per note.
 //!
-//! A line that the power cut in two is not JSON and is passed over: nobody was told that it is safe.
+//! A line torn by a power loss is invalid JSON and is skipped. Its write was never acknowledged.
 
 use std::io;
 
@@ -24,7 +24,7 @@ struct Line<'a> {
 }
 
 impl Log {
-    /// The log at `path`, and what is in it.
+    /// Opens the log at `path` and returns it with the notes it contains.
     pub(crate) async fn open(disk: Disk, path: &str) -> io::Result<(Self, Notes)> {
         let path = path.to_owned();
         let data = match disk.read(&path).await {
@@ -44,7 +44,7 @@ impl Log {
         Ok((Self { disk, path }, notes))
     }
 
-    /// Writes a note; it survives whatever comes once this returns.
+    /// Appends a note and syncs the log. The note is durable once this returns `Ok`.
     pub(crate) async fn append(&self, id: &str, text: &str) -> io::Result<()> {
         let (id, text) = (id.into(), text.into());
         let mut line = serde_json::to_vec(&Line { id, text })?;

@@ -1,4 +1,4 @@
-//! The service on the real machine: its environment, its disk, its network.
+//! Runs the service in production, with the real environment, disk and network.
 
 use notes_example::Config;
 use squall_host::{Host, Shutdown};
@@ -8,7 +8,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let config = Config::read(&std::env::vars().collect())?;
     let (trigger, shutdown) = Shutdown::new();
     tokio::spawn(async move {
-        // Without a signal to wait for, the service runs until it is killed.
+        // If the signal handler cannot be installed, the service runs until it is killed.
         if tokio::signal::ctrl_c().await.is_ok() {
             trigger.request();
         }

@@ -1,5 +1,5 @@
 scenario: kill-primary
-about: The primary is killed under load and started again; then its backup is away for a while.
+description: The primary is killed under load and restarted. Later it is partitioned from its backup.
 system: {compose: ../docker-compose.yml}
 
 clients:
@@ -13,10 +13,10 @@ clients:
     rate: 5/s
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 5s
     expect: {success: 100%}
-  - phase: the primary is gone and back
+  - phase: the primary restarts
     for: 5s
     steps: [{at: 1s, kill: primary, for: 1s}]
     expect: {success: 65%..80%}
@@ -24,7 +24,7 @@ phases:
     for: 5s
     steps: [{partition: {between: primary, and: backup}, for: 4s}]
     expect: {status: {503: "> 0%"}}
-  - phase: well again
+  - phase: recovered
     for: 15s
 
 invariants:

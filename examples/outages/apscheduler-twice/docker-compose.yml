@@ -9,7 +9,7 @@ services:
     command: gunicorn --bind 0.0.0.0:8000 --workers 1 app:app
     environment: {SCHEDULER: "yes"}
     depends_on: [mail]
-    profiles: [cured]
+    profiles: [fixed]
   mail:
     build: .
     command: python3 -u mail.py

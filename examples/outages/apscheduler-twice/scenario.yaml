@@ -1,5 +1,5 @@
 scenario: apscheduler-twice
-about: Gunicorn has four workers, each of them has a scheduler, and everybody gets the newsletter four times.
+description: Each of Gunicorn's four workers starts its own scheduler, so the newsletter is sent four times.
 
 system:
   compose: docker-compose.yml
@@ -12,11 +12,10 @@ phases:
   - phase: a newsletter
     for: 15s
     expect: {values: [0, 1]}
-fails: [values in "a newsletter"]
+expected: {failures: [values in "a newsletter"]}
 
 variants:
-  cured:
-    about: The scheduler is a process of its own, and there is one.
-    system: {environment: {IN_WEB: "no"}, profiles: [cured], real: [web, scheduler, mail]}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The scheduler runs as a single separate process.
+    system: {environment: {IN_WEB: "no"}, profiles: [fixed], real: [web, scheduler, mail]}
+    expected: {verdict: passed, failures: []}

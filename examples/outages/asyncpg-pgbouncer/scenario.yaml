@@ -1,7 +1,7 @@
 scenario: asyncpg-pgbouncer
-about: >
-  asyncpg prepares each query once for its connection. PgBouncer gives each transaction another connection, which knows
-  nothing of that query.
+description: >
+  asyncpg caches prepared statements per connection. PgBouncer assigns each transaction to any free server connection,
+  where the statement may not exist.
 
 system:
   compose: docker-compose.yml
@@ -11,16 +11,15 @@ clients:
   - {name: users, get: http://localhost:8080/, rate: 30/s, timeout: 5s}
 
 phases:
-  - {phase: it starts, for: 5s, load: off}
+  - {phase: startup, for: 5s, load: off}
   - {phase: several users at a time, for: 10s, load: on}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: asyncpg prepares nothing in advance.
+  fixed:
+    description: asyncpg's statement cache is disabled.
     system: {environment: {STATEMENT_CACHE: 0}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,11 +1,11 @@
 scenario: aws-dynamodb-2015
-about: >
-  A service cannot be reached for 3 s. Its clients give up after a second and ask again, three times each. That is
-  more than it can answer, so they go on asking, and it stays down for ever.
+description: >
+  A service is unreachable for 3 s. Its clients time out after 1 s and retry up to three times. The retries exceed its
+  capacity and cause more timeouts, so it never recovers.
 
 system: {compose: docker-compose.yml}
 
-# It answers about 17 requests a second, and gets 10.
+# Gives the service a capacity of about 17 requests per second, against a load of 10.
 cpu: {poll: 20ms}
 
 clients:
@@ -21,16 +21,15 @@ phases:
     expect: {success: '>= 90%'}
   - phase: a short disruption
     for: 5s
-    steps: [{partition: {of: metadata}, for: 3s}]
+    steps: [{partition: {target: metadata}, for: 3s}]
   - phase: the next minute
     for: 1m
     expect: {success: '>= 90%'}
 
-fails: [success in "the next minute"]
+expected: {failures: [success in "the next minute"]}
 
 variants:
-  cured:
-    about: Clients do not repeat what was too slow.
+  fixed:
+    description: Clients do not retry after a timeout.
     clients: {storage: {retries: 0}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

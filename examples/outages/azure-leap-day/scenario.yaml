@@ -1,5 +1,5 @@
 scenario: azure-leap-day
-about: On 29 February, no virtual machine can start, because its certificate would end on 29 February of the next year.
+description: On 29 February no VM can start, because its certificate would expire on 29 February of the next year.
 
 system:
   compose: docker-compose.yml
@@ -12,23 +12,22 @@ phases:
   - phase: 28 February
     for: 5s
     steps:
-      - {clock: {offset: -7392h, of: agent}, for: 5s}  # a run begins on 1 January 2025
+      - {clock: {offset: -7392h, target: agent}, for: 5s}  # a run starts on 1 January 2025
   - phase: 29 February
     for: 5s
     steps:
-      - {clock: {offset: -7368h, of: agent}, for: 5s}
+      - {clock: {offset: -7368h, target: agent}, for: 5s}
   - phase: 1 March
     for: 5s
     steps:
-      - {clock: {offset: -7344h, of: agent}, for: 5s}
+      - {clock: {offset: -7344h, target: agent}, for: 5s}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: A year has 365 days.
+  fixed:
+    description: The certificate is valid for 365 days.
     system: {environment: {YEAR: days}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,5 +1,5 @@
 scenario: basecamp-integer
-about: The number of an event is an integer of four bytes. After event 2,147,483,647, nothing can be written.
+description: The event ID is a 32-bit integer. After event 2,147,483,647, every write fails.
 
 system:
   compose: docker-compose.yml
@@ -9,16 +9,15 @@ clients:
   - {name: users, post: http://localhost:8080/events, rate: 5/s, timeout: 5s}
 
 phases:
-  - phase: a usual morning
+  - phase: normal load
     for: 20s
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: The number has eight bytes.
+  fixed:
+    description: The event ID is a 64-bit integer.
     system: {environment: {ID: bigserial}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,5 +1,5 @@
 scenario: celery-redis-restart
-about: Redis is away for 10 s. Celery's worker connects again, but never takes another task.
+description: Redis is down for 10 s. The Celery worker reconnects, but never consumes another task.
 
 system:
   compose: docker-compose.yml
@@ -9,7 +9,7 @@ clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 10s
   - phase: without Redis
     for: 10s
@@ -20,11 +20,10 @@ phases:
 
 invariants:
   - recovers: {within: 20s}
-fails: [recovers]
+expected: {failures: [recovers]}
 
 variants:
-  cured:
-    about: The worker ends when it loses its connection, and Docker starts it again.
+  fixed:
+    description: The worker exits when it loses its connection, and Docker restarts it.
     system: {environment: {RETRY: "false"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

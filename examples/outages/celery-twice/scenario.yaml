@@ -1,18 +1,17 @@
 scenario: celery-twice
-about: >
-  A task waits in a worker for longer than the broker waits for its confirmation. So the broker gives it out again, and it is
-  done twice.
+description: >
+  A worker holds a delayed task for longer than the broker's visibility timeout. The task is redelivered and runs twice.
 
 system:
   compose: docker-compose.yml
   real: [web, worker]
 
 clients:
-  - {name: users, post: http://localhost:8080/reminders, every: 1s}
-  - {name: readers, get: http://localhost:8080/reminders, every: 5m, value: $.sent}
+  - {name: users, post: http://localhost:8080/reminders, think_time: 1s}
+  - {name: readers, get: http://localhost:8080/reminders, think_time: 5m, value: $.sent}
 
 phases:
-  - phase: somebody asks for a reminder
+  - phase: schedule a reminder
     requests: 1
     load: {readers: off}
   - phase: 70 minutes
@@ -21,11 +20,10 @@ phases:
 
 invariants:
   - no-repeated-write: {writes: users, reads: readers}
-fails: [no-repeated-write]
+expected: {failures: [no-repeated-write]}
 
 variants:
-  cured:
-    about: The broker waits for a day.
+  fixed:
+    description: The visibility timeout is one day.
     system: {environment: {VISIBILITY: 86400}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

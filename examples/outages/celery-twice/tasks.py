@@ -1,4 +1,4 @@
-"""Sends a reminder 65 minutes after somebody asked for it."""
+"""Sends a reminder 65 minutes after the user requested it."""
 
 import os
 

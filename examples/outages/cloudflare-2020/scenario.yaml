@@ -1,13 +1,13 @@
 scenario: cloudflare-2020
-about: >
-  A switch loses almost half of the packets of one etcd member. That member hears too little of the leader and starts
-  elections, again and again. Each time nobody can write for seconds, though the other two members are well.
+description: >
+  A faulty switch drops 40% of one etcd member's packets. That member misses heartbeats and repeatedly starts elections.
+  Each election blocks writes for seconds, although the other two members are healthy.
 
 system: {compose: docker-compose.yml}
 
 roles:
-  leader: {of: 'etcd*', last_said: became leader at term}
-  follower: {of: 'etcd*', not: leader}
+  leader: {among: 'etcd*', last_logged: became leader at term}
+  follower: {among: 'etcd*', not: leader}
 
 clients:
   - name: writes
@@ -24,16 +24,15 @@ phases:
     for: 5s
     load: on
     expect: {success: 100%}
-  - phase: a switch is half broken
+  - phase: partial switch failure
     for: 30s
-    steps: [{loss: {percent: 40%, of: follower}, for: 30s}]
-    expect: {longest_stall: < 1s}
+    steps: [{loss: {percent: 40%, target: follower}, for: 30s}]
+    expect: {max_latency: < 1s}
 
-fails: [longest stall in "a switch is half broken"]
+expected: {failures: [max latency in "partial switch failure"]}
 
 variants:
-  cured:
-    about: A member asks whether it could win before it starts an election (`--pre-vote`).
+  fixed:
+    description: With `--pre-vote`, a member starts an election only if it could win.
     system: {environment: {PRE_VOTE: "true"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

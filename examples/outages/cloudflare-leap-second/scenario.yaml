@@ -1,5 +1,5 @@
 scenario: cloudflare-leap-second
-about: The clock goes back by a second, so an answer seems to come before its question. The resolver never recovers.
+description: The clock steps back by 1 s, so the resolver measures a negative round-trip time and never recovers.
 
 system:
   compose: docker-compose.yml
@@ -14,15 +14,14 @@ phases:
   - phase: the new year
     for: 15s
     steps:
-      - {clock: {offset: -1s, of: resolver}, for: 15s}
+      - {clock: {offset: -1s, target: resolver}, for: 15s}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: Durations are measured with a clock that never goes back.
+  fixed:
+    description: Durations are measured with a monotonic clock.
     system: {environment: {CLOCK: monotonic}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

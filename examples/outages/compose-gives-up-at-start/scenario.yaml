@@ -1,11 +1,10 @@
 scenario: compose-gives-up-at-start
-about: >
-  `docker compose up` starts a service and its database. The service asks for the database a second too early,
-  and ends.
+description: >
+  `docker compose up` starts a service and its database. The service connects before the database is ready, and exits.
 
 system:
   compose: docker-compose.yml
-  programs: {web: {app: {start: {without_database: exit}}}}
+  programs: {web: {stub: {start: {without_database: exit}}}}
 
 clients:
   - {name: users, get: 'http://localhost:8000/', rate: 10/s, timeout: 5s}
@@ -15,11 +14,10 @@ phases:
     for: 20s
     expect: {success: 100%}
 
-fails: [the-system-starts]
+expected: {failures: [the-system-starts]}
 
 variants:
-  cured:
-    about: The service starts when the database is healthy.
+  fixed:
+    description: The service starts after the database is healthy.
     system: {environment: {WAIT: service_healthy}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,11 +1,11 @@
 scenario: cpu-limit-stalls
-about: >
-  A service has little to do, and uses a third of the processor time that its limit allows. But a request needs more
-  than the limit allows in 100 ms, so it stands still until the next 100 ms begin.
+description: >
+  A service uses a third of its CPU limit on average. But one request needs more than the quota of a 100 ms period, so
+  it is throttled until the next period.
 
 system: {kubernetes: api.yaml}
 
-# A request takes about 15 ms of a processor.
+# A request takes about 15 ms of CPU time.
 cpu: {poll: 5ms}
 
 clients:
@@ -15,16 +15,15 @@ phases:
   - phase: settle
     for: 5s
     load: off
-  - phase: little to do
+  - phase: light load
     for: 30s
     load: on
     expect: {latency: {p50: < 50ms}}
 
-fails: [latency p50 in "little to do"]
+expected: {failures: [latency p50 in "light load"]}
 
 variants:
-  cured:
-    about: The container has a request for processor time, and no limit.
-    system: {kubernetes: api-cured.yaml}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The container has a CPU request and no CPU limit.
+    system: {kubernetes: api-fixed.yaml}
+    expected: {verdict: passed, failures: []}

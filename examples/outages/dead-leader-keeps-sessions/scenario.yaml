@@ -1,17 +1,17 @@
 scenario: dead-leader-keeps-sessions
-about: >
-  The leader of a PostgreSQL group is cut off, and half a minute later the group has another one. But a service that
-  uses one connection still waits for an answer of the old leader.
+description: >
+  The leader of a PostgreSQL cluster is isolated, and a new leader is elected within 30 s. A service with a single
+  connection stays blocked on the old leader.
 
 system:
   compose: docker-compose.yml
-  programs: {worker: {app: {calls: [], pool: sqlalchemy}}}
+  programs: {worker: {stub: {calls: [], pool: sqlalchemy}}}
 
 roles:
-  leader: {of: ['m0', 'm1'], last_said: the leader with the lock}
+  leader: {among: ['m0', 'm1'], last_logged: the leader with the lock}
 
 clients:
-  - {name: jobs, post: 'http://localhost:8081/', every: 1s, timeout: 1h}
+  - {name: jobs, post: 'http://localhost:8081/', think_time: 1s, timeout: 1h}
 
 phases:
   - phase: settle
@@ -24,13 +24,12 @@ phases:
   - phase: the leader is cut off
     for: 4m
     steps: [{isolate: leader, for: 4m}]
-    expect: {longest_stall: < 1m}
+    expect: {max_latency: < 1m}
 
-fails: [longest stall in "the leader is cut off"]
+expected: {failures: [max latency in "the leader is cut off"]}
 
 variants:
-  cured:
-    about: HAProxy ends the connections to a server that is no longer the leader.
-    system: {environment: {CONF: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: HAProxy closes its connections to a server that is no longer the leader.
+    system: {environment: {CONF: fixed}}
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: dns-five-seconds
-about: >
-  One packet in a hundred is lost. TCP repeats it within a second, but a lost question to the name server is
-  repeated only after 5 s. So some requests take 5 s, though every service answers in milliseconds.
+description: >
+  1% of packets are lost. TCP retransmits within a second, but the resolver retries a lost DNS query only after 5 s.
+  Some requests therefore take 5 s, although every service responds in milliseconds.
 
 system: {kubernetes: [prices.yaml, shop.yaml]}
 
@@ -17,13 +17,12 @@ phases:
   - phase: a minute
     for: 60s
     load: on
-    expect: {longest_stall: < 5s}
+    expect: {max_latency: < 5s}
 
-fails: [longest stall in "a minute"]
+expected: {failures: [max latency in "a minute"]}
 
 variants:
-  cured:
-    about: The service calls its neighbour by the address of the Service, which never changes, and asks no name server.
-    system: {programs: {example.com/shop: {app: {calls: ['http://10.43.0.20:8080/']}}}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The service connects to the Service's fixed cluster IP, without a DNS lookup.
+    system: {programs: {example.com/shop: {stub: {calls: ['http://10.43.0.20:8080/']}}}}
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: docker-dns-ten-minutes
-about: >
-  nginx looks up the name of its server again and again, but Docker says that an answer holds for 600 s. A server
-  that comes back with another address is not found for ten minutes.
+description: >
+  nginx re-resolves its upstream name, but Docker's DNS records have a TTL of 600 s. A server that restarts with a new
+  address is unreachable for ten minutes.
 
 system: {compose: docker-compose.yml}
 
@@ -25,11 +25,10 @@ phases:
     for: 1m
     expect: {success: 100%}
 
-fails: [longest outage in "the next ten minutes"]
+expected: {failures: [longest outage in "the next ten minutes"]}
 
 variants:
-  cured:
-    about: "`resolver 127.0.0.11 valid=5s;` overrules what Docker says."
+  fixed:
+    description: "`resolver 127.0.0.11 valid=5s;` overrides the TTL."
     system: {environment: {CONF: valid}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

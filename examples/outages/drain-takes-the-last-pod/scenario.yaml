@@ -1,7 +1,7 @@
 scenario: drain-takes-the-last-pod
-about: >
-  The nodes of a cluster are drained one after the other, as for an update. The only pod of a service is evicted
-  before another one is ready.
+description: >
+  The nodes of a cluster are drained one after the other, as for an upgrade. A service's only pod is evicted before its
+  replacement is ready.
 
 system:
   kubernetes: web.yaml
@@ -25,11 +25,10 @@ phases:
       - {at: 30s, drain: b, for: 30s}
     expect: {success: 100%}
 
-fails: [success in "one node after the other"]
+expected: {failures: [success in "one node after the other"]}
 
 variants:
-  cured:
-    about: There are two pods, and a budget that always leaves one of them.
+  fixed:
+    description: The service has two pods and a PodDisruptionBudget that keeps one available.
     system: {kubernetes: [web.yaml, budget.yaml], scale: {my-nginx: 2}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: etcd-no-space
-about: >
-  One small key is written again and again. Etcd keeps every version of it, until its quota is reached, and then refuses
-  all writes.
+description: >
+  One small key is written repeatedly. etcd keeps every revision until it reaches its quota, and then rejects all
+  writes.
 
 system:
   compose: docker-compose.yml
@@ -11,20 +11,19 @@ clients:
   - name: writers
     post: http://localhost:2379/v3/kv/put
     body: '{"key":"c3RhdHVz","value":"${text}${text}${text}${text}${text}${text}${text}${text}"}'
-    draw: {text: [AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA]}
+    generate: {text: [AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA]}
     rate: 5/s
 
 phases:
-  - {phase: it starts, for: 3s, load: off}
+  - {phase: startup, for: 3s, load: off}
   - {phase: writing, for: 2m, load: on}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: Etcd removes versions that are older than 20 s.
+  fixed:
+    description: etcd compacts revisions older than 20 s.
     system: {environment: {KEEP: 20s}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

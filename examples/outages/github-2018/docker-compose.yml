@@ -1,4 +1,4 @@
-# The leader of a database group and its users are on the east coast, a standby is on the west coast.
+# The database leader and its clients are on the east coast. A standby is on the west coast.
 
 x-patroni: &patroni
   image: example/patroni

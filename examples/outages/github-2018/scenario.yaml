@@ -1,11 +1,11 @@
 scenario: github-2018
-about: >
-  The east coast is cut off for 43 s. The standby on the west coast becomes the leader, without the last writes of
-  the east. When both coasts are connected again, these writes are lost.
+description: >
+  The east coast is partitioned for 43 s. The west coast standby is promoted without the east's latest writes, which are
+  lost when the partition heals.
 
 system:
   compose: docker-compose.yml
-  programs: {site: {app: {calls: []}}}
+  programs: {site: {stub: {calls: []}}}
 
 links:
   - {between: west, and: [east, haproxy, etcd], latency: 30ms}
@@ -30,11 +30,10 @@ phases:
 
 invariants: [no-lost-write]
 
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
-  cured:
-    about: "A member on the other coast never takes over by itself (`nofailover`)."
+  fixed:
+    description: The west coast member is never promoted automatically (`nofailover`).
     system: {environment: {WEST: stays-in-the-east}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: gitlab-2017
-about: >
-  The replica falls behind, and the primary has thrown away the log that it needs. Then somebody deletes the data of the
-  primary, and what is left is the old copy.
+description: >
+  The replica falls behind, and the primary removes the WAL that it needs. An operator then deletes the primary's data,
+  which leaves only the stale replica.
 
 system:
   compose: docker-compose.yml
@@ -17,21 +17,20 @@ phases:
     for: 25s
     steps:
       - {at: 2s, stop: db2, for: 12s}
-      - {at: 12s, exec: {in: db1, command: [psql, -U, postgres, -c, CHECKPOINT]}}
+      - {at: 12s, exec: {target: db1, command: [psql, -U, postgres, -c, CHECKPOINT]}}
   - phase: the wrong server
     for: 20s
     steps:
-      - exec: {in: db1, command: [rm, -rf, /var/lib/postgresql/data]}
+      - exec: {target: db1, command: [rm, -rf, /var/lib/postgresql/data]}
       - {at: 1s, kill: db1}
-      - {at: 5s, exec: {in: db2, command: [psql, -U, postgres, -c, SELECT pg_promote()]}}
+      - {at: 5s, exec: {target: db2, command: [psql, -U, postgres, -c, SELECT pg_promote()]}}
 
 invariants:
   - no-lost-write: {writes: users, reads: readers}
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
-  cured:
-    about: The primary keeps the log until the replica has it.
+  fixed:
+    description: A replication slot retains the WAL until the replica has received it.
     system: {environment: {SLOT: db2}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

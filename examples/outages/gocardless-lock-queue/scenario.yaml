@@ -1,7 +1,6 @@
 scenario: gocardless-lock-queue
-about: >
-  A migration waits for a report that reads the same table for 20 s. Everybody who only wants to read waits behind the
-  migration.
+description: >
+  A migration waits for a table lock that a 20 s report holds. All later reads of the table queue behind the migration.
 
 system:
   compose: docker-compose.yml
@@ -15,30 +14,29 @@ phases:
     for: 40s
     steps:
       - at: 5s
-        exec: {in: db, command: [psql, -U, postgres, -c, "SELECT count(*), pg_sleep(20) FROM payments"]}
+        exec: {target: db, command: [psql, -U, postgres, -c, "SELECT count(*), pg_sleep(20) FROM payments"]}
       - at: 8s
-        exec: {in: db, command: [psql, -U, postgres, -c, "ALTER TABLE payments ADD currency text"]}
+        exec: {target: db, command: [psql, -U, postgres, -c, "ALTER TABLE payments ADD currency text"]}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: The migration waits for 1 s at most, and is tried again later.
+  fixed:
+    description: The migration has a lock timeout of 1 s and is retried later.
     phases:
       a migration:
         steps:
           - at: 5s
-            exec: {in: db, command: [psql, -U, postgres, -c, "SELECT count(*), pg_sleep(20) FROM payments"]}
+            exec: {target: db, command: [psql, -U, postgres, -c, "SELECT count(*), pg_sleep(20) FROM payments"]}
           - at: 8s
             exec:
-              in: db
+              target: db
               command: [psql, -U, postgres, -c, SET lock_timeout = '1s', -c, ALTER TABLE payments ADD currency text]
               status: 1
           - at: 30s
             exec:
-              in: db
+              target: db
               command: [psql, -U, postgres, -c, SET lock_timeout = '1s', -c, ALTER TABLE payments ADD currency text]
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

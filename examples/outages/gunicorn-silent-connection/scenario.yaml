@@ -1,5 +1,5 @@
 scenario: gunicorn-silent-connection
-about: A browser opens a connection and sends nothing. Gunicorn's worker waits for it, and serves nobody else.
+description: A browser opens a connection and sends nothing. Gunicorn's worker blocks on it and serves no other client.
 
 system:
   compose: docker-compose.yml
@@ -9,16 +9,15 @@ clients:
   - {name: users, get: http://localhost:8000/, rate: 2/s, timeout: 5s}
 
 phases:
-  - phase: a browser comes
+  - phase: idle connection
     for: 20s
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: Each worker has four threads, and one of them waits for the browser.
+  fixed:
+    description: Each worker has four threads, so the idle connection blocks only one.
     system: {environment: {THREADS: 4}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: haproxy-notices-too-late
-about: >
-  The application on one of two servers ends, and its server answers 404 to everything. HAProxy asks every 2 s, and
-  believes it after two bad answers. Until then, every second user gets a 404.
+description: >
+  The application on one of two servers stops, and that server returns 404 for every request. HAProxy checks every 2 s
+  and needs two failed checks. Until then, half of the requests return 404.
 
 system: {compose: docker-compose.yml}
 
@@ -16,16 +16,15 @@ phases:
     for: 5s
     load: on
     expect: {success: 100%}
-  - phase: one application is away
+  - phase: one application is down
     for: 20s
-    steps: [{http: {port: 9080, answer: 404, of: host1}, for: 15s}]
+    steps: [{http: {port: 9080, respond: 404, target: host1}, for: 15s}]
     expect: {success: 100%}
 
-fails: [success in "one application is away"]
+expected: {failures: [success in "one application is down"]}
 
 variants:
-  cured:
-    about: HAProxy sends a request that got a 404 or 503 to the other server (`retry-on`).
-    system: {environment: {CONF: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: HAProxy retries a 404 or 503 on the other server (`retry-on`).
+    system: {environment: {CONF: fixed}}
+    expected: {verdict: passed, failures: []}

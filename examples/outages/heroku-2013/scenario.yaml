@@ -1,7 +1,7 @@
 scenario: heroku-2013
-about: >
-  Each of three servers works on one request at a time. One request in a while takes 3 s. The router goes on sending
-  every third request to the server that is busy with it, while the two others have nothing to do.
+description: >
+  Each of three servers handles one request at a time, and an occasional request takes 3 s. The router keeps sending
+  every third request to the busy server while the other two are idle.
 
 system:
   compose: docker-compose.yml
@@ -15,16 +15,15 @@ phases:
   - phase: settle
     for: 5s
     load: off
-  - phase: a usual minute
+  - phase: normal load
     for: 60s
     load: on
     expect: {latency: {p90: < 200ms}}
 
-fails: [latency p90 in "a usual minute"]
+expected: {failures: [latency p90 in "normal load"]}
 
 variants:
-  cured:
-    about: The router gives a request to a server that is free, and keeps it until there is one.
-    system: {environment: {ROUTER: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The router queues requests and sends each to an idle server.
+    system: {environment: {ROUTER: fixed}}
+    expected: {verdict: passed, failures: []}

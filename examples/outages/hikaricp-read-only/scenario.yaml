@@ -1,14 +1,14 @@
 scenario: hikaricp-read-only
-about: >
-  The leader of a PostgreSQL group is restarted, and the other member takes over. The service keeps connections to
-  the old leader, which only reads now, and its writes fail for as long as the pool keeps them.
+description: >
+  The leader of a PostgreSQL cluster is restarted, and the other member is promoted. The service's pool keeps
+  connections to the old leader, which is now read-only, so writes fail until those connections expire.
 
 system:
   compose: docker-compose.yml
-  programs: {api: {app: {calls: []}}}
+  programs: {api: {stub: {calls: []}}}
 
 roles:
-  leader: {of: ['m0', 'm1'], last_said: the leader with the lock}
+  leader: {among: ['m0', 'm1'], last_logged: the leader with the lock}
 
 clients:
   - {name: writes, post: 'http://localhost:8081/', rate: 5/s, timeout: 10s}
@@ -28,11 +28,10 @@ phases:
     for: 30s
     expect: {success: 100%}
 
-fails: [success in "half a minute later"]
+expected: {failures: [success in "half a minute later"]}
 
 variants:
-  cured:
-    about: HAProxy ends the connections to a server that is no longer the leader.
-    system: {environment: {CONF: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: HAProxy closes its connections to a server that is no longer the leader.
+    system: {environment: {CONF: fixed}}
+    expected: {verdict: passed, failures: []}

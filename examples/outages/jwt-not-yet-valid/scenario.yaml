@@ -1,5 +1,5 @@
 scenario: jwt-not-yet-valid
-about: The clock of the login server is two seconds ahead. Everybody comes with a token from the future, and is sent away.
+description: The login server's clock is 2 s ahead, so the API rejects every token as not yet valid.
 
 system:
   compose: docker-compose.yml
@@ -14,15 +14,14 @@ phases:
   - phase: a clock is ahead
     for: 10s
     steps:
-      - {clock: {offset: 2s, of: login}, for: 10s}
+      - {clock: {offset: 2s, target: login}, for: 10s}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: Clocks may differ by ten seconds.
+  fixed:
+    description: Token validation allows 10 s of clock skew.
     system: {environment: {LEEWAY: 10}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,11 +1,11 @@
 scenario: keep-alive-hangs-up-first
-about: >
-  A balancer keeps unused connections for 60 s, and the server behind it closes them after 5 s. A request that is
-  sent in the moment of the close is lost, and its client gets a 502.
+description: >
+  A load balancer keeps idle connections for 60 s, but its upstream closes them after 5 s. A request that races with the
+  close returns 502.
 
 system: {compose: docker-compose.yml}
 
-# Between two zones of a provider.
+# Cross-zone latency.
 network: {latency: 1ms, jitter: 1ms}
 
 clients:
@@ -16,11 +16,10 @@ phases:
     for: 5m
     expect: {success: 100%}
 
-fails: [success in "a job that posts every 5 s"]
+expected: {failures: [success in "a job that posts every 5 s"]}
 
 variants:
-  cured:
-    about: The server keeps its connections for longer than the balancer.
-    system: {environment: {API: api-cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The upstream's keep-alive timeout is longer than the load balancer's.
+    system: {environment: {API: api-fixed}}
+    expected: {verdict: passed, failures: []}

@@ -1,11 +1,11 @@
 scenario: liveness-kills-under-load
-about: >
-  For 15 s there are more requests than two pods can serve. Their health checks wait in the same queue, so the
-  cluster takes the pods for dead and restarts them, again and again.
+description: >
+  For 15 s the load exceeds the capacity of two pods. Liveness probes queue behind the requests and time out, so the
+  kubelet restarts the pods repeatedly.
 
 system: {kubernetes: api.yaml}
 
-# What a request costs, so that 50 requests a second are too many.
+# CPU cost, chosen so that 50 requests per second overload a pod.
 cpu: {poll: 5ms}
 
 clients:
@@ -22,19 +22,18 @@ phases:
   - phase: too many requests
     for: 15s
     load: 100/s
-  - phase: the usual load again
+  - phase: normal load again
     for: 30s
     load: on
     expect: {success: '>= 99%'}
 
 invariants:
-  - never-restarts: {of: 'api*'}
+  - never-restarts: {target: 'api*'}
 
-fails: [success in "the usual load again", never-restarts]
+expected: {failures: [success in "normal load again", never-restarts]}
 
 variants:
-  cured:
-    about: The liveness probe is more patient than the readiness probe.
-    system: {kubernetes: api-cured.yaml}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The liveness probe tolerates more delay than the readiness probe.
+    system: {kubernetes: api-fixed.yaml}
+    expected: {verdict: passed, failures: []}

@@ -1,12 +1,12 @@
 scenario: mysql-gone-away
-about: Nobody uses the site at night. MySQL closes the idle connection after 8 hours, and the first visitor sees an error.
+description: MySQL closes a pooled connection after 8 idle hours overnight, so the first request in the morning fails.
 
 system:
   compose: docker-compose.yml
   real: [app]
 
 clients:
-  - {name: visitors, get: http://localhost:8080/, every: 1s}
+  - {name: visitors, get: http://localhost:8080/, think_time: 1s}
 
 phases:
   - phase: evening
@@ -20,11 +20,10 @@ phases:
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: The pool opens a new connection in place of one that is older than an hour.
+  fixed:
+    description: The pool replaces connections that are older than an hour.
     system: {environment: {RECYCLE: 3600}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

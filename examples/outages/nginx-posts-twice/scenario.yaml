@@ -1,6 +1,7 @@
 scenario: nginx-posts-twice
-about: >
-  An order takes longer than nginx waits. So nginx sends the order to the next server as well, and both carry it out.
+description: >
+  An order takes longer than nginx's read timeout. nginx retries the POST on the next server, and both servers process
+  it.
 
 system: {compose: docker-compose.yml}
 
@@ -18,17 +19,16 @@ phases:
     expect: {success: 100%}
   - phase: the database is slow
     for: 10s
-    steps: [{disk: {slow: 1500ms, operations: [sync], of: db}, for: 10s}]
-  - phase: all is well again
+    steps: [{disk: {slow: 1500ms, operations: [sync], target: db}, for: 10s}]
+  - phase: recovered
     for: 15s
 
 invariants: [no-repeated-write]
 
-fails: [no-repeated-write]
+expected: {failures: [no-repeated-write]}
 
 variants:
-  cured:
-    about: nginx passes a POST on only if no server has seen it, which it does unless told otherwise.
+  fixed:
+    description: nginx retries a POST only if it was never sent, which is the default.
     system: {environment: {CONF: once}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

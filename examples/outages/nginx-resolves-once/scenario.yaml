@@ -1,7 +1,7 @@
 scenario: nginx-resolves-once
-about: >
-  Two containers are restarted and get each other's addresses. nginx has looked up the name of its server once,
-  when it started, and from now on it asks the wrong container.
+description: >
+  Two containers restart and swap addresses. nginx resolved its upstream name only at startup, so it now connects to the
+  wrong container.
 
 system: {compose: docker-compose.yml}
 
@@ -22,11 +22,10 @@ phases:
     for: 20s
     expect: {success: 100%}
 
-fails: [success in "both are back"]
+expected: {failures: [success in "both are back"]}
 
 variants:
-  cured:
-    about: nginx looks the name up again every 5 s.
+  fixed:
+    description: nginx re-resolves the name every 5 s.
     system: {environment: {CONF: again}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

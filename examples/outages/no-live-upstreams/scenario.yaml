@@ -1,7 +1,7 @@
 scenario: no-live-upstreams
-about: >
-  One request fails, and nginx takes the only live server out for 10 s. Everybody gets a 502 and the log says
-  "no live upstreams", while the server is well.
+description: >
+  After one failed request, nginx marks its only live server as unavailable for 10 s. Every request returns 502 with "no
+  live upstreams" in the log, although the server is healthy.
 
 system: {compose: docker-compose.yml}
 
@@ -14,16 +14,15 @@ phases:
     expect: {success: 100%}
   - phase: one connection breaks
     for: 1s
-    steps: [{at: 500ms, http: {port: 9000, abort: true, of: music}, for: 100ms}]
-  - phase: all is well again
+    steps: [{at: 500ms, http: {port: 9000, abort: true, target: music}, for: 100ms}]
+  - phase: recovered
     for: 20s
     expect: {success: 100%}
 
-fails: [success in "all is well again"]
+expected: {failures: [success in "recovered"]}
 
 variants:
-  cured:
-    about: The group has one server and no line for one that is down, so nginx never gives up on it.
-    system: {environment: {CONF: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The upstream block has a single server and no `down` entry, so nginx never marks it unavailable.
+    system: {environment: {CONF: fixed}}
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,7 @@
 scenario: node-dies-for-five-minutes
-about: >
-  The machine under the only pod of a service loses its power. The cluster waits 40 s before it takes the node for
-  lost, and five minutes more before it starts the pod elsewhere.
+description: >
+  The node that runs a service's only pod loses power. Kubernetes marks the node unreachable after 40 s, and reschedules
+  the pod five minutes later.
 
 system:
   kubernetes: web.yaml
@@ -19,16 +19,15 @@ phases:
     for: 10s
     load: on
     expect: {success: 100%}
-  - phase: a is dead
+  - phase: node a is down
     for: 7m
     steps: [power_off: a]
     expect: {longest_outage: < 2m}
 
-fails: [longest outage in "a is dead"]
+expected: {failures: [longest outage in "node a is down"]}
 
 variants:
-  cured:
-    about: "The API server is started with `--default-unreachable-toleration-seconds=30`."
+  fixed:
+    description: The API server runs with `--default-unreachable-toleration-seconds=30`.
     system: {cluster: {eviction: 30s}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

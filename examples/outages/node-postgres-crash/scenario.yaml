@@ -1,9 +1,9 @@
 scenario: node-postgres-crash
-about: >
-  The database is restarted. The pool of a service in Node.js loses a connection that nobody uses at that moment,
-  nobody handles that error, and the service ends.
+description: >
+  The database restarts and closes an idle connection in a Node.js service's pool. The error event is unhandled, so the
+  service exits.
 
-system: {compose: docker-compose.yml, programs: {api: app}}
+system: {compose: docker-compose.yml, programs: {api: stub}}
 
 clients:
   - {name: users, get: 'http://localhost:3000/', rate: 10/s, timeout: 5s}
@@ -20,13 +20,12 @@ phases:
     expect: {success: 100%}
 
 invariants:
-  - never-restarts: {of: api}
+  - never-restarts: {target: api}
 
-fails: [success in "the database is back", never-restarts]
+expected: {failures: [success in "the database is back", never-restarts]}
 
 variants:
-  cured:
-    about: "The service listens to the pool's errors: `pool.on('error', …)`."
-    system: {programs: {api: {app: {pool: {crashes: false}}}}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The service handles pool errors with `pool.on('error', …)`.
+    system: {programs: {api: {stub: {pool: {crashes: false}}}}}
+    expected: {verdict: passed, failures: []}

@@ -1,16 +1,16 @@
 scenario: one-replica-too-many
-about: >
-  A service gets a fourth replica because it has much to do. The other three have taken all connections that the
-  database allows, so every fourth request fails.
+description: >
+  A service scales to four replicas under load. The first three hold all connections that the database allows, so
+  requests to the fourth fail.
 
 system: {kubernetes: [db.yaml, observatory.yaml]}
 
-# The database is slow enough that each replica needs all connections of its pool.
+# With this database latency, each replica uses its whole connection pool.
 links:
-  - {towards: db, latency: 200ms}
+  - {to: db, latency: 200ms}
 
 clients:
-  - {name: users, get: 'http://localhost:30080/', every: 100ms, users: 40, timeout: 30s}
+  - {name: users, get: 'http://localhost:30080/', think_time: 100ms, users: 40, timeout: 30s}
 
 phases:
   - phase: settle
@@ -25,11 +25,10 @@ phases:
     steps: [scale: {observatory: 4}]
     expect: {success: 100%}
 
-fails: [success in "four replicas"]
+expected: {failures: [success in "four replicas"]}
 
 variants:
-  cured:
-    about: Each pool has at most 7 connections, so that four of them fit into 30.
-    system: {programs: {observatory: {app: {pool: {size: 7}}}}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: Each pool has at most 7 connections, so four pools fit within the limit of 30.
+    system: {programs: {observatory: {stub: {pool: {size: 7}}}}}
+    expected: {verdict: passed, failures: []}

@@ -1,15 +1,15 @@
 scenario: patroni-strict-mode
-about: >
-  The only standby of a PostgreSQL group is stopped. In strict synchronous mode, the leader waits for it at each
-  commit, so no write ends any more. Reads go on.
+description: >
+  The only standby of a PostgreSQL cluster is stopped. In strict synchronous mode every commit waits for a standby, so
+  all writes block. Reads still succeed.
 
 system:
   compose: docker-compose.yml
-  programs: {api: {app: {calls: []}}}
+  programs: {api: {stub: {calls: []}}}
 
 roles:
-  leader: {of: ['m0', 'm1'], last_said: the leader with the lock}
-  standby: {of: ['m0', 'm1'], not: leader}
+  leader: {among: ['m0', 'm1'], last_logged: the leader with the lock}
+  standby: {among: ['m0', 'm1'], not: leader}
 
 clients:
   - {name: writes, post: 'http://localhost:8081/', rate: 5/s, timeout: 5s}
@@ -29,11 +29,10 @@ phases:
   - phase: the standby is back
     for: 30s
 
-fails: [longest outage in "the standby is down"]
+expected: {failures: [longest outage in "the standby is down"]}
 
 variants:
-  cured:
-    about: Without `synchronous_mode_strict`, Patroni stops waiting for a standby that is gone.
+  fixed:
+    description: Without `synchronous_mode_strict`, Patroni stops waiting for a standby that is down.
     system: {environment: {MODE: available}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

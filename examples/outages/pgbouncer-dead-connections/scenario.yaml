@@ -1,7 +1,7 @@
 scenario: pgbouncer-dead-connections
-about: >
-  The network between PgBouncer and PostgreSQL loses everything for a minute. When it is well again, the connections of
-  the pool stay dead for much longer.
+description: >
+  PgBouncer and PostgreSQL are partitioned for a minute. The pooled connections stay stuck long after the partition
+  heals.
 
 system:
   compose: docker-compose.yml
@@ -11,22 +11,21 @@ clients:
   - {name: users, get: http://localhost:8080/, rate: 4/s, timeout: 5s}
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 10s
   - phase: cut off
     for: 60s
     steps:
       - {partition: {between: pgbouncer, and: db}, for: 60s}
-  - phase: well again
+  - phase: recovered
     for: 60s
 
 invariants:
   - recovers: {within: 10s}
-fails: [recovers]
+expected: {failures: [recovers]}
 
 variants:
-  cured:
-    about: PgBouncer closes connections that do not answer for 5 s.
-    system: {environment: {INI: cured}}
-    verdict: passed
-    fails: []
+  fixed:
+    description: PgBouncer closes connections that are unresponsive for 5 s.
+    system: {environment: {INI: fixed}}
+    expected: {verdict: passed, failures: []}

@@ -1,15 +1,15 @@
 scenario: pika-heartbeat
-about: >
-  A video takes more than three minutes to convert. Meanwhile the worker answers no heartbeat, so RabbitMQ closes the
-  connection and gives the video out again, and again.
+description: >
+  Converting a video takes over three minutes, during which the worker sends no heartbeats. RabbitMQ closes the
+  connection and redelivers the message, indefinitely.
 
 system:
   compose: docker-compose.yml
   real: [api, worker]
 
 clients:
-  - {name: uploads, post: http://localhost:8080/videos, every: 1s}
-  - {name: owner, get: http://localhost:8080/ready, every: 10s, value: $.ready}
+  - {name: uploads, post: http://localhost:8080/videos, think_time: 1s}
+  - {name: owner, get: http://localhost:8080/ready, think_time: 10s, value: $.ready}
 
 phases:
   - phase: one video
@@ -20,11 +20,10 @@ phases:
 
 invariants:
   - no-repeated-write: {writes: uploads, reads: owner}
-fails: [no-repeated-write]
+expected: {failures: [no-repeated-write]}
 
 variants:
-  cured:
-    about: The worker converts in a thread, and answers heartbeats meanwhile.
+  fixed:
+    description: The worker converts in a separate thread and keeps sending heartbeats.
     system: {environment: {ANSWER_HEARTBEATS: "yes"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

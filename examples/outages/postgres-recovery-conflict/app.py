@@ -1,4 +1,4 @@
-"""A report that reads for 45 s, from the replica, so that it disturbs nobody."""
+"""A report that reads for 45 s, from the replica, to avoid load on a primary."""
 
 import psycopg2
 from flask import Flask

@@ -1,7 +1,7 @@
 scenario: postgres-recovery-conflict
-about: >
-  A long report reads from the replica. Meanwhile the primary removes rows that nobody there needs, and the replica must do
-  the same. So it ends the report.
+description: >
+  A long report runs on the replica while the primary vacuums row versions that the report needs. The replica cancels
+  the report in order to replay the WAL.
 
 system:
   compose: docker-compose.yml
@@ -9,22 +9,21 @@ system:
   real: [app, postgres]
 
 clients:
-  - {name: boss, get: http://localhost:8080/report, every: 10s, timeout: 60s}
+  - {name: boss, get: http://localhost:8080/report, think_time: 10s, timeout: 60s}
 
 phases:
   - phase: a report
     requests: 1
     steps:
-      - {at: 12s, exec: {in: primary, command: [psql, -U, postgres, -c, "UPDATE orders SET state = 'paid'"]}}
-      - {at: 13s, exec: {in: primary, command: [psql, -U, postgres, -c, VACUUM orders]}}
+      - {at: 12s, exec: {target: primary, command: [psql, -U, postgres, -c, "UPDATE orders SET state = 'paid'"]}}
+      - {at: 13s, exec: {target: primary, command: [psql, -U, postgres, -c, VACUUM orders]}}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: The replica tells the primary which rows are still needed.
+  fixed:
+    description: With `hot_standby_feedback`, the primary keeps the row versions that the replica needs.
     system: {environment: {FEEDBACK: "on"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,6 +1,6 @@
 scenario: postgres-too-many-clients
-about: >
-  The machine of the application loses its power and comes back. PostgreSQL still has the old connections, and no room for
+description: >
+  The application's host loses power and restarts. PostgreSQL still holds the old connections and has too few slots for
   the new ones.
 
 system:
@@ -11,7 +11,7 @@ clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 5s
   - phase: after a loss of power
     for: 60s
@@ -20,11 +20,10 @@ phases:
 
 invariants:
   - recovers: {within: 40s}
-fails: [recovers]
+expected: {failures: [recovers]}
 
 variants:
-  cured:
-    about: PostgreSQL asks after 5 s of silence whether the other side is still there.
+  fixed:
+    description: PostgreSQL sends TCP keepalive probes after 5 s of idle time.
     system: {environment: {IDLE: 5}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

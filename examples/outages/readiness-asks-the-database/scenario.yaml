@@ -1,7 +1,7 @@
 scenario: readiness-asks-the-database
-about: >
-  The database is slow for half a minute, and requests take up to 3 s. But the readiness probe asks the database, too,
-  and waits 1 s. So all pods leave the service at the same time, and nobody is served.
+description: >
+  The database is slow for 30 s, and requests take up to 3 s. The readiness probe also queries the database and times
+  out after 1 s, so all pods become unready at once.
 
 system: {kubernetes: [site.yaml, db.yaml]}
 
@@ -18,14 +18,13 @@ phases:
     expect: {success: 100%}
   - phase: the database is slow
     for: 30s
-    steps: [{latency: {delay: 250ms, of: db}, for: 30s}]
+    steps: [{latency: {delay: 250ms, target: db}, for: 30s}]
     expect: {success: 100%}
 
-fails: [success in "the database is slow"]
+expected: {failures: [success in "the database is slow"]}
 
 variants:
-  cured:
-    about: The readiness probe asks only whether the process serves.
-    system: {kubernetes: [site-cured.yaml, db.yaml]}
-    verdict: passed
-    fails: []
+  fixed:
+    description: The readiness probe checks only the process itself.
+    system: {kubernetes: [site-fixed.yaml, db.yaml]}
+    expected: {verdict: passed, failures: []}

@@ -1,7 +1,6 @@
 scenario: redis-empty-master
-about: >
-  A master that keeps nothing on its disk is started again, so fast that nobody notices. It is empty, and its replica copies
-  that.
+description: >
+  A Redis master without persistence restarts quickly with an empty dataset. Its replica resyncs and loses its data too.
 
 system:
   compose: docker-compose.yml
@@ -25,11 +24,10 @@ phases:
 
 invariants:
   - no-lost-write: {writes: buyers, reads: readers}
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
-  cured:
-    about: Both write to their disks what they are told.
+  fixed:
+    description: Both servers persist writes to an append-only file.
     system: {environment: {APPENDONLY: "yes"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

@@ -1,6 +1,6 @@
 scenario: redis-misconf
-about: >
-  The disk is full, so Redis cannot save its snapshot. It has enough memory, and yet refuses all writes.
+description: >
+  The disk is full, so Redis cannot save its snapshot. It rejects all writes, although it has enough memory.
 
 system:
   compose: docker-compose.yml
@@ -10,20 +10,19 @@ clients:
   - {name: visitors, post: http://localhost:8080/visits, rate: 5/s, timeout: 5s}
 
 phases:
-  - phase: well
+  - phase: baseline
     for: 20s
   - phase: the disk is full
     for: 30s
     steps:
-      - {disk: {full: true, of: redis}, for: 30s}
+      - {disk: {full: true, target: redis}, for: 30s}
 
 invariants:
   - no-failed-request
-fails: [no-failed-request]
+expected: {failures: [no-failed-request]}
 
 variants:
-  cured:
-    about: Redis goes on without snapshots, as a cache may.
+  fixed:
+    description: Redis keeps accepting writes when a snapshot fails, which is acceptable for a cache.
     system: {environment: {STOP_WRITES: "no"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

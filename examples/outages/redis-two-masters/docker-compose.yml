@@ -1,4 +1,4 @@
-# Three machines with a Redis and a Sentinel each. The shop stands beside the first.
+# Three hosts, each with Redis and Sentinel. The shop is located with the first.
 
 x-replica: &replica
   image: redis:7
@@ -7,7 +7,7 @@ x-replica: &replica
 
 x-sentinel: &sentinel
   image: redis:7
-  # Sentinel writes to its file what it learns.
+  # Sentinel rewrites its configuration file, so it needs a writable copy.
   command: sh -ec "cp /sentinel.conf /tmp && exec redis-sentinel /tmp/sentinel.conf"
   volumes: ["./sentinel.conf:/sentinel.conf:ro"]
   depends_on: [redis1, redis2, redis3]

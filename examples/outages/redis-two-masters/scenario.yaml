@@ -1,7 +1,7 @@
 scenario: redis-two-masters
-about: >
-  The network falls in two. The shop goes on writing to the old master, while the Sentinels of the other side make a new
-  one. When the network is whole again, the old master copies the new one, and the orders are gone.
+description: >
+  During a partition the shop keeps writing to the old master, while the Sentinels on the other side promote a new one.
+  After the partition heals, the old master resyncs from the new one, and those orders are lost.
 
 system:
   compose: docker-compose.yml
@@ -12,23 +12,22 @@ clients:
   - {name: owner, get: http://localhost:8080/orders, rate: 1/s, timeout: 5s, value: $.orders}
 
 phases:
-  - phase: whole
+  - phase: baseline
     for: 10s
-  - phase: in two
+  - phase: partitioned
     for: 15s
     steps:
       - partition: {between: [redis1, sentinel1, shop], and: [redis2, redis3, sentinel2, sentinel3]}
         for: 15s
-  - phase: whole again
+  - phase: healed
     for: 20s
 
 invariants:
   - no-lost-write: {writes: buyers, reads: owner}
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
-  cured:
-    about: The shop confirms an order when a replica has it, too.
+  fixed:
+    description: The shop acknowledges an order only after it is replicated.
     system: {environment: {COPIES: 1}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

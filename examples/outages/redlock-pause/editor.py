@@ -1,4 +1,4 @@
-"""Adds a line to a file. Whoever holds the lock in Redis may do so, for two seconds at most."""
+"""Adds a line to a file. Only the Redis lock holder may write here, for two seconds at most."""
 
 import os
 import time

@@ -1,7 +1,7 @@
 scenario: redlock-pause
-about: >
-  Who holds a lock stands still for longer than the lock lasts, as for a garbage collection. The next one gets the lock, and
-  then the first one goes on writing.
+description: >
+  A lock holder is paused for longer than the lock's TTL, as in a long GC pause. Another process acquires the lock, and
+  then the first one resumes and writes.
 
 system:
   compose: docker-compose.yml
@@ -19,11 +19,10 @@ phases:
 
 invariants:
   - no-lost-write: {writes: writers, reads: readers}
-fails: [no-lost-write]
+expected: {failures: [no-lost-write]}
 
 variants:
-  cured:
-    about: Each lock has a number, and the storage refuses a write with an older one than it has seen.
+  fixed:
+    description: Each lock has a fencing token, and the storage rejects writes with an outdated token.
     system: {environment: {TOKENS: "yes"}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

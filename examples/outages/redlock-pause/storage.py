@@ -16,7 +16,7 @@ def write():
     global lines, newest
     token = request.args.get("token", newest, int)
     if token < newest:
-        return "somebody has had the lock since", 409
+        return "a newer client now has the lock", 409
     lines, newest = int(request.args["lines"]), token
     return ""
 

@@ -1,7 +1,7 @@
 scenario: rolling-update-refused
-about: >
-  A Deployment with two ready pods is restarted under load. Each old pod stops before the cluster has stopped
-  sending requests to it, and these requests are refused.
+description: >
+  A Deployment with two ready pods is restarted under load. Each old pod exits before it is removed from the Service's
+  routing rules, so some connections are refused.
 
 system: {kubernetes: web.yaml}
 
@@ -21,11 +21,10 @@ phases:
     steps: [{at: 1s, rollout_restart: web}]
     expect: {success: 100%}
 
-fails: [success in "the rolling update"]
+expected: {failures: [success in "the rolling update"]}
 
 variants:
-  cured:
-    about: Each pod waits 5 s before it stops (`preStop`).
-    system: {kubernetes: web-cured.yaml}
-    verdict: passed
-    fails: []
+  fixed:
+    description: Each pod waits 5 s before it stops (`preStop`).
+    system: {kubernetes: web-fixed.yaml}
+    expected: {verdict: passed, failures: []}

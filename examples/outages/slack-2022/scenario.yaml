@@ -1,7 +1,7 @@
 scenario: slack-2022
-about: >
-  A cache is restarted and comes back empty. Now all requests need the database, which is too slow for them. They
-  give up before it answers, so nothing gets into the cache, and the service stays down.
+description: >
+  A cache restarts empty, so every request goes to the database and overloads it. Queries time out before their results
+  can be cached, so the service never recovers.
 
 system:
   compose: docker-compose.yml
@@ -10,7 +10,7 @@ system:
 clients:
   - name: users
     get: http://localhost:8080/channel/${channel}
-    draw: {channel: 1..100}
+    generate: {channel: 1..100}
     rate: 8/s
     timeout: 5s
 
@@ -29,11 +29,10 @@ phases:
     for: 10s
     expect: {success: '>= 90%'}
 
-fails: [success in "afterwards"]
+expected: {failures: [success in "afterwards"]}
 
 variants:
-  cured:
-    about: There are at most two queries at the same time. Whoever comes then is refused at once.
+  fixed:
+    description: At most two queries run concurrently. Further requests are rejected immediately.
     system: {environment: {QUERIES: 2}}
-    verdict: passed
-    fails: []
+    expected: {verdict: passed, failures: []}

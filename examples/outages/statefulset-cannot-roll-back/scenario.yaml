@@ -1,12 +1,12 @@
 scenario: statefulset-cannot-roll-back
-about: >
-  A new version of a StatefulSet never becomes ready. It is rolled back, and the broken pod stays as it is.
+description: >
+  A new StatefulSet revision never becomes ready. After a rollback, the broken pod is not replaced.
 
 system:
   kubernetes: store.yaml
   programs:
-    example.com/store:v1: app
-    example.com/store:broken: {app: {start: {takes: 1h}}}
+    example.com/store:v1: stub
+    example.com/store:broken: {stub: {start: {duration: 1h}}}
 
 clients:
   - {name: users, get: 'http://localhost:30080/', rate: 5/s, timeout: 5s}
@@ -26,11 +26,10 @@ phases:
     wait: {rollout: store, within: 60s}
     steps: [set_image: {store: 'example.com/store:v1'}]
 
-fails: [rollout of store in "the old version again"]
+expected: {failures: [rollout of store in "the old version again"]}
 
 variants:
-  cured:
-    about: "With `podManagementPolicy: Parallel` the cluster replaces the broken pod, too."
-    system: {kubernetes: store-cured.yaml}
-    verdict: passed
-    fails: []
+  fixed:
+    description: "With `podManagementPolicy: Parallel`, the broken pod is replaced too."
+    system: {kubernetes: store-fixed.yaml}
+    expected: {verdict: passed, failures: []}

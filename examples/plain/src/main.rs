@@ -1,6 +1,6 @@
-//! Two ordinary services in one program: `rates` knows what a parcel costs, `parcels` takes them in.
+//! Two services in one binary: `rates` returns the price of a parcel, and `parcels` stores parcels.
 //!
-//! There is not one line for Squall here: tokio with several threads, axum, sqlx with its pool, reqwest.
+//! They use multi-threaded tokio, axum, sqlx and reqwest, with no Squall-specific code.
 
 use std::env;
 use std::time::Duration;
@@ -21,7 +21,7 @@ async fn main() -> Result<(), BoxError> {
         Some("parcels") => parcels().await?,
         _ => return Err("usage: plain rates|parcels".into()),
     };
-    #[allow(clippy::disallowed_types)] // a real socket is the point
+    #[allow(clippy::disallowed_types)] // this example deliberately uses a real socket
     let listener = tokio::net::TcpListener::bind("0.0.0.0:8080").await?;
     println!("listening on 8080");
     Ok(axum::serve(listener, app).await?)

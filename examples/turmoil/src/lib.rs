@@ -1,7 +1,8 @@
-//! A shop that sells one thing every 100 ms. The price is in etcd, and the orders are in PostgreSQL.
+//! A shop that places an order every 100 ms. The price is in etcd, and the orders are in
+//! PostgreSQL.
 //!
-//! It knows neither turmoil nor Squall. As turmoil asks of every service, it is told how to connect: with tokio's
-//! `TcpStream::connect` in production, and with turmoil's in tests.
+//! It depends on neither turmoil nor Squall. As turmoil requires, the caller supplies the connect
+//! function: tokio's `TcpStream::connect` in production, and turmoil's in tests.
 
 use std::error::Error;
 use std::io;
@@ -14,13 +15,14 @@ use tokio::time::{interval, timeout};
 use tokio_postgres::{Client as Postgres, NoTls};
 use tonic::transport::{Endpoint, Uri};
 
-/// A neighbour that says nothing for so long is asked again on a new connection. Without it, one lost packet would
-/// end the business: turmoil sends nothing twice, and a real network may take minutes to say that it is cut.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// Timeout after which an order is retried on new connections. Without a timeout, one lost packet
+/// would block the client: turmoil does not retransmit, and real TCP can take minutes to report a
+/// partition.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub type BoxError = Box<dyn Error + Send + Sync>;
 
-/// Sells for ever, each order until it is stored. `dial` connects to `HOST:PORT`.
+/// Places orders indefinitely, retrying each until it is stored. `dial` connects to `HOST:PORT`.
 pub async fn sell<D, F, S>(dial: D)
 where
     D: Fn(&'static str) -> F + Clone + Send + 'static,
@@ -28,20 +30,20 @@ where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
     let mut customers = interval(Duration::from_millis(100));
-    let mut neighbours = None;
+    let mut connections = None;
     for order in 1.. {
         customers.tick().await;
         loop {
             let storing = async {
-                let (etcd, postgres) = match neighbours.take() {
+                let (etcd, postgres) = match connections.take() {
                     Some(connected) => connected,
                     None => (etcd(dial.clone()).await?, postgres(&dial).await?),
                 };
                 let kept = store(etcd, postgres, order).await?;
                 Ok::<_, BoxError>(kept)
             };
-            if let Ok(Ok(kept)) = timeout(PATIENCE, storing).await {
-                neighbours = Some(kept);
+            if let Ok(Ok(kept)) = timeout(REQUEST_TIMEOUT, storing).await {
+                connections = Some(kept);
                 break;
             }
             customers.tick().await;
@@ -49,8 +51,8 @@ where
     }
 }
 
-/// Stores an order at the price of the moment. Nobody knows whether the first try of a second one was successful, so
-/// an order that is there is as good as stored.
+/// Stores an order at the current price. The insert is idempotent, because an earlier attempt that
+/// timed out may have succeeded.
 async fn store(
     mut etcd: Etcd,
     postgres: Postgres,

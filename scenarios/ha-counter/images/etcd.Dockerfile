@@ -1,5 +1,5 @@
-# Debian's etcd, since this lab's own Docker needs no registry but Debian's. The manifests' commands are those
-# of the official image.
+# Uses Debian's etcd package, so the build needs no other registry.
+# The commands in the manifests match the official image.
 FROM debian:bookworm-slim
 
 RUN apt-get update \

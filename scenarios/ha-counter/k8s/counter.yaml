@@ -1,4 +1,4 @@
-# Three counters, and the one port for all of them.
+# Three counter pods behind one Service.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -64,8 +64,8 @@ spec:
             httpGet: {path: /livez, port: 8080}
             initialDelaySeconds: 5
             periodSeconds: 20
-          # Who is taken out of the Service goes on serving until every node has heard of it. The original hook is
-          # a shell's loop, in an image without a shell.
+          # Keep serving until every node has removed this pod from the Service.
+          # The original hook is a shell loop, but this image has no shell.
           lifecycle:
             preStop:
               sleep: {seconds: 3}

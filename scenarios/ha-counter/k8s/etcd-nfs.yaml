@@ -1,11 +1,11 @@
-# The original's NFS option: the members have no volumes of their own and share one, on which the member that leads
-# leaves a snapshot when it is told to stop. An etcd that begins with nothing begins with that snapshot.
+# The original's NFS option: the members share one volume instead of having their own. The leader saves a snapshot
+# there on shutdown, and a member that starts without data restores it.
 #
-# Any storage class with ReadWriteMany will do; the original's is an NFS server in the cluster. The image needs a shell,
-# as those of etcd 3.4 have.
+# Any ReadWriteMany storage class works; the original uses an in-cluster NFS server. The image needs a shell, which
+# the etcd 3.4 images have.
 #
-# What was counted after the snapshot was taken is not in it: let nobody count when etcd is stopped. And all members
-# have to be gone before the first comes back: one that comes back with nothing to a group that knows it is refused.
+# Increments after the snapshot are lost, so stop the load before stopping etcd. All members must exit before the
+# first one restarts: a running cluster rejects a known member that returns without data.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -23,7 +23,7 @@ metadata:
   labels: {app: etcd}
 spec:
   clusterIP: None
-  # The members must find each other before any of them is ready.
+  # Members must resolve each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: {app: etcd}
   ports:

@@ -1,4 +1,4 @@
-# Three members of etcd, each a pod with a name and a Service of its own, as in the original exercise.
+# Three etcd members, each a named pod with its own Service, as in the original exercise.
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -16,7 +16,7 @@ metadata:
   name: etcd0
   labels: {app: etcd}
 spec:
-  # The members must find each other before any of them is ready.
+  # Members must resolve each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: {member: etcd0}
   ports:
@@ -79,7 +79,7 @@ metadata:
   name: etcd1
   labels: {app: etcd}
 spec:
-  # The members must find each other before any of them is ready.
+  # Members must resolve each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: {member: etcd1}
   ports:
@@ -142,7 +142,7 @@ metadata:
   name: etcd2
   labels: {app: etcd}
 spec:
-  # The members must find each other before any of them is ready.
+  # Members must resolve each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: {member: etcd2}
   ports:

@@ -1,16 +1,15 @@
 #!/bin/bash
-# The counter against real etcd, one and three members on loopback, in the manner of the lab:
-# `hey -n 2000` on each path with 3 and with 32 clients, for each mode of increments. Prints a table, and
-# fails when an increment is lost or counted twice where that must not be (any mode but lock-early-release,
-# which is expected to lose some).
+# Benchmarks the counter against real etcd (one and three members on loopback) as the original exercise does:
+# `hey -n 2000` on each path, with 3 and 32 clients, in each increment mode. Prints a table. Fails if an increment
+# is lost or duplicated in any mode except lock-early-release.
 #
-# Needs etcd, etcdctl and hey (Debian: etcd-server, etcd-client, hey), and
-#   cargo build --release --bin squall-node --features all && cargo build --release -p squall-etcd-client --example puts
-# Ports 26179 to 26380 of loopback. Data goes to $BENCH_DATA (default: target/), which should be a real disk.
+# Requires etcd, etcdctl and hey (Debian: etcd-server, etcd-client, hey), and
+#   cargo build --release --bin squall-service --features all && cargo build --release -p squall-etcd-client --example puts
+# Uses loopback ports 26179 to 26380. Writes data to $BENCH_DATA (default: target/), which should be on a real disk.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 target=${CARGO_TARGET_DIR:-target}
-node=$target/release/squall-node
+node=$target/release/squall-service
 puts=$target/release/examples/puts
 requests=${BENCH_REQUESTS:-2000}
 for tool in etcd etcdctl hey curl "$node" "$puts"; do
@@ -27,7 +26,7 @@ stop() {
 }
 trap 'stop; rm -rf "$data"' EXIT
 
-# start_etcd COUNT: a fresh group; sets `endpoints`.
+# start_etcd COUNT: starts a new cluster and sets `endpoints`.
 start_etcd() {
   local group= i
   endpoints=
@@ -51,7 +50,7 @@ start_etcd() {
   exit 255
 }
 
-# start_counter MODE: with the key deleted; sets `counter`.
+# start_counter MODE: deletes the key, starts the counter and sets `counter`.
 start_counter() {
   etcdctl --endpoints "$endpoints" del key >/dev/null
   ETCD_ENDPOINTS=$endpoints MY_POD_NAME=bench "$node" counter -server-addr 127.0.0.1:26380 -mode "$1" \
@@ -83,11 +82,11 @@ failed=0
 date -u +'%F %H:%M UTC, '"$(nproc) CPUs, etcd $(etcd --version | awk 'NR == 1 { print $3 }'), hey -n $requests"
 row what members clients a_second original note
 for count in 1 3; do
-  # SYSTEMS.md 3.3: the original with three clients, by members.
+  # The original's results with three clients, by cluster size (SYSTEMS.md 3.3).
   if [ $count = 1 ]; then was=(14067 4524 2765 174 -); else was=(15142 4458 2203 114 30); fi
   start_etcd $count
   start_counter coalesced
-  load /static 32 # warm
+  load /static 32 # warm-up
   for clients in 3 32; do
     i=0
     for path in /static /healthz /fetch; do
@@ -107,7 +106,7 @@ for count in 1 3; do
       lost=$((acknowledged - final))
       note="lost $lost of $acknowledged"
       [ "$others" = 0 ] || note+=", $others not 200, $unknown of them unknown"
-      # What is unknown may be applied.
+      # Requests with an indeterminate outcome may have been applied.
       if [ $mode != lock-early-release ] && { [ $lost -gt 0 ] || [ $((-lost)) -gt "$unknown" ]; }; then failed=1; fi
       original=-
       if [ $clients = 3 ]; then

@@ -1,4 +1,4 @@
-# One of the two backends is killed every 8 s; which of them, the seed says.
+# Kills one of the two backends, chosen by the seed, every 8 s.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: Schedule
 metadata:

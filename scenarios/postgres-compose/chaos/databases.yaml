@@ -1,4 +1,4 @@
-# One database after the other has no process for 5 s, with 10 s between them.
+# Takes down each database in turn for 5 s, with 10 s in between.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: Workflow
 metadata:

@@ -1,4 +1,4 @@
-# Istio: a tenth of the requests to nginx wait for 2 s, one in a hundred is answered with 503.
+# Istio fault: delays 10% of the requests to nginx by 2 s, and aborts 1% with 503.
 apiVersion: networking.istio.io/v1
 kind: VirtualService
 metadata:

@@ -1,5 +1,5 @@
-# What one database sends to HAProxy takes 20 ms longer, now and then 25; and one packet in a hundred
-# is lost.
+# Delays packets from one database to HAProxy by 20 ms,
+# with 5 ms of jitter, and drops 1% of the packets.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: NetworkChaos
 metadata:

@@ -6,7 +6,7 @@ RUN apt-get update \
 
 USER haproxy
 EXPOSE 5432 8404
-# SIGUSR1 lets open sessions finish before the process leaves.
+# SIGUSR1 is HAProxy's graceful shutdown: open sessions complete.
 STOPSIGNAL SIGUSR1
 # -W: master and worker process; -db: stay in the foreground.
 CMD ["haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"]

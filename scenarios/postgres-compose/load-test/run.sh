@@ -1,5 +1,5 @@
 #!/bin/sh
-# Sends 20 requests, half a second apart, and prints each answer.
+# Sends 20 requests, 0.5 s apart, and prints each response.
 set -eu
 
 url=${1:-http://localhost:8080/data}

@@ -1,6 +1,6 @@
 FROM debian:bookworm-slim
 
-# The package would create a cluster of its own; the entrypoint makes one per container instead.
+# Stop the package from creating a default cluster. The entrypoint creates one per container.
 RUN mkdir -p /etc/postgresql-common \
  && echo "create_main_cluster = false" > /etc/postgresql-common/createcluster.conf \
  && apt-get update \

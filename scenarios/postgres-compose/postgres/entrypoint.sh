@@ -1,8 +1,8 @@
 #!/bin/sh
-# Creates the database cluster on the first start, then becomes the server.
+# Creates the database cluster on first start, then execs the server.
 #
 #   POSTGRES_PASSWORD          password of the superuser "postgres"; required unless the method is trust
-#   POSTGRES_HOST_AUTH_METHOD  pg_hba method for connections over TCP (default scram-sha-256)
+#   POSTGRES_HOST_AUTH_METHOD  pg_hba method for TCP connections (default: scram-sha-256)
 set -eu
 
 method=${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}
@@ -23,7 +23,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
         initdb --username=postgres --auth-local=trust --auth-host="$method"
     fi
 
-    # initdb admits the loopback only.
+    # initdb allows only loopback connections.
     echo "host all all all $method" >> "$PGDATA/pg_hba.conf"
 fi
 

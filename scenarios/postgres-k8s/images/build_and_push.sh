@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds every image and puts it into the local registry, from which a k3d cluster takes its images.
+# Builds all images and pushes them to the local registry that the k3d cluster pulls from.
 set -euo pipefail
 
 registry=${REGISTRY:-k3d-registry.localhost:5000}

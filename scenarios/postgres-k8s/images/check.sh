@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Holds the images and manifests against real programs, without a cluster: every manifest is read by
-# kubectl, every image is built, and the containers of docker-compose.yml must do what the lab says of them.
+# Tests the images and manifests without a cluster: kubectl parses every manifest, every image builds, and the
+# containers of docker-compose.yml behave as the README describes.
 #
 #   images/check.sh
 #
-# Needs docker, docker-compose, curl, `cargo build --release --bin squall-node --features all` at the root, and kubectl for
-# the manifests (without it they are not looked at, and the script says so).
+# Requires docker, docker-compose, curl, and `cargo build --release --bin squall-service --features all` in the
+# repository root. Without kubectl, the manifest checks are skipped.
 #
-# Exit: 0 everything holds, 1 something does not, 2 nothing was shown since something is missing.
+# Exit status: 0 passed, 1 failed, 2 inconclusive (missing prerequisite).
 set -uo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -16,10 +16,10 @@ manifests=$here/../k8s
 wait_max_s=90
 
 for tool in docker docker-compose curl; do
-    command -v "$tool" >/dev/null || { echo "NOTHING WAS SHOWN: $tool is missing" >&2; exit 2; }
+    command -v "$tool" >/dev/null || { echo "INCONCLUSIVE: $tool is missing" >&2; exit 2; }
 done
-if [ ! -x "$root/target/release/squall-node" ]; then
-    echo "NOTHING WAS SHOWN: first, at $root: cargo build --release --bin squall-node --features all" >&2
+if [ ! -x "$root/target/release/squall-service" ]; then
+    echo "INCONCLUSIVE: first run in $root: cargo build --release --bin squall-service --features all" >&2
     exit 2
 fi
 
@@ -34,7 +34,7 @@ check() {
     fi
 }
 
-# Asks until the answer is the wanted one, or for wait_max_s.
+# Polls until the output matches, for at most wait_max_s.
 within() {
     local what=$1 wanted=$2 got=
     shift 2
@@ -49,21 +49,21 @@ within() {
 # --- manifests -----------------------------------------------------------------------------------
 
 if command -v kubectl >/dev/null; then
-    # All but kustomization.yaml, which is for kustomize alone.
+    # Skip kustomization.yaml, which is not a Kubernetes resource.
     for file in "$manifests"/*/[!k]*.yaml; do
-        # Any verb with --local makes kubectl read the file into its own types. What has no containers
-        # is then refused for that, and was read.
+        # Any verb with --local makes kubectl parse the file. A resource without
+        # containers is then rejected, but only after it has parsed successfully.
         said=$(kubectl set image --local -f "$file" '*=image' -o name 2>&1 \
             | grep -v -e 'does not have a pod template' -e '^$' -e '^deployment' -e '^statefulset' \
                       -e '^error: poddisruptionbudget.policy/[a-z-]*$')
         check "kubectl reads ${file#"$manifests/"}" '' "$said"
     done
-    for folder in "$manifests" "$manifests/as-published"; do
-        check "kubectl builds the kustomization of $(basename "$folder")" 0 \
-            "$(kubectl kustomize "$folder" >/dev/null 2>&1; echo $?)"
+    for directory in "$manifests" "$manifests/as-published"; do
+        check "kubectl builds the kustomization of $(basename "$directory")" 0 \
+            "$(kubectl kustomize "$directory" >/dev/null 2>&1; echo $?)"
     done
 else
-    echo "not shown: kubectl is missing, no manifest was read"
+    echo "skipped: kubectl is missing, so the manifests were not checked"
 fi
 
 # --- containers ----------------------------------------------------------------------------------
@@ -94,19 +94,19 @@ within 'backend answers its readiness probe' 200 status "$backend/ready"
 within 'nginx answers its probe' 200 status "http://$(address nginx)/health"
 
 check 'backend does not run as root' 65534 "$(in_container backend-1 id -u | tr -d '\r')"
-# pg_basebackup streams, too, under a name of its own.
+# pg_basebackup also streams, under a different application name.
 streaming="SELECT count(*) FROM pg_stat_replication WHERE application_name = 'walreceiver' AND state = 'streaming'"
 within 'both replicas stream' 2 sql postgres-primary "$streaming"
 for server in postgres-replica-1 postgres-replica-2; do
     check "$server is a standby" t "$(sql "$server" 'SELECT pg_is_in_recovery()')"
     check "$server has the three users" 3 "$(sql "$server" 'SELECT count(*) FROM users')"
 done
-check 'a replica takes no writes' '*read-only transaction*' \
+check 'a replica rejects writes' '*read-only transaction*' \
     "$(sql postgres-replica-1 "INSERT INTO users (name) VALUES ('x')" 2>&1)"
 
 nginx=http://$(address nginx)
-check 'three users through everything' '{"users":3,"pod":"*"}' "$(curl -s -m 10 "$nginx/users")"
-check 'nginx says which backend it was' '*10.42.*:8000*' \
+check 'an end-to-end read returns three users' '{"users":3,"pod":"*"}' "$(curl -s -m 10 "$nginx/users")"
+check 'nginx reports the backend address' '*10.42.*:8000*' \
     "$(curl -s -m 10 -D - -o /dev/null "$nginx/users" | grep -i x-upstream-addr)"
 check 'a user is added through the primary' '{"id":4,"pod":"*"}' \
     "$(curl -s -m 10 -X POST -d Dora "$nginx/users")"
@@ -116,26 +116,26 @@ done
 
 # --- failures ------------------------------------------------------------------------------------
 
-# without SERVICE: twenty requests without it, counted by status.
+# without SERVICE: sends 20 requests while SERVICE is down, and counts them by status.
 without() {
     compose kill "$1" >/dev/null 2>&1
     for ((i = 0; i < 20; i++)); do status "$nginx/users"; echo; done | sort | uniq -c | xargs
     compose start "$1" >/dev/null 2>&1
 }
 check 'no request fails when a replica is killed' '20 200' "$(without postgres-replica-1)"
-# Who waits for it when its name goes gets a 504; see the README.
-check 'one at most fails when a backend is killed' '@(20 200|19 200 1 504)' "$(without backend-2)"
+# A request that is connecting to the backend when its DNS record disappears returns 504. See the README.
+check 'at most one request fails when a backend is killed' '@(20 200|19 200 1 504)' "$(without backend-2)"
 within 'it follows again' t sql postgres-replica-1 'SELECT pg_is_in_recovery()'
 within 'and both stream' 2 sql postgres-primary "$streaming"
 
 compose kill -s KILL postgres-primary >/dev/null 2>&1
-check 'reads go on without the primary' '{"users":4,*' "$(curl -s -m 10 "$nginx/users")"
+check 'reads succeed without the primary' '{"users":4,*' "$(curl -s -m 10 "$nginx/users")"
 compose start postgres-primary >/dev/null 2>&1
 within 'the primary is back with its data' 4 sql postgres-primary 'SELECT count(*) FROM users'
 
 compose kill -s TERM backend-1 >/dev/null 2>&1
-check 'who is told to stop is not ready' 503 "$(status "$backend/ready")"
-check 'but serves on' 200 "$(status "$backend/users")"
+check 'a terminating backend is not ready' 503 "$(status "$backend/ready")"
+check 'a terminating backend still serves' 200 "$(status "$backend/users")"
 within 'and then ends' '' bash -c "docker ps -q --filter id=$(compose ps -q backend-1)"
 
 echo
@@ -143,4 +143,4 @@ if [ "$failures" -gt 0 ]; then
     echo "$failures checks failed"
     exit 1
 fi
-echo "everything holds"
+echo "all checks passed"

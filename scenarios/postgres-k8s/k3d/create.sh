@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Makes the registry and the cluster: one server, two agents, no Traefik.
+# Creates the registry and the cluster: one server, two agents, no Traefik.
 set -euo pipefail
 
 cluster=${CLUSTER:-hl-k3d}
 port=${REGISTRY_PORT:-5000}
 
-# k3d puts "k3d-" before the registry's name.
+# k3d prefixes the registry name with "k3d-".
 if ! k3d registry list k3d-registry.localhost >/dev/null 2>&1; then
     k3d registry create registry.localhost --port "$port"
 fi

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Applies the system and waits until it is there. VARIANT=as-published for what the exercise came with.
+# Applies the manifests and waits for the rollouts. VARIANT=as-published selects the original configuration.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
-variant=${VARIANT:-cured}
+variant=${VARIANT:-fixed}
 namespace=highload-dns
 
 if [ ! -f "$variant/kustomization.yaml" ]; then
-    echo "apply: no variant '$variant'; there are cured and as-published" >&2
+    echo "apply: unknown variant '$variant': expected fixed or as-published" >&2
     exit 1
 fi
 
@@ -17,6 +17,6 @@ kubectl -n "$namespace" rollout status statefulset/postgres-primary --timeout=18
 for deployment in postgres-replicas haproxy backend nginx; do
     kubectl -n "$namespace" rollout status "deployment/$deployment" --timeout=180s
 done
-# What has no rollout: a changed configuration reaches who reads it only at its start.
+# A ConfigMap change triggers no rollout, and pods read their configuration only at startup.
 echo "after a change of a ConfigMap: kubectl -n $namespace rollout restart deploy/nginx deploy/haproxy"
 echo "to reach it: kubectl -n $namespace port-forward svc/nginx 8081:80"

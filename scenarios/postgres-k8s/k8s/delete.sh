@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Deletes the system with everything in its namespace, the primary's data included.
+# Deletes the namespace and everything in it, including the primary's data.
 set -euo pipefail
 
 kubectl delete namespace highload-dns --ignore-not-found

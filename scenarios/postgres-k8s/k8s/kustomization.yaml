@@ -1,4 +1,4 @@
-# The cure, for `kubectl apply -k k8s`. apply.sh applies either variant.
+# The fixed variant, for `kubectl apply -k k8s`. apply.sh can apply either variant.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [base, cured]
+resources: [base, fixed]

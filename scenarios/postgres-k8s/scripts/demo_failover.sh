@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes members of each tier away and gives them back, and sends requests in every phase.
+# Removes and restores pods of each tier, and sends requests in every phase.
 #
 #   scripts/demo_failover.sh [URL]
 set -euo pipefail

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Sends requests one after the other and says who answered each.
+# Sends sequential requests and prints the backend and database that served each.
 #
 #   scripts/load-test.sh [URL]
-#   ATTEMPTS=20 DELAY=0.5      how many, and the pause after each in seconds
+#   ATTEMPTS=20 DELAY=0.5      number of requests, and seconds between them
 #   NAMESPACE=highload-dns
 #
-# The database is the server in the last line that HAProxy logged within LOG_WINDOW (1s). With few
-# requests there may be none: db=unknown. `squall load` takes the log record of the request itself.
+# The database comes from HAProxy's last log line within LOG_WINDOW (default: 1s). If there is none, the output
+# is db=unknown. `squall load` uses the log line of the request itself.
 set -euo pipefail
 
 url=${1:-http://127.0.0.1:8081/users}
@@ -18,7 +18,7 @@ log_window=${LOG_WINDOW:-1s}
 headers=$(mktemp)
 trap 'rm -f "$headers"' EXIT
 
-# The value of a header of the last answer.
+# Prints a header value from the last response.
 header() {
     awk -F': ' -v name="$1" 'tolower($1) == tolower(name) { sub(/\r$/, "", $2); value = $2 } END { print value }' \
         "$headers"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Shows every second who is there: the backends' pods, what both of their services lead to, and the same
-# for the replicas. `squall watch` shows it for a run in the simulation.
+# Prints the backend and replica pods and their Service endpoints
+# every second. `squall watch` is the equivalent for a simulated run.
 set -uo pipefail
 
 namespace=${NAMESPACE:-highload-dns}
@@ -13,7 +13,7 @@ section() {
 }
 
 while true; do
-    # Collected first, so that the screen does not flicker.
+    # Buffer the output to avoid flicker.
     screen=$(
         date '+%H:%M:%S'
         echo

@@ -1,4 +1,4 @@
-# The lab's own: roughly every third call of /api/put fails.
+# The course's fault: about a third of the calls to /api/put fail.
 apiVersion: networking.istio.io/v1alpha3
 kind: VirtualService
 metadata: { name: kvstore-500 }

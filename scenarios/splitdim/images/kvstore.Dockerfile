@@ -1,11 +1,11 @@
-# Build the binary first, at the root: cargo build --release --bin squall-node
+# Build the binary first, in the repository root: cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
-COPY target/release/squall-node /usr/local/bin/squall-node
-# A volume that is mounted here for the first time takes over its owner.
+COPY target/release/squall-service /usr/local/bin/squall-service
+# A new volume mounted here inherits this directory's owner.
 RUN mkdir /var/lib/kvstore && chown nobody /var/lib/kvstore
 
 USER nobody
 VOLUME /var/lib/kvstore
 EXPOSE 8081
-CMD ["squall-node", "kvstore"]
+CMD ["squall-service", "kvstore"]

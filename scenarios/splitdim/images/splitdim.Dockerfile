@@ -1,8 +1,8 @@
-# Build the binary first, at the root: cargo build --release --bin squall-node
+# Build the binary first, in the repository root: cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
-COPY target/release/squall-node /usr/local/bin/squall-node
+COPY target/release/squall-service /usr/local/bin/squall-service
 
 USER nobody
 EXPOSE 8080
-CMD ["squall-node", "splitdim"]
+CMD ["squall-service", "splitdim"]

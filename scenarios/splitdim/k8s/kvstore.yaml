@@ -1,4 +1,4 @@
-# The store: one pod with a volume, which finds its log again after a restart.
+# The store: one pod with a persistent volume, so its log survives restarts.
 apiVersion: v1
 kind: Service
 metadata:

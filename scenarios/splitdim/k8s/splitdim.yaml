@@ -1,4 +1,4 @@
-# The application. Ten minutes to end what it has begun; an hour would do no harm, since it ends when it is done.
+# The application. The 10-minute grace period is an upper bound: it exits once in-flight requests complete.
 apiVersion: v1
 kind: Service
 metadata:
@@ -50,7 +50,7 @@ spec:
           readinessProbe:
             httpGet: {path: /healthz, port: 8080}
             periodSeconds: 1
-          # Who is taken out of the Service goes on serving until every node has heard of it.
+          # Keep serving until every node has removed this pod from the Service.
           lifecycle:
             preStop:
               exec: {command: [sleep, "2"]}

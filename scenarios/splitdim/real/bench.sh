@@ -1,26 +1,25 @@
 #!/usr/bin/env bash
-# How fast SplitDim is on real sockets and a real disk, and whether its books are right afterwards.
+# Measures SplitDim's throughput on real sockets and a real disk, and verifies the balances afterwards.
 #
-#   scenarios/splitdim/real/bench.sh            about two and a half minutes
+#   scenarios/splitdim/real/bench.sh            takes about 2.5 minutes
 #   RUNS=1 SECONDS_EACH=2 scenarios/splitdim/real/bench.sh
 #
-# One `squall-node kvstore`, whose log is synced before every answer; two `squall-node splitdim` in mode
-# transactionalkvstore before it; and one in mode local. The load is services/node/examples/transfers.rs:
-# POST /api/transfer of 1, at 3 and at 32 connections, on one pair of users and on random pairs of 1,000.
-# The cases take turns, each from empty books. After each, every account must be what the answers
-# make it.
+# Starts one `squall-service kvstore`, which syncs its log before each response, two `squall-service splitdim`
+# instances in transactionalkvstore mode, and one in local mode. services/bin/examples/transfers.rs posts transfers
+# of 1 over 3 and 32 connections, for one pair of users and for random pairs out of 1,000. The cases alternate, and
+# each starts with no accounts. After each case, the balances must match the responses.
 #
-# Needs `cargo build --release --bin squall-node --example transfers --features all`
+# Requires `cargo build --release --bin squall-service --example transfers --features all`
 #
-# Settings
-#   RUNS          so often each case (3)
-#   SECONDS_EACH  length of each (6, as the originals were measured)
-#   WORK          a folder on the disk that is meant (target/real)
-#   SQUALL_NODE, TRANSFERS  the programs
+# Environment
+#   RUNS          runs per case (default: 3)
+#   SECONDS_EACH  seconds per run (default: 6, as for the original)
+#   WORK          data directory, on the disk to measure (default: target/real)
+#   SQUALL_SERVICE, TRANSFERS  paths of the binaries
 #
-# Exit: 0 all books are right, 1 some are not, 2 nothing was shown since something is missing.
-# The speeds are printed, never judged: they are the machine's. The originals' are from SYSTEMS.md 3.1,
-# for their own store, whose log is not synced, and which loses money.
+# Exit status: 0 balances correct, 1 balances wrong, 2 inconclusive (missing prerequisite).
+# Throughput depends on the machine, so it is printed but not checked. The original's results are from
+# SYSTEMS.md 3.1; its store does not sync its log and loses updates.
 set -uo pipefail
 
 # shellcheck source=common.sh
@@ -28,7 +27,7 @@ set -uo pipefail
 runs=${RUNS:-3}
 seconds_each=${SECONDS_EACH:-6}
 
-# The originals' min / median / max.
+# The original's min / median / max.
 declare -A original=(
     [store.2.3]='1216 1691 2075' [store.2.32]='1217 1223 1408'
     [store.1000.3]='1751 1820 1937' [store.1000.32]='3063 3339 3447'
@@ -51,7 +50,7 @@ echo "$(nproc) CPUs, load $(cut -d' ' -f1-3 /proc/loadavg), data on $(stat -f -c
 failures=0
 declare -A rates=() counts=()
 
-# counters: syncs, store calls and stale transactions, so far
+# counters: prints the cumulative syncs, store calls and stale transactions
 counters() {
     echo "$(metric "$store" kvstore_syncs_total)" \
         $(($(metric "$first" splitdim_store_calls_total) + $(metric "$second" splitdim_store_calls_total))) \
@@ -68,7 +67,7 @@ measure() {
     after=$(counters)
     printf '%-5s %s\n' "$kind" "$out"
     if [ $status -ne 0 ]; then
-        echo "      WRONG BOOKS, or no answer (exit status $status)"
+        echo "      WRONG BALANCES, or no response (exit status $status)"
         failures=$((failures + 1))
     fi
     rates[$kind.$case]+=" $(awk '/acknowledged/ { sub("/s", "", $5); print $5; exit }' <<<"$out")"
@@ -86,7 +85,7 @@ done
 three() { printf '%s\n' "$@" | sort -n | awk '{ all[NR] = $1 } END { print all[1], all[int((NR + 1) / 2)], all[NR] }'; }
 
 # row KIND CASE
-# The lists of numbers are meant to fall apart into words.
+# Word splitting of the number lists is intended.
 # shellcheck disable=SC2086
 row() {
     local ours theirs work_done=
@@ -101,7 +100,7 @@ row() {
 }
 
 echo
-echo "Transfers acknowledged in a second, min / median / max of $runs; load now $(cut -d' ' -f1-3 /proc/loadavg)"
+echo "Transfers acknowledged per second, min / median / max of $runs; load now $(cut -d' ' -f1-3 /proc/loadavg)"
 for kind in store local; do
     echo
     echo "| mode $([ $kind = store ] && echo 'transactionalkvstore, two instances' || echo 'local, one instance') | ours | original | ratio of medians | transfers for each sync | transactions refused as stale |"
@@ -112,7 +111,7 @@ for kind in store local; do
 done
 echo
 if [ $failures -gt 0 ]; then
-    echo "$failures of $((runs * 8)) measurements: WRONG BOOKS, or no answer"
+    echo "$failures of $((runs * 8)) measurements: WRONG BALANCES, or no response"
     exit 1
 fi
-echo "all books are right, $((runs * 8)) times in $((runs * 8))"
+echo "balances correct in all $((runs * 8)) measurements"

@@ -1,15 +1,15 @@
-# What bench.sh and kill-store.sh share: processes and ports, a store on the real disk, instances of
-# SplitDim, and the load that knows the books. To be sourced; not a test by itself.
+# Helpers sourced by bench.sh and kill-store.sh: process and
+# port management, the store, and the SplitDim instances.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
-node=${SQUALL_NODE:-$root/target/release/squall-node}
+node=${SQUALL_SERVICE:-$root/target/release/squall-service}
 load=${TRANSFERS:-$root/target/release/examples/transfers}
 start_timeout_s=20
 stop_timeout_s=10
 declare -A running=()
 work=
 
-# --- what must be there --------------------------------------------------------------------------
+# --- prerequisites -------------------------------------------------------------------------------
 
 missing=()
 for tool in curl awk "$node" "$load"; do
@@ -17,15 +17,15 @@ for tool in curl awk "$node" "$load"; do
 done
 if [ ${#missing[@]} -gt 0 ]; then
     {
-        echo "NOTHING WAS SHOWN: missing ${missing[*]}"
-        echo "  cargo build --release --bin squall-node --example transfers --features all"
+        echo "INCONCLUSIVE: missing ${missing[*]}"
+        echo "  cargo build --release --bin squall-service --example transfers --features all"
     } >&2
     exit 2
 fi
 
 # --- processes and ports -------------------------------------------------------------------------
 
-# start NAME COMMAND...: in the background, its output appended to $work/NAME.log
+# start NAME COMMAND...: runs COMMAND in the background and appends its output to $work/NAME.log
 start() {
     local name=$1
     shift
@@ -33,7 +33,7 @@ start() {
     running[$name]=$!
 }
 
-# stop NAME: asks, waits, insists
+# stop NAME: sends SIGTERM, waits, then sends SIGKILL
 stop() {
     local name=$1 pid=${running[$1]:-}
     [ -n "$pid" ] || return 0
@@ -43,35 +43,35 @@ stop() {
         kill -0 "$pid" 2>/dev/null || break
         sleep 0.1
     done
-    kill -KILL "$pid" 2>/dev/null && echo "$name did not stop when it was asked to"
+    kill -KILL "$pid" 2>/dev/null && echo "$name did not exit after SIGTERM"
     wait "$pid" 2>/dev/null
 }
 
-# kill_hard NAME: as the kernel does it, without a word
+# kill_hard NAME: sends SIGKILL
 kill_hard() {
     local pid=${running[$1]}
     unset "running[$1]"
     kill -KILL "$pid"
-    # bash would tell of it otherwise.
+    # Suppress bash's job termination message.
     wait "$pid" 2>/dev/null
 }
 
 cleanup() {
     local name
-    # Those in front of the store first: they wait for it.
+    # Stop the instances before the store, since they depend on it.
     for name in splitdim1 splitdim2 local kvstore "${!running[@]}"; do
         stop "$name"
     done
     [ -z "$work" ] || rm -rf "$work"
 }
 
-# begin FOLDER: a folder of our own below it, and the end of everything when the script ends
+# begin DIRECTORY: creates a work directory in DIRECTORY and registers cleanup on exit
 begin() {
     mkdir -p "$1" && work=$(mktemp -d "$1/real-XXXXXX") || exit 2
     trap cleanup EXIT
     trap 'exit 130' INT TERM
     if [ "$(stat -f -c %T "$work")" = tmpfs ]; then
-        echo "NOTHING WAS SHOWN: $work is in memory, where a sync does nothing: WORK=FOLDER" >&2
+        echo "INCONCLUSIVE: $work is in memory, where fsync has no effect: set WORK=DIRECTORY" >&2
         exit 2
     fi
 }
@@ -79,9 +79,9 @@ begin() {
 # shellcheck source=../../../tests/real/ports.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../../tests/real/ports.sh"
 
-# --- the lab -------------------------------------------------------------------------------------
+# --- services ------------------------------------------------------------------------------------
 
-# start_store: on $store, with its data in $work/data
+# start_store: starts the store on port $store, with its data in $work/data
 start_store() {
     start kvstore env LISTEN="127.0.0.1:$store" KVSTORE_DATA="$work/data" "$node" kvstore
     await kvstore "$store"
@@ -93,9 +93,9 @@ start_splitdim() {
     await "$1" "$2"
 }
 
-# reset PORT: every account is gone
+# reset PORT: deletes all accounts
 reset() {
-    curl -sf -m 30 "http://127.0.0.1:$1/api/reset" || { echo "no reset at port $1" >&2; exit 1; }
+    curl -sf -m 30 "http://127.0.0.1:$1/api/reset" || { echo "reset failed on port $1" >&2; exit 1; }
 }
 
 # metric PORT NAME

@@ -1,30 +1,28 @@
 #!/usr/bin/env bash
-# kill -9 of the real store under load, again and again: no acknowledged transfer may be lost.
+# Repeatedly kills the real store (SIGKILL) under load, and checks that no acknowledged transfer is lost.
 #
-#   scenarios/splitdim/real/kill-store.sh [ROUNDS=20]      about seven seconds a round
+#   scenarios/splitdim/real/kill-store.sh [ROUNDS=20]      about 7 s per round
 #
-# In each round the load of services/node/examples/transfers.rs goes to two `squall-node splitdim` in mode
-# transactionalkvstore, 32 connections on random pairs of 100 users; in the middle their `squall-node kvstore`
-# is killed, and started again after a moment with the same data. Then every account must be what the
-# acknowledged transfers make it; one without an answer may have happened once or not at all, and a
-# refused one may not. Books are never reset: each round begins with what the rounds before left.
+# In each round, services/bin/examples/transfers.rs sends transfers between random pairs of users to two
+# `squall-service splitdim` instances. Midway, `squall-service kvstore` is killed and restarted with the same data.
+# Afterwards, acknowledged transfers must be applied once, indeterminate ones at most once, and failed ones not at
+# all. Balances carry over between rounds.
 #
-# That it can fail: KEEP=no forgets the log at the restart, as a store would that does not write it;
-# MODE=kvstore is the original's way, which loses transfers or makes them twice.
+# To verify that the check can fail: KEEP=no deletes the log before the restart, and MODE=kvstore uses the
+# original's algorithm, which loses or duplicates transfers.
 #
-# Needs `cargo build --release --bin squall-node --example transfers --features all`
+# Requires `cargo build --release --bin squall-service --example transfers --features all`
 #
-# Settings
-#   SECONDS_EACH  length of the load (6)
-#   CONNECTIONS, USERS  (32, 100)
-#   MODE          transactionalkvstore; see above
-#   KEEP          yes; see above
-#   WORK          a folder on the disk that is meant (target/real)
-#   SQUALL_NODE, TRANSFERS  the programs
+# Environment
+#   SECONDS_EACH  seconds of load per round (default: 6)
+#   CONNECTIONS, USERS  (defaults: 32, 100)
+#   MODE          (default: transactionalkvstore)
+#   KEEP          (default: yes)
+#   WORK          data directory, on the disk to test (default: target/real)
+#   SQUALL_SERVICE, TRANSFERS  paths of the binaries
 #
-# Exit: 0 the books are right after every round, 1 they are not, 2 nothing was shown since something is
-# missing. That a killed process loses nothing rests on the kernel, which keeps what was written; that
-# a power loss loses nothing is for the simulator: scenarios/splitdim/store-power-loss.yaml.
+# Exit status: 0 balances correct after every round, 1 balances wrong, 2 inconclusive (missing prerequisite).
+# The page cache survives SIGKILL, so this does not test power loss: see scenarios/splitdim/store-power-loss.yaml.
 set -uo pipefail
 
 # shellcheck source=common.sh
@@ -45,7 +43,7 @@ right=0
 for round in $(seq "$rounds"); do
     start load "$load" --to "127.0.0.1:$first,127.0.0.1:$second" --connections "${CONNECTIONS:-32}" \
         --users "${USERS:-100}" --for-s "$seconds_each" --settle-s 1
-    # Somewhere in the middle third, and away for up to a second and a half.
+    # Kill the store in the middle third of the round, for up to 1.5 s.
     sleep $((seconds_each / 3)).$((RANDOM % 10))
     before=$(metric "$store" kvstore_sequence)
     kill_hard kvstore
@@ -56,14 +54,14 @@ for round in $(seq "$rounds"); do
     wait "${running[load]}"
     status=$?
     unset "running[load]"
-    printf 'round %2d  killed after batch %s, away %s s: ' "$round" "${before:-?}" "$away_s"
+    printf 'round %2d  killed after batch %s, down %s s: ' "$round" "${before:-?}" "$away_s"
     case $status in
-        0) echo "right"; right=$((right + 1)) ;;
-        *) echo "WRONG BOOKS, or no answer (exit status $status)" ;;
+        0) echo "correct"; right=$((right + 1)) ;;
+        *) echo "WRONG BALANCES, or no response (exit status $status)" ;;
     esac
     sed 's/^/    /' "$work/load.log"
     : >"$work/load.log"
 done
-echo "$(grep -h 'cut off' "$work/kvstore.log" | wc -l) restarts found a batch torn off"
-echo "the books are right after $right rounds in $rounds"
+echo "$(grep -h 'cut off' "$work/kvstore.log" | wc -l) restarts truncated a torn batch"
+echo "balances correct after $right of $rounds rounds"
 [ "$right" = "$rounds" ]

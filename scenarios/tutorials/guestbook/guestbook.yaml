@@ -1,7 +1,7 @@
 scenario: guestbook
-about: >
-  A frontend of a guestbook and a follower of its store are deleted under load, and no request fails. The store
-  has one leader and two followers, and the others take over.
+description: >
+  A guestbook frontend pod and a store follower are deleted under load, and no request fails. The store has one leader
+  and two followers.
 
 system:
   kubernetes: [store.k8s.yaml, frontend.k8s.yaml]
@@ -19,7 +19,7 @@ clients:
   - name: writers
     post: http://localhost:30080/users
     body: hello
-    every: 1s
+    think_time: 1s
     timeout: 30s
     backend: $.pod
 
@@ -28,7 +28,7 @@ phases:
     for: 10s
     load: off
 
-  - phase: all well
+  - phase: baseline
     for: 10s
     load: on
     expect:

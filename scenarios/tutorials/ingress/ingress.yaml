@@ -1,6 +1,6 @@
 scenario: ingress
-about: >
-  A pod behind an Ingress is deleted under load, and no request fails. The controller's nginx tries the next
+description: >
+  A pod behind an Ingress is deleted under load. No request fails, because the ingress controller retries on the next
   pod.
 
 system:
@@ -21,7 +21,7 @@ phases:
     for: 15s
     load: off
 
-  - phase: all well
+  - phase: baseline
     for: 10s
     load: on
     expect:

@@ -1,8 +1,7 @@
 scenario: wait-for-db
-about: >
-  The application's pods start before there is a database. Their init containers wait for its name, then
-  for its port, and only then the application starts. Later the database's pod is deleted and comes back
-  under the same name with the same data.
+description: >
+  The application pods start before the database exists. Their init containers wait for its DNS name and then for its
+  port. Later the database pod is deleted and recreated with the same name and data.
 
 system:
   kubernetes: shop.k8s.yaml
@@ -17,7 +16,7 @@ clients:
     value: $.users
 
 phases:
-  - phase: all well
+  - phase: baseline
     for: 10s
     expect:
       success: 100%
@@ -28,11 +27,11 @@ phases:
     steps:
       - delete_pod: db-0
 
-  - phase: all well again
+  - phase: recovered
     for: 20s
     expect:
       success: 100%
 
 invariants:
-  # Without a database no pod is ready, and a service without endpoints refuses connections.
+  # Without a database no pod is ready, and a Service without endpoints refuses connections.
   - recovers: {within: 40s}

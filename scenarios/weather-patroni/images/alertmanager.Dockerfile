@@ -1,4 +1,4 @@
-# Debian's, since this lab's own Docker needs no registry but Debian's.
+# Uses the Debian package, so the build needs no other registry.
 FROM debian:bookworm-slim
 
 RUN apt-get update \

@@ -1,12 +1,12 @@
-# Build the binary first, at the root: cargo build --release --bin squall-node
+# Build the binary first, in the repository root: cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
-# Scenarios ask the witness with it.
+# Scenarios use curl to control the `witness` service.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends curl \
  && rm -rf /var/lib/apt/lists/*
 
-COPY target/release/squall-node /usr/local/bin/squall-node
+COPY target/release/squall-service /usr/local/bin/squall-service
 
 USER nobody
 EXPOSE 8080 8081 8090

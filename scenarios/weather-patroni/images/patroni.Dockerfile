@@ -1,5 +1,5 @@
-# PostgreSQL 15 and the agent that keeps it. Build the binary first, at the root:
-# cargo build --release --bin squall-node
+# PostgreSQL 15 and the Patroni agent. Build the binary first, in the repository root:
+# cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
 RUN apt-get update \
@@ -7,7 +7,7 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* /var/lib/postgresql/* \
  && chown postgres:postgres /var/lib/postgresql
 
-COPY target/release/squall-node /usr/local/bin/squall-node
+COPY target/release/squall-service /usr/local/bin/squall-service
 
 ENV PATH=/usr/lib/postgresql/15/bin:/usr/local/bin:/usr/bin:/bin
 USER postgres

@@ -1,4 +1,4 @@
-# What the original did without a database: it died.
+# The API crashes without a database, like the original.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,4 +1,4 @@
-# What the API does without a database: it lives on.
+# The API keeps running without a database, in degraded mode.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,4 +1,4 @@
-# Three members of etcd, with names that last.
+# Three etcd members with stable names.
 apiVersion: v1
 kind: Service
 metadata:
@@ -6,7 +6,7 @@ metadata:
   labels: {app: etcd}
 spec:
   clusterIP: None
-  # The members must find each other before any of them is ready.
+  # Members must resolve each other before any of them is ready.
   publishNotReadyAddresses: true
   selector: {app: etcd}
   ports:

@@ -1,11 +1,11 @@
-# Two databases with their agents, as in the original exercise: pg-0 and pg-1, pods of one StatefulSet.
+# Two databases with Patroni agents, as in the original exercise: StatefulSet pods pg-0 and pg-1.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: patroni
 data:
   patroni.yml: |
-    # Every member reads this file; PATRONI_NAME and the two connect addresses say which one it is.
+    # Shared by all members. PATRONI_NAME and the two connect addresses are set per member.
 
     scope: postgres-cluster
     namespace: /service/
@@ -34,7 +34,7 @@ data:
       initdb:
         - encoding: UTF8
         - data-checksums
-      # The agent puts the new group's connection string behind it.
+      # Patroni appends the new cluster's connection string as an argument.
       post_bootstrap: >-
         psql -q -v ON_ERROR_STOP=1
         -c "CREATE ROLE weather LOGIN PASSWORD 'weather'"
@@ -45,7 +45,7 @@ data:
       listen: 0.0.0.0:5432
       connect_address: pg:5432
       data_dir: /var/lib/postgresql/data
-      # Without it a copy waits for a checkpoint that is spread over minutes.
+      # Otherwise a base backup waits for a spread checkpoint, which takes minutes.
       basebackup: {checkpoint: fast}
       authentication:
         superuser: {username: postgres, password: postgres}
@@ -62,7 +62,7 @@ metadata:
   labels: {app: pg}
 spec:
   clusterIP: None
-  # A replica that is not ready must find the leader.
+  # A replica must resolve the leader before it is ready.
   publishNotReadyAddresses: true
   selector: {app: pg}
   ports:
@@ -92,7 +92,7 @@ spec:
         - name: patroni
           image: squall/patroni
           imagePullPolicy: IfNotPresent
-          command: [squall-node, patroni, /etc/patroni/patroni.yml]
+          command: [squall-service, patroni, /etc/patroni/patroni.yml]
           env:
             - name: PATRONI_NAME
               valueFrom:
@@ -129,8 +129,8 @@ metadata:
   name: haproxy
 data:
   haproxy.cfg: |
-    # The leader on 5000, replicas on 5001, synchronous ones on 5002, asynchronous ones on 5003; who is what says the
-    # REST API of each agent.
+    # Port 5000: leader. 5001: replicas. 5002: synchronous replicas. 5003: asynchronous
+    # replicas. Health checks get each member's role from its Patroni REST API.
 
     global
         maxconn 1000

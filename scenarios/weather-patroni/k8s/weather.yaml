@@ -1,4 +1,4 @@
-# Three pods of the API, and what would be the ingress.
+# Three API pods, and an nginx in place of the ingress.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,7 +27,7 @@ spec:
         - name: api
           image: squall/weather-api
           imagePullPolicy: IfNotPresent
-          command: [squall-node, weather-api]
+          command: [squall-service, weather-api]
           env:
             - {name: ConnectionStrings__PgConnection, value: "Host=haproxy;Port=5000;Database=weather;Username=weather;Password=weather"}
             - {name: ConnectionStrings__PgReadConnection, value: "Host=haproxy;Port=5001;Database=weather;Username=weather;Password=weather"}
@@ -40,8 +40,8 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz/live, port: 8080}
             periodSeconds: 10
-          # Whether this instance serves, with or without a database: an outage of the database must not take
-          # away all pods at once.
+          # Readiness does not depend on the database, so that a
+          # database outage does not make all pods unready at once.
           readinessProbe:
             httpGet: {path: /healthz/live, port: 8080}
             periodSeconds: 5
@@ -58,7 +58,7 @@ metadata:
   name: nginx
 data:
   nginx.conf: |
-    # What the ingress would be.
+    # Replaces the ingress.
 
     worker_processes 1;
     error_log /dev/stderr warn;
@@ -85,7 +85,7 @@ data:
                 proxy_set_header Connection "";
                 proxy_connect_timeout 1s;
                 proxy_read_timeout 15s;
-                # A write that was sent is not sent again (no `non_idempotent` here).
+                # Without `non_idempotent`, nginx does not retry a write that was already sent.
                 proxy_next_upstream error timeout;
                 add_header X-Upstream-Addr $upstream_addr always;
             }

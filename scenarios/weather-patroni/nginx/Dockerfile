@@ -7,6 +7,6 @@ RUN apt-get update \
 
 USER www-data
 EXPOSE 80
-# SIGQUIT lets open requests finish before the process leaves.
+# SIGQUIT is nginx's graceful shutdown: in-flight requests complete.
 STOPSIGNAL SIGQUIT
 CMD ["nginx", "-g", "daemon off;"]

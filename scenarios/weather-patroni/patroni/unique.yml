@@ -1,5 +1,5 @@
-# As patroni.yml, with timelines whose numbers are claimed in etcd. Patroni itself has no such setting.
-# Every member reads this file; PATRONI_NAME and the two connect addresses say which one it is.
+# Like patroni.yml, but timeline IDs are reserved in etcd. Only Squall's Patroni emulator has this setting.
+# Shared by all members. PATRONI_NAME and the two connect addresses are set per member.
 
 scope: postgres-cluster
 namespace: /service/
@@ -29,7 +29,7 @@ bootstrap:
   initdb:
     - encoding: UTF8
     - data-checksums
-  # The agent puts the new group's connection string behind it.
+  # Patroni appends the new cluster's connection string as an argument.
   post_bootstrap: >-
     psql -q -v ON_ERROR_STOP=1
     -c "CREATE ROLE weather LOGIN PASSWORD 'weather'"
@@ -40,7 +40,7 @@ postgresql:
   listen: 0.0.0.0:5432
   connect_address: pg:5432
   data_dir: /var/lib/postgresql/data
-  # Without it a copy waits for a checkpoint that is spread over minutes.
+  # Otherwise a base backup waits for a spread checkpoint, which takes minutes.
   basebackup: {checkpoint: fast}
   authentication:
     superuser: {username: postgres, password: postgres}

@@ -1,20 +1,19 @@
 #!/usr/bin/python3
-"""A drill on one machine, for real: etcd, two PostgreSQL 15 and two agents on loopback, under a client that writes.
+"""Failover test on the local machine: etcd, two PostgreSQL 15 servers and two Patroni agents, under write load.
 
-    scenarios/weather-patroni/real/drill.py                     our agents, synchronous mode, one round
-    scenarios/weather-patroni/real/drill.py --rounds 10         ten of them
-    scenarios/weather-patroni/real/drill.py --agent both        ours, then Debian's patroni, side by side
+    scenarios/weather-patroni/real/drill.py                     Squall's agents, synchronous mode, one round
+    scenarios/weather-patroni/real/drill.py --rounds 10         ten rounds
+    scenarios/weather-patroni/real/drill.py --agent both        Squall's agents, then Debian's Patroni
 
-A round: the group is made from nothing; a switchover, asked for with Debian's patronictl; kill -9 of the leader's
-postgres; kill -9 of the leader's postgres and agent, and the return of both (rewound if its log went another way);
-kill -9 of the leader's agent alone, whose postgres goes on, and its return; the replica made anew with
-`patronictl reinit`. After each, how long it took until a write was acknowledged again. At the end every write that
-was acknowledged must be there (synchronous mode), and both members must be on one timeline.
+Each round bootstraps a cluster, then runs: a switchover with Debian's patronictl; kill -9 of the leader's postgres;
+kill -9 of its postgres and agent, and a restart (with a rewind if the WAL diverged); kill -9 of its agent alone, and a
+restart; `patronictl reinit` of the replica. After each step it measures the time until a write is acknowledged. At the
+end, no acknowledged write may be missing (in synchronous mode), and both members must be on the same timeline.
 
-Needs `cargo build --release --bin squall-node --features all`, and Debian's postgresql-15, etcd-server, patroni, python3-psycopg2.
-Runs as root, since PostgreSQL does not: the servers run as `postgres`.
+Requires `cargo build --release --bin squall-service --features all`, and Debian's postgresql-15, etcd-server, patroni
+and python3-psycopg2. Run it as root: it starts the servers as the `postgres` user.
 
-Exit: 0 everything holds, 1 something does not, 2 nothing was shown since something is missing.
+Exit status: 0 passed, 1 failed, 2 inconclusive (missing prerequisite).
 """
 
 import argparse
@@ -34,7 +33,7 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.abspath(os.path.join(HERE, "../../.."))
 BIN = "/usr/lib/postgresql/15/bin"
-NODE = os.environ.get("SQUALL_NODE", os.path.join(ROOT, "target/release/squall-node"))
+NODE = os.environ.get("SQUALL_SERVICE", os.path.join(ROOT, "target/release/squall-service"))
 ETCD_PORT, ETCD_PEER_PORT = 23790, 23800
 MEMBERS = {"pg0": (54320, 18008), "pg1": (54321, 18009)}
 TTL_S, LOOP_S, RETRY_S = 20, 5, 5
@@ -42,11 +41,11 @@ SCOPE = "drill"
 
 
 def missing(what):
-    print(f"NOTHING WAS SHOWN: {what}", file=sys.stderr)
+    print(f"INCONCLUSIVE: {what}", file=sys.stderr)
     sys.exit(2)
 
 
-def patroni_yml(name, folder, synchronous):
+def patroni_yml(name, directory, synchronous):
     pg, rest = MEMBERS[name]
     return f"""
 scope: {SCOPE}
@@ -64,7 +63,7 @@ bootstrap:
     retry_timeout: {RETRY_S}
     maximum_lag_on_failover: 1048576
     synchronous_mode: {str(synchronous).lower()}
-    unique_timelines: true  # ours; patroni passes over it
+    unique_timelines: true  # emulator only; real Patroni ignores it
     postgresql:
       use_pg_rewind: true
       use_slots: true
@@ -74,15 +73,15 @@ bootstrap:
 postgresql:
   listen: 127.0.0.1:{pg}
   connect_address: 127.0.0.1:{pg}
-  data_dir: {folder}/{name}
+  data_dir: {directory}/{name}
   bin_dir: {BIN}
-  pgpass: {folder}/{name}.pgpass
+  pgpass: {directory}/{name}.pgpass
   authentication:
     superuser: {{username: postgres, password: postgres}}
     replication: {{username: replicator, password: replicator}}
     rewind: {{username: rewind, password: rewind}}
   parameters:
-    unix_socket_directories: {folder}
+    unix_socket_directories: {directory}
   pg_hba:
     - local all all trust
     - host replication replicator 127.0.0.1/32 scram-sha-256
@@ -101,11 +100,11 @@ def as_postgres(*command, **more):
 class Group:
     """etcd and two members."""
 
-    def __init__(self, agent, folder, synchronous):
-        self.agent, self.folder, self.synchronous = agent, folder, synchronous
+    def __init__(self, agent, directory, synchronous):
+        self.agent, self.directory, self.synchronous = agent, directory, synchronous
         self.agents, self.logs = {}, []
         self.etcd = as_postgres(
-            "etcd", "--data-dir", f"{folder}/etcd", "--name", "e0",
+            "etcd", "--data-dir", f"{directory}/etcd", "--name", "e0",
             "--listen-client-urls", f"http://127.0.0.1:{ETCD_PORT}",
             "--advertise-client-urls", f"http://127.0.0.1:{ETCD_PORT}",
             "--listen-peer-urls", f"http://127.0.0.1:{ETCD_PEER_PORT}",
@@ -114,17 +113,17 @@ class Group:
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         time.sleep(2)
         for name in MEMBERS:
-            with open(f"{folder}/{name}.yml", "w") as file:
-                file.write(patroni_yml(name, folder, synchronous))
+            with open(f"{directory}/{name}.yml", "w") as file:
+                file.write(patroni_yml(name, directory, synchronous))
 
     def start(self, name):
-        log = open(f"{self.folder}/agent-{name}.log", "a")
-        config = f"{self.folder}/{name}.yml"
+        log = open(f"{self.directory}/agent-{name}.log", "a")
+        config = f"{self.directory}/{name}.yml"
         command = ["patroni", config] if self.agent == "patroni" else [NODE, "patroni", config]
         self.agents[name] = as_postgres(*command, stdout=log, stderr=subprocess.STDOUT)
 
     def rest(self, name, path):
-        """Status and JSON of a member's answer."""
+        """Returns the status and JSON body of a member's response."""
         url = f"http://127.0.0.1:{MEMBERS[name][1]}{path}"
         try:
             with urllib.request.urlopen(url, timeout=2) as answer:
@@ -143,7 +142,7 @@ class Group:
     def kill_postgres(self, name):
         """SIGKILL for the postmaster and all of its children."""
         try:
-            with open(f"{self.folder}/{name}/postmaster.pid") as file:
+            with open(f"{self.directory}/{name}/postmaster.pid") as file:
                 pid = int(file.readline())
         except OSError:
             return
@@ -159,7 +158,7 @@ class Group:
         self.agents[name].wait()
 
     def patronictl(self, *words):
-        command = ["patronictl", "-c", f"{self.folder}/pg0.yml", *words]
+        command = ["patronictl", "-c", f"{self.directory}/pg0.yml", *words]
         done = subprocess.run(command, capture_output=True, text=True, timeout=120,
                               env=dict(os.environ, LC_ALL="C.UTF-8"))
         return done.returncode, done.stdout + done.stderr
@@ -178,8 +177,8 @@ class Group:
 
 
 class Writer(threading.Thread):
-    """Writes numbers one after the other to who leads by its REST API, as behind HAProxy, and remembers what was
-    acknowledged."""
+    """Writes sequential numbers to the member whose REST API reports it as leader, as HAProxy would route them, and
+    records the acknowledged ones."""
 
     def __init__(self, group):
         super().__init__(daemon=True)
@@ -206,8 +205,8 @@ class Writer(threading.Thread):
                     with connection.cursor() as cursor:
                         cursor.execute("create table if not exists drill (n bigint primary key)")
                 del connection.notices[:]
-                # No timeout of the server's ends the wait for a standby; a cancellation does, with a warning, and
-                # then the write is not acknowledged.
+                # No server timeout interrupts the wait for a standby. A cancel request
+                # does, with a warning, and the write then counts as unacknowledged.
                 cancel = threading.Timer(3.0, connection.cancel)
                 cancel.start()
                 try:
@@ -248,7 +247,7 @@ def wait(what, condition, limit_s):
 
 
 def outage(writer, since, limit_s=90):
-    """Seconds from an event until a write is acknowledged that began after the longest silence."""
+    """Returns the seconds from an event to the first acknowledged write that started after the longest gap."""
     longest, last = 0.0, since
     deadline = time.monotonic() + limit_s
     calm = 0
@@ -260,7 +259,7 @@ def outage(writer, since, limit_s=90):
             calm = calm or time.monotonic()
         elif time.monotonic() - last > 0.5:
             calm = 0
-        # Long enough without a gap, and a gap was seen, or there is none.
+        # Stop once writes have succeeded without a gap for long enough.
         if calm and time.monotonic() - calm > TTL_S + LOOP_S:
             return longest
         time.sleep(0.02)
@@ -268,7 +267,7 @@ def outage(writer, since, limit_s=90):
 
 
 def settled(group):
-    """Both run on one timeline, one leads, and the other one streams."""
+    """Checks that both members are on the same timeline, with one leader and one streaming replica."""
     leader = group.leader()
     if not leader:
         return None
@@ -282,16 +281,16 @@ def settled(group):
     status, patroni = group.rest(leader, "/patroni")
     replication = (patroni or {}).get("replication") or []
     streams = any(one.get("state") == "streaming" for one in replication)
-    # In etcd, too: only then may it lead.
+    # The member must also be recorded as synchronous in etcd before it can be promoted.
     is_sync = not group.synchronous or any(member["role"] == "sync_standby" for member in members)
     return leader if ok and streams and is_sync else None
 
 
 def one_round(agent, synchronous, keep):
-    folder = tempfile.mkdtemp(prefix="squall-drill-")
-    os.chmod(folder, 0o755)
-    shutil.chown(folder, "postgres", "postgres")
-    group, took, wrong = Group(agent, folder, synchronous), {}, []
+    directory = tempfile.mkdtemp(prefix="squall-drill-")
+    os.chmod(directory, 0o755)
+    shutil.chown(directory, "postgres", "postgres")
+    group, took, wrong = Group(agent, directory, synchronous), {}, []
     writer = Writer(group)
 
     def step(what, act, limit_s=90):
@@ -365,9 +364,9 @@ def one_round(agent, synchronous, keep):
         writer.stopped = True
         group.end()
         if keep or wrong:
-            print(f"        logs: {folder}")
+            print(f"        logs: {directory}")
         else:
-            shutil.rmtree(folder, ignore_errors=True)
+            shutil.rmtree(directory, ignore_errors=True)
     return took, wrong
 
 
@@ -381,7 +380,7 @@ def main():
     for tool in ("etcd", "patronictl"):
         shutil.which(tool) or missing(f"no {tool}")
     os.path.exists(f"{BIN}/postgres") or missing("no PostgreSQL 15")
-    args.agent == "patroni" or os.path.exists(NODE) or missing("cargo build --release --bin squall-node --features all")
+    args.agent == "patroni" or os.path.exists(NODE) or missing("cargo build --release --bin squall-service --features all")
     try:
         import psycopg2  # noqa: F401
     except ImportError:

@@ -1,4 +1,4 @@
-//! One document: what it is called, and what it does to whom.
+//! Parses a chaos document into its name, targets and fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +8,10 @@ use serde::de::DeserializeOwned;
 use squall_fault::{LinkFault, MachineFault};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{
-    FileProblems, Located, OrderedMap, ValueMistake, YamlNode, YamlValue, suggestion, unsupported,
+    FileProblems, InvalidValue, Located, OrderedMap, YamlNode, YamlValue, suggestion, unsupported,
 };
 
-use crate::kinds::{HONOURED, Spec};
+use crate::kinds::{SUPPORTED_KINDS, Spec};
 use crate::schedule::ChaosSchedule;
 use crate::select::{ChaosTarget, LinkPeer};
 use crate::workflow::ChaosWorkflow;
@@ -23,7 +23,7 @@ pub struct ChaosDocument {
     pub kind: &'static str,
     pub name: String,
     pub body: DocumentBody,
-    /// What in it is probably not meant.
+    /// Warnings about settings that are probably unintended.
     pub warnings: Vec<Diagnostic>,
 }
 
@@ -38,75 +38,74 @@ pub enum DocumentBody {
 pub struct ChaosExperiment {
     /// The document's `kind`.
     pub kind: &'static str,
-    pub who: ChaosTarget,
+    pub target: ChaosTarget,
     pub fault: ChaosFault,
-    /// How long; `None` for until it is taken away, or for what is over at once.
-    pub lasts: Option<Duration>,
+    /// Duration of the fault; `None` if it lasts until deleted or is one-shot.
+    pub duration: Option<Duration>,
 }
 
-/// What befalls those that are chosen.
+/// The fault that is injected into the selected pods.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ChaosFault {
-    /// The pod is deleted with this grace period, and its controller starts another.
+    /// Deletes the pod with this grace period. Its controller starts a replacement.
     Kill {
-        /// Between SIGTERM and SIGKILL; SIGKILL at once when it is zero.
+        /// Time between SIGTERM and SIGKILL. If zero, SIGKILL is sent immediately.
         grace: Duration,
     },
-    /// Another image runs in the pod: its address stays, and nobody listens.
+    /// Replaces the pod's image: the pod keeps its address, but no process listens.
     Fail,
-    /// A container is killed, and the kubelet starts it again.
+    /// Kills a container. The kubelet restarts it.
     KillContainer,
     Links {
-        /// Which way packets go that are concerned.
+        /// Direction of the affected packets.
         direction: LinkDirection,
-        /// The other ends; empty for everybody.
+        /// The other ends of the affected links; empty for all hosts.
         peers: Vec<LinkPeer>,
         faults: Vec<LinkFault>,
     },
-    /// The machine that the pod has to itself.
+    /// A fault on the pod's host. Each pod has its own simulated host.
     Machine(MachineFault),
 }
 
 impl ChaosFault {
-    /// Whether it is over as soon as it is done (Chaos Mesh's `IsOneShot`).
-    pub fn is_at_once(&self) -> bool {
+    /// Returns true if the fault is instantaneous (Chaos Mesh's `IsOneShot`).
+    pub fn is_one_shot(&self) -> bool {
         matches!(self, Self::Kill { .. } | Self::KillContainer)
     }
 }
 
-/// Which packets of a link are concerned.
+/// The direction of the packets that a network fault affects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LinkDirection {
-    /// From those that are chosen to the peers.
+    /// From the selected pods to the peers.
     #[default]
     To,
-    /// From the peers to those that are chosen.
+    /// From the peers to the selected pods.
     From,
     Both,
 }
 
-/// The group and version of Chaos Mesh's documents.
+/// The `apiVersion` of Chaos Mesh documents.
 const CHAOS_MESH: &str = "chaos-mesh.org/v1alpha1";
 
 const ISTIO: [&str; 3] =
     ["networking.istio.io/v1", "networking.istio.io/v1beta1", "networking.istio.io/v1alpha3"];
 
-/// Kinds that Chaos Mesh has beside them, and why they are refused.
-const REFUSED: [(&str, &str); 9] = [
-    ("KernelChaos", "there is no kernel to break here"),
-    ("JVMChaos", "no program here runs on a JVM"),
-    ("AWSChaos", "there is no cloud here"),
-    ("GCPChaos", "there is no cloud here"),
-    ("AzureChaos", "there is no cloud here"),
-    ("BlockChaos", "there are no block devices here; IOChaos slows files down"),
-    ("PhysicalMachineChaos", "there are no machines outside the system"),
-    ("StatusCheck", "a scenario says what must hold in `expect` and `invariants`"),
-    ("RemoteCluster", "there is one cluster"),
+/// Unsupported Chaos Mesh kinds, each with the reason.
+const UNSUPPORTED_KINDS: [(&str, &str); 9] = [
+    ("KernelChaos", "kernel faults are not simulated"),
+    ("JVMChaos", "JVM faults are not simulated"),
+    ("AWSChaos", "cloud providers are not simulated"),
+    ("GCPChaos", "cloud providers are not simulated"),
+    ("AzureChaos", "cloud providers are not simulated"),
+    ("BlockChaos", "block devices are not simulated; use IOChaos"),
+    ("PhysicalMachineChaos", "hosts outside the system are not simulated"),
+    ("StatusCheck", "use `expect` and `invariants` in the scenario"),
+    ("RemoteCluster", "only one cluster is simulated"),
 ];
 
-/// Whether a text looks like one of these documents: YAML whose first document names a group and
-/// version of theirs.
+/// Returns true if the first `apiVersion` in `text` belongs to Chaos Mesh or Istio.
 pub fn is_chaos(text: &str) -> bool {
     text.lines().filter_map(|line| line.strip_prefix("apiVersion:")).next().is_some_and(|version| {
         let version = version.trim().trim_matches(['"', '\'']);
@@ -114,10 +113,10 @@ pub fn is_chaos(text: &str) -> bool {
     })
 }
 
-/// Reads all documents of a file; every mistake in them is reported, not only the first.
+/// Parses all documents in a file.
 ///
 /// # Errors
-/// What is wrong, with its lines.
+/// Returns every error in the file, each with its line.
 pub fn read(file: &Arc<str>, text: &str) -> Result<Vec<ChaosDocument>, Diagnostics> {
     let mut problems = FileProblems::new(file.clone());
     let mut documents = Vec::new();
@@ -131,15 +130,15 @@ pub fn read(file: &Arc<str>, text: &str) -> Result<Vec<ChaosDocument>, Diagnosti
     }
     if documents.is_empty() && problems.is_empty() {
         let help = "write a Chaos Mesh document: `apiVersion: chaos-mesh.org/v1alpha1` …";
-        problems.add(0, ValueMistake::new("there is no document in the file", help));
+        problems.add(0, InvalidValue::new("the file contains no YAML document", help));
     }
     problems.finish(Some(documents))
 }
 
-/// Reads one document of a file.
+/// Parses one YAML document.
 ///
 /// # Errors
-/// What is wrong, with its lines.
+/// Returns every error in the document, each with its line.
 pub fn read_node(file: &Arc<str>, node: &YamlNode) -> Result<ChaosDocument, Diagnostics> {
     let mut context = DocumentContext {
         problems: FileProblems::new(file.clone()),
@@ -170,12 +169,12 @@ struct Metadata {
     namespace: Option<Located<String>>,
     #[serde(default)]
     annotations: OrderedMap<Located<String>, String>,
-    // They are for those who look for the document.
+    // Labels only serve to find the document, so they are ignored.
     #[serde(default, rename = "labels")]
     _labels: OrderedMap<String, String>,
 }
 
-unsupported! { Status = "a controller writes it", "leave it out"; }
+unsupported! { Status = "it is set by the controller", "remove it"; }
 
 fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocument> {
     const PAUSE: &str = "experiment.chaos-mesh.org/pause";
@@ -188,14 +187,14 @@ fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocum
     let version = &head.api_version;
     if !right.contains(&version.as_str()) {
         let found = &version.value;
-        let message = format!("`apiVersion: {found}` has no kind {kind} that is known here");
+        let message = format!("invalid `apiVersion: {found}` for kind {kind}");
         let help = format!("write `apiVersion: {}`", right[0]);
-        context.add(version.line, message, help);
+        context.error(version.line, message, help);
     }
     for (key, value) in &head.metadata.annotations.0 {
         if key.value == PAUSE && value == "true" {
-            let message = format!("`{PAUSE}` keeps this from ever being injected");
-            context.add(key.line, message, "leave the annotation out");
+            let message = format!("`{PAUSE}` prevents this fault from being injected");
+            context.error(key.line, message, "remove the annotation");
         }
     }
     context.namespace = head.metadata.namespace;
@@ -209,21 +208,22 @@ fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocum
     })
 }
 
-/// One of [`HONOURED`].
+/// Returns the document's `kind` if it is one of [`SUPPORTED_KINDS`], and reports an error
+/// otherwise.
 fn kind(node: &YamlNode, context: &mut DocumentContext) -> Option<&'static str> {
     let Some(found) = node.get("kind") else {
         let help = "write for example `kind: PodChaos`";
-        context.add(node.line, "`kind` is missing", help);
+        context.error(node.line, "`kind` is missing", help);
         return None;
     };
     let text = found.text().unwrap_or_default();
-    let kind = HONOURED.iter().find(|kind| **kind == text);
+    let kind = SUPPORTED_KINDS.iter().find(|kind| **kind == text);
     if kind.is_none() {
-        let message = match REFUSED.iter().find(|(kind, _)| *kind == text) {
+        let message = match UNSUPPORTED_KINDS.iter().find(|(kind, _)| *kind == text) {
             Some((_, why)) => format!("`{text}` is not supported: {why}"),
             None => format!("unknown kind `{text}`"),
         };
-        context.add(found.line, message, suggestion(text, &HONOURED));
+        context.error(found.line, message, suggestion(text, &SUPPORTED_KINDS));
     }
     kind.copied()
 }
@@ -231,12 +231,13 @@ fn kind(node: &YamlNode, context: &mut DocumentContext) -> Option<&'static str> 
 pub(crate) struct DocumentContext {
     pub(crate) problems: FileProblems,
     warnings: Vec<Diagnostic>,
-    /// The document's namespace, in which a selector looks that names none.
+    /// The document's namespace, which is the default for its selectors.
     pub(crate) namespace: Option<Located<String>>,
 }
 
 impl DocumentContext {
-    /// Reads a type as strictly as Kubernetes does; `None` if anything is wrong.
+    /// Deserializes `node` as strictly as Kubernetes does. Returns `None` after reporting any
+    /// error.
     pub(crate) fn read<T: DeserializeOwned>(&mut self, node: &YamlNode) -> Option<T> {
         let mut wrong = Vec::new();
         let value = squall_yaml::read_strictly(node, self.problems.file(), "", &mut wrong);
@@ -245,12 +246,12 @@ impl DocumentContext {
         value
     }
 
-    /// A mistake in this line, and what to write instead.
-    pub(crate) fn add(&mut self, line: u32, message: impl Into<String>, help: impl Into<String>) {
-        self.problems.add(line, ValueMistake::new(message, help));
+    /// Reports an error at `line`, with a help line.
+    pub(crate) fn error(&mut self, line: u32, message: impl Into<String>, help: impl Into<String>) {
+        self.problems.add(line, InvalidValue::new(message, help));
     }
 
-    /// What stands in this line is probably not meant.
+    /// Reports a warning at `line`, with a help line.
     pub(crate) fn warn(&mut self, line: u32, message: impl Into<String>, help: impl Into<String>) {
         let origin = Origin::new(self.problems.file().clone(), line);
         self.warnings.push(Diagnostic::at(origin, message).help(help));

@@ -1,4 +1,4 @@
-//! From documents to injections: everything that will happen, and when, before a run begins.
+//! Expands documents into a list of timed fault injections before the run starts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,65 +7,65 @@ use crate::document::{ChaosDocument, ChaosExperiment, DocumentBody};
 use crate::schedule::ChaosSchedule;
 use crate::workflow::{ChaosWorkflow, WorkflowStep};
 
-/// One fault that begins and perhaps ends. Times are counted from the start of the story.
+/// One injection of a fault. Times are relative to the start of the scenario.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Injection {
     pub from: Duration,
-    /// When it ends; `None` for never, or for what is over at once.
+    /// End time; `None` if the fault never ends or is one-shot.
     pub until: Option<Duration>,
-    /// The document's name, and in a Workflow the template's.
+    /// The document name, followed by the template name in a Workflow.
     pub name: String,
     pub chaos: Arc<ChaosExperiment>,
 }
 
-/// More injections than a run should have.
+/// Maximum number of expansion steps per document.
 const INJECTIONS_MAX: usize = 10_000;
 
-/// A document comes to more injections than a run should have.
+/// Error for a document that expands to too many injections.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TooMany {
+pub struct TooManyInjections {
     pub name: String,
     pub max: usize,
 }
 
-/// All injections of a document that is applied at `at` and deleted at `deleted`; none begins at
-/// `end`, the end of the story, or later.
+/// Returns all injections of a document that is applied at `at` and deleted at `deleted`. No
+/// injection starts at or after `end`, the end of the scenario.
 ///
 /// # Errors
-/// A schedule or a workflow that would never stop injecting.
+/// Returns an error if a Schedule or Workflow expands to too many injections.
 pub fn expand(
     document: &ChaosDocument,
     at: Duration,
     deleted: Option<Duration>,
     end: Duration,
-) -> Result<Vec<Injection>, TooMany> {
-    let mut layout = Layout { document, end, steps: 0, injections: Vec::new() };
-    let when = When { from: at, deleted };
+) -> Result<Vec<Injection>, TooManyInjections> {
+    let mut layout = Expander { document, end, steps: 0, injections: Vec::new() };
+    let when = Lifetime { from: at, deleted };
     layout.body(&document.body, &document.name, when)?;
-    // Stable: what begins at one instant begins in the order of the document.
+    // The sort is stable, so simultaneous injections keep their document order.
     layout.injections.sort_by_key(|injection| injection.from);
     Ok(layout.injections)
 }
 
-struct Layout<'a> {
+struct Expander<'a> {
     document: &'a ChaosDocument,
     end: Duration,
     steps: usize,
     injections: Vec<Injection>,
 }
 
-/// When something begins, and when it is taken away.
+/// The times at which a document or template is applied and deleted.
 #[derive(Clone, Copy)]
-struct When {
+struct Lifetime {
     from: Duration,
     deleted: Option<Duration>,
 }
 
-/// When something is over, if ever.
-type Over = Result<Option<Duration>, TooMany>;
+/// The end time of an expanded item, or `None` if it never ends.
+type EndTime = Result<Option<Duration>, TooManyInjections>;
 
-impl Layout<'_> {
-    fn body(&mut self, body: &DocumentBody, name: &str, when: When) -> Over {
+impl Expander<'_> {
+    fn body(&mut self, body: &DocumentBody, name: &str, when: Lifetime) -> EndTime {
         match body {
             DocumentBody::Chaos(chaos) => self.chaos(chaos, name, when),
             DocumentBody::Schedule(schedule) => self.schedule(schedule, name, when),
@@ -77,11 +77,11 @@ impl Layout<'_> {
         &mut self,
         chaos: &Arc<ChaosExperiment>,
         name: &str,
-        When { from, deleted }: When,
-    ) -> Over {
+        Lifetime { from, deleted }: Lifetime,
+    ) -> EndTime {
         self.step()?;
-        let is_at_once = chaos.fault.is_at_once();
-        let until = earlier(chaos.lasts.map(|lasts| from + lasts), deleted);
+        let is_at_once = chaos.fault.is_one_shot();
+        let until = earlier(chaos.duration.map(|lasts| from + lasts), deleted);
         let until = until.filter(|_| !is_at_once);
         if from < self.end && deleted.is_none_or(|deleted| from < deleted) {
             self.injections.push(Injection {
@@ -94,8 +94,8 @@ impl Layout<'_> {
         Ok(if is_at_once { Some(from) } else { until })
     }
 
-    fn schedule(&mut self, schedule: &ChaosSchedule, name: &str, when: When) -> Over {
-        let When { from, deleted } = when;
+    fn schedule(&mut self, schedule: &ChaosSchedule, name: &str, when: Lifetime) -> EndTime {
+        let Lifetime { from, deleted } = when;
         let stop = earlier(deleted, Some(self.end)).unwrap_or(self.end);
         let mut next = schedule.when.next(from);
         let mut last_over = Some(from);
@@ -104,18 +104,18 @@ impl Layout<'_> {
         while let Some(at) = next.filter(|at| *at < stop) {
             let is_free = last_over.is_some_and(|over| over <= at);
             if is_free || schedule.overlaps {
-                last_over = self.body(&schedule.body, name, When { from: at, deleted })?;
+                last_over = self.body(&schedule.body, name, Lifetime { from: at, deleted })?;
                 fired.push(at);
             } else {
                 self.step()?;
             }
             next = schedule.when.next(at);
         }
-        // The controller deletes what is beyond the limit: those that would end stay to their end,
-        // those without an end of their own go at once.
+        // The controller deletes experiments beyond `historyLimit`. Those with a duration run to
+        // their end; those without one end immediately.
         if let DocumentBody::Chaos(chaos) = &*schedule.body
-            && chaos.lasts.is_none()
-            && !chaos.fault.is_at_once()
+            && chaos.duration.is_none()
+            && !chaos.fault.is_one_shot()
         {
             let ends = fired.iter().skip(schedule.history_limit);
             for (injection, end) in self.injections[first..].iter_mut().zip(ends) {
@@ -125,7 +125,13 @@ impl Layout<'_> {
         Ok(deleted)
     }
 
-    fn template(&mut self, workflow: &ChaosWorkflow, at: usize, name: &str, when: When) -> Over {
+    fn template(
+        &mut self,
+        workflow: &ChaosWorkflow,
+        at: usize,
+        name: &str,
+        when: Lifetime,
+    ) -> EndTime {
         self.step()?;
         let template = &workflow.templates[at];
         let from = when.from;
@@ -135,13 +141,13 @@ impl Layout<'_> {
             WorkflowStep::Suspend => Ok(deleted),
             WorkflowStep::Body(body) => {
                 let name = format!("{name}/{}", template.name);
-                self.body(body, &name, When { from, deleted })?;
+                self.body(body, &name, Lifetime { from, deleted })?;
                 Ok(deleted)
             }
             WorkflowStep::Serial(children) => {
                 let mut now = from;
                 for child in children {
-                    let when = When { from: now, deleted };
+                    let when = Lifetime { from: now, deleted };
                     match self.template(workflow, *child, name, when)? {
                         Some(over) => now = over,
                         None => return Ok(deleted),
@@ -155,7 +161,7 @@ impl Layout<'_> {
             WorkflowStep::Parallel(children) => {
                 let mut over = Some(from);
                 for child in children {
-                    let one = self.template(workflow, *child, name, When { from, deleted })?;
+                    let one = self.template(workflow, *child, name, Lifetime { from, deleted })?;
                     over = over.zip(one).map(|(a, b)| a.max(b));
                 }
                 Ok(over.or(deleted))
@@ -163,10 +169,13 @@ impl Layout<'_> {
         }
     }
 
-    fn step(&mut self) -> Result<(), TooMany> {
+    fn step(&mut self) -> Result<(), TooManyInjections> {
         self.steps += 1;
         if self.steps > INJECTIONS_MAX {
-            return Err(TooMany { name: self.document.name.clone(), max: INJECTIONS_MAX });
+            return Err(TooManyInjections {
+                name: self.document.name.clone(),
+                max: INJECTIONS_MAX,
+            });
         }
         Ok(())
     }

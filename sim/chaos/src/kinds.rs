@@ -1,7 +1,7 @@
-//! The fields of each kind of document, by the names that they have there, and what they come to here.
+//! The spec fields of each document kind, and their conversion to Squall faults.
 //!
-//! Sources: `api/v1alpha1/*_types.go` and `*_webhook.go` of chaos-mesh/chaos-mesh, the pages
-//! "Simulate … Faults" of its website, and Istio's `virtual_service.proto`.
+//! Sources: `api/v1alpha1/*_types.go` and `*_webhook.go` in chaos-mesh/chaos-mesh, the "Simulate …
+//! Faults" pages of its website, and Istio's `virtual_service.proto`.
 
 mod http;
 mod io;
@@ -22,17 +22,18 @@ use crate::{schedule, workflow};
 
 macro_rules! kinds {
     ($($(#[$attribute:meta])* $kind:ident $key:literal $spec:ty;)+) => {
-        /// Kinds that are honoured.
-        pub const HONOURED: [&str; [$($key),+].len()] = [$(stringify!($kind)),+];
+        /// The supported document kinds.
+        pub const SUPPORTED_KINDS: [&str; [$($key),+].len()] = [$(stringify!($kind)),+];
 
-        /// The spec of a document; in a Schedule or a Workflow it stands under a key of its own.
+        /// The spec of a document. In a Schedule or Workflow it is nested under a key such as
+        /// `podChaos`.
         #[derive(Deserialize)]
         pub(crate) enum Spec {
             $($(#[$attribute])* #[serde(rename = $key)] $kind(Box<$spec>),)+
         }
 
         impl Spec {
-            /// Reads a document of this kind.
+            /// Deserializes a document of the given kind.
             pub(crate) fn read(kind: &str, node: &YamlNode, context: &mut DocumentContext) -> Option<(DocumentHeader, Self)> {
                 match kind {
                     $(stringify!($kind) => {
@@ -43,14 +44,14 @@ macro_rules! kinds {
                 }
             }
 
-            /// Its kind, and its key in a Schedule or a Workflow.
+            /// Returns the spec's kind, and its key in a Schedule or Workflow.
             pub(crate) fn names(&self) -> (&'static str, &'static str) {
                 match self {
                     $(Self::$kind(_) => (stringify!($kind), $key),)+
                 }
             }
 
-            /// What it comes to; `None`, and complaints, if that is nothing.
+            /// Converts the spec to a document body. Returns `None` after reporting errors.
             pub(crate) fn body(self, context: &mut DocumentContext) -> Option<DocumentBody> {
                 match self {
                     $(Self::$kind(spec) => (*spec).body(stringify!($kind), context),)+
@@ -74,21 +75,21 @@ kinds! {
     VirtualService "virtualService" istio::VirtualService;
 }
 
-/// What a document has beside its head.
+/// The `spec` field of a document.
 #[derive(Deserialize)]
 struct Rest<S> {
     spec: S,
 }
 
 pub(crate) trait DocumentSpec {
-    /// `None`, and complaints, if it is nothing.
+    /// Converts the spec to a document body. Returns `None` after reporting errors.
     fn body(self, kind: &'static str, context: &mut DocumentContext) -> Option<DocumentBody>;
 }
 
-/// The spec of one of Chaos Mesh's faults.
+/// The spec of a Chaos Mesh fault: selector, common fields and kind-specific fields.
 type Of<F> = MergedFields<PodSelectorSpec, MergedFields<Common, F>>;
 
-/// What all faults have, beside whom they befall.
+/// Fields that all Chaos Mesh faults have, other than the selector.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Common {
@@ -102,15 +103,15 @@ pub(crate) struct Common {
 }
 
 unsupported! {
-    NoScheduler = "it belongs to Chaos Mesh 1", "write a document of `kind: Schedule`";
-    NoRemoteCluster = "there is one cluster", "leave it out";
+    NoScheduler = "it was removed after Chaos Mesh 1", "write a document of `kind: Schedule`";
+    NoRemoteCluster = "only one cluster is simulated", "remove it";
 }
 
 trait ChaosKind {
-    /// Whether it may name containers.
+    /// Whether this kind accepts `containerNames`.
     const HAS_CONTAINERS: bool = true;
 
-    /// What befalls those that are selected; `None`, and complaints, if that is nothing.
+    /// Returns the fault to inject into the selected pods, or `None` after reporting errors.
     fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault>;
 }
 
@@ -118,27 +119,28 @@ impl<K: ChaosKind> DocumentSpec for Of<K> {
     fn body(self, kind: &'static str, context: &mut DocumentContext) -> Option<DocumentBody> {
         let MergedFields { common: pods, own: MergedFields { common, own } } = self;
         if let (Some(first), false) = (common.container_names.first(), K::HAS_CONTAINERS) {
-            let message = format!("{kind} befalls whole pods: it has no `containerNames`");
-            context.add(first.line, message, "leave them out");
+            let message = format!("{kind} targets whole pods and does not accept `containerNames`");
+            context.error(first.line, message, "remove them");
         }
         let selection = pods.selection(common.container_names, context);
         let fault = own.fault(&selection, context)?;
-        // Beside what is over at once it has no effect.
-        let lasts = common.duration.filter(|_| !fault.is_at_once());
+        // `duration` has no effect on one-shot faults.
+        let lasts = common.duration.filter(|_| !fault.is_one_shot());
         if let Some(zero) = lasts.filter(|lasts| lasts.value.0.is_zero()) {
-            context.add(zero.line, "`duration` is zero", "write for example 30s");
+            context.error(zero.line, "`duration` must be greater than 0", "write for example 30s");
         }
         Some(DocumentBody::Chaos(Arc::new(ChaosExperiment {
             kind,
-            who: ChaosTarget::Selected(selection),
+            target: ChaosTarget::Selected(selection),
             fault,
-            lasts: lasts.map(|lasts| lasts.value.0),
+            duration: lasts.map(|lasts| lasts.value.0),
         })))
     }
 }
 
-/// The fault of a Schedule or of a Workflow's template, if it is what `type` says.
-pub(crate) fn of_type(
+/// Returns the spec of a Schedule or Workflow template if it matches `kind`, and reports an error
+/// otherwise.
+pub(crate) fn spec_for_type(
     kind: &Located<String>,
     spec: Option<Spec>,
     context: &mut DocumentContext,
@@ -153,8 +155,8 @@ pub(crate) fn of_type(
     };
     let help = match key {
         Some((own, _)) => format!("write the type {own}"),
-        None => "write it beside the type, as `podChaos: {…}` beside `PodChaos`".to_owned(),
+        None => "add the matching key, such as `podChaos: {…}` for `PodChaos`".to_owned(),
     };
-    context.add(kind.line, message, help);
+    context.error(kind.line, message, help);
     None
 }

@@ -1,22 +1,23 @@
-//! Faults as people deploy them. Reads Chaos Mesh documents and Istio's VirtualServices into typed values, and
-//! plans when each fault begins and ends.
+//! Parses Chaos Mesh documents and Istio VirtualServices, and computes when each of their faults
+//! starts and ends.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`document`] | one document; what it does to whom |
-//! | [`select`] | selectors and modes, over members of any system |
-//! | [`mod@expand`] | from documents to injections with a beginning and an end |
-//! | [`schedule`] | when a Schedule fires |
-//! | [`workflow`] | templates, serial and parallel |
-//! | `kinds` | the fields of each kind |
-//! | `quantity` | durations, percentages and rates as these formats write them |
+//! | [`document`] | a parsed document, with its targets and fault |
+//! | [`select`] | pod selectors and selection modes |
+//! | [`mod@expand`] | expands documents into timed injections |
+//! | [`schedule`] | trigger times of a Schedule |
+//! | [`workflow`] | serial and parallel Workflow templates |
+//! | `kinds` | the spec fields of each kind |
+//! | `quantity` | durations, percentages and rates in these formats |
 //!
-//! Every field has its effect, or it is an error that says why and what to do. The table is in the book, "Faults".
-//! Deliberately absent: the injection itself, and any knowledge of a running system.
+//! An unsupported field is an error that gives the reason and an alternative. The "Faults" chapter
+//! of the book lists all fields. Out of scope: injecting the faults, and any knowledge of a running
+//! system.
 //!
 //! # Simplified
 //!
-//! - The controller that injects a fault never fails, and injects it at once.
+//! - The Chaos Mesh controller never fails, and injects faults without delay.
 
 pub mod document;
 pub mod expand;
@@ -30,8 +31,8 @@ pub use document::{
     ChaosDocument, ChaosExperiment, ChaosFault, DocumentBody, LinkDirection, is_chaos, read,
     read_node,
 };
-pub use expand::{Injection, TooMany, expand};
-pub use kinds::HONOURED;
+pub use expand::{Injection, TooManyInjections, expand};
+pub use kinds::SUPPORTED_KINDS;
 pub use select::{
     ChaosPodPhase, ChaosTarget, LinkPeer, PodSelection, PodSelector, SelectablePod, SelectionMode,
     ServiceRef,

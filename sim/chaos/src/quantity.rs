@@ -1,12 +1,12 @@
-//! Values as Chaos Mesh and Istio write them: Go's durations, percentages that are strings, tc's rates.
-//! Deliberately not a scenario's own quantities, which look alike and differ.
+//! Value formats of Chaos Mesh and Istio: Go durations, percentages as strings, and tc rates. They
+//! resemble scenario quantities but differ in detail, so they have their own parsers.
 
 use std::time::Duration;
 
 use squall_host::duration;
-use squall_yaml::{ValueMistake, scalar};
+use squall_yaml::{InvalidValue, scalar};
 
-/// 100 years; Go's own limit is 290.
+/// Maximum duration: 100 years. Go's own limit is 290 years.
 const DURATION_MAX: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,12 +14,12 @@ pub(crate) struct GoDuration(pub(crate) Duration);
 
 scalar!(read GoDuration, "a duration", ["30s"], |text| {
     let SignedGoDuration(nanos) = text.parse()?;
-    let below_zero = |_| ValueMistake::new(format!("`{text}` is below zero"), "leave the sign out");
+    let below_zero = |_| InvalidValue::new(format!("`{text}` must not be negative"), "remove the sign");
     let nanos = u64::try_from(nanos).map_err(below_zero)?;
     Ok(Self(Duration::from_nanos(nanos)))
 });
 
-/// A Go duration that may be below zero, in nanoseconds.
+/// A possibly negative Go duration, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SignedGoDuration(pub(crate) i64);
 
@@ -34,14 +34,15 @@ scalar!(read SignedGoDuration, "a duration", ["-10m"], |text| {
         Err(why) => why,
     };
     let help = "write a number with its unit, as in 300ms, 1.5s, 2m or 1h30m";
-    Err(ValueMistake::new(format!("`{text}` is not a duration: {why}"), help))
+    Err(InvalidValue::new(format!("invalid duration `{text}`: {why}"), help))
 });
 
-/// A rate of tc(8), in bytes a second.
+/// A tc(8) rate, in bytes per second.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TcRate(pub(crate) u64);
 
-// tc gets the text as it is (pkg/chaosdaemon/tc_server.go): `bps` are bytes, `bit` are bits, in steps of 1000.
+// Chaos Mesh passes the string to tc unchanged (pkg/chaosdaemon/tc_server.go): `bps` means bytes,
+// `bit` means bits, and prefixes are decimal.
 scalar!(read TcRate, "a rate", ["1mbps", "10mbit"], |text| {
     let lower = text.trim().to_ascii_lowercase();
     let bytes = || {
@@ -56,10 +57,10 @@ scalar!(read TcRate, "a rate", ["1mbps", "10mbit"], |text| {
         let bits = number.checked_mul(1000_u64.pow(steps as u32))?.checked_mul(bits)?;
         Some(bits / 8).filter(|bytes| *bytes > 0)
     };
-    bytes().map(Self).ok_or_else(ValueMistake::default)
+    bytes().map(Self).ok_or_else(InvalidValue::default)
 });
 
-/// Chaos Mesh's percentages are strings; as a fraction.
+/// A Chaos Mesh percentage string, stored as a fraction.
 #[derive(Clone, Copy, Debug, Default, serde::Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct PercentText(pub(crate) f64);
@@ -83,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_may_have_a_sign() {
+    fn only_signed_durations_may_be_negative() {
         let offset = |text: &str| text.parse::<SignedGoDuration>().map(|it| it.0);
         assert_eq!(offset("-10m"), Ok(-600_000_000_000));
         assert_eq!(offset("+1ms"), Ok(1_000_000));
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_are_those_of_tc() {
+    fn rates_use_tc_units() {
         for (text, bytes) in [
             ("1bps", 1),
             ("100kbps", 100_000),
@@ -111,12 +112,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_panics(text in "\\PC*") {
+        fn parsers_do_not_panic_on_arbitrary_text(text in "\\PC*") {
             let _ = (text.parse::<GoDuration>(), text.parse::<TcRate>());
         }
 
         #[test]
-        fn a_duration_that_is_written_reads_the_same(millis in 0_u64..10_000_000_000) {
+        fn go_duration_round_trips(millis in 0_u64..10_000_000_000) {
             let text = format!("{}s{}ms", millis / 1000, millis % 1000);
             prop_assert_eq!(text.parse::<GoDuration>().unwrap().0, Duration::from_millis(millis));
         }

@@ -1,8 +1,9 @@
-//! Schedule: the same fault again and again, by a cron expression or an interval.
+//! Schedule: repeats a fault on a cron expression or at an interval.
 //!
-//! Cron's calendar is the simulation's: a story begins on Wednesday 2025-01-01 at 00:00 UTC. Chaos
-//! Mesh's controller works in the same way (controllers/schedule): it fires at the next time after
-//! the last, skips one where the policy forbids it, and never fires at the moment of its creation.
+//! Cron uses the simulated calendar, in which a scenario starts on Wednesday 2025-01-01 at 00:00
+//! UTC. As in Chaos Mesh's controller (controllers/schedule), a Schedule fires at the next trigger
+//! time after the previous one, skips a trigger if the concurrency policy forbids it, and never
+//! fires at creation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,25 +12,25 @@ use chrono::{DateTime, Utc};
 use croner::Cron;
 use croner::parser::{CronParser, Seconds, Year};
 use serde::Deserialize;
-use squall_yaml::{BoundedInteger, Located, MergedFields, ValueMistake, scalar};
+use squall_yaml::{BoundedInteger, InvalidValue, Located, MergedFields, scalar};
 
 use crate::document::{DocumentBody, DocumentContext};
 use crate::kinds::{self, DocumentSpec};
 use crate::quantity::GoDuration;
 
-/// The simulation's first second (`squall_engine::Config::epoch`).
+/// Unix time at which the simulation starts (`squall_engine::Config::epoch`).
 const EPOCH_S: i64 = 1_735_689_600;
 
-/// robfig/cron's shortest interval; it rounds to whole seconds.
+/// The minimum interval of robfig/cron, which rounds to whole seconds.
 const EVERY_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChaosSchedule {
     pub when: ScheduleTrigger,
     pub body: Box<DocumentBody>,
-    /// Whether it fires while the last one is still on.
+    /// Whether the schedule fires while the previous injection is still active.
     pub overlaps: bool,
-    /// So many may be on at once, of those that have no end of their own.
+    /// Maximum number of concurrently active injections that have no duration.
     pub history_limit: usize,
 }
 
@@ -40,8 +41,8 @@ pub enum ScheduleTrigger {
 }
 
 impl ScheduleTrigger {
-    /// The next time after this one, both counted from the start of the story; `None` when it never
-    /// comes.
+    /// Returns the next trigger time after `after`, or `None` if there is none. Times are relative
+    /// to the start of the scenario.
     pub fn next(&self, after: Duration) -> Option<Duration> {
         match self {
             Self::Every(interval) => after.checked_add(*interval),
@@ -56,28 +57,28 @@ impl ScheduleTrigger {
     }
 }
 
-// Five fields, `@every 30s`, or `@hourly` and its like.
+// Accepts five cron fields, `@every 30s`, or an alias such as `@hourly`.
 scalar!(read ScheduleTrigger, "a schedule", ["@every 30s", "*/5 * * * *"], |text| {
     let text = text.trim();
     let wrong = |why: &str| {
-        let message = format!("`{text}` is not a schedule: {why}");
-        ValueMistake::new(message, "write for example '@every 30s' or '*/5 * * * *'")
+        let message = format!("invalid schedule `{text}`: {why}");
+        InvalidValue::new(message, "write for example '@every 30s' or '*/5 * * * *'")
     };
     if let Some(interval) = text.strip_prefix("@every ") {
-        let interval: Result<GoDuration, ValueMistake> = interval.trim().parse();
+        let interval: Result<GoDuration, InvalidValue> = interval.trim().parse();
         let GoDuration(interval) = interval.map_err(|bad| wrong(&bad.message))?;
         let whole = Duration::from_secs(interval.as_secs());
         return Ok(Self::Every(whole.max(EVERY_MIN)));
     }
     if !text.starts_with('@') && text.split_whitespace().count() != 5 {
-        return Err(wrong("it has not five fields (minute, hour, day, month, weekday)"));
+        return Err(wrong("expected five fields (minute, hour, day, month, weekday)"));
     }
     let parser = CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed);
     let cron = parser.build().parse(text).map_err(|error| wrong(&error.to_string()))?;
     Ok(Self::Cron(Arc::new(cron)))
 });
 
-/// The spec of a Schedule: when, and one fault or Workflow.
+/// The spec of a Schedule: its timing, and one fault or Workflow.
 pub(crate) type ScheduleSpec = MergedFields<Times, Option<kinds::Spec>>;
 
 #[derive(Deserialize)]
@@ -89,7 +90,7 @@ pub(crate) struct Times {
     #[serde(default)]
     concurrency_policy: Policy,
     history_limit: Option<BoundedInteger<1, 1_000_000>>,
-    /// Nothing is ever late here, so no deadline is missed.
+    /// Ignored, because the simulated controller is never late.
     #[serde(rename = "startingDeadlineSeconds")]
     _starting_deadline_s: Option<u64>,
 }
@@ -104,7 +105,7 @@ enum Policy {
 impl DocumentSpec for ScheduleSpec {
     fn body(self, _: &'static str, context: &mut DocumentContext) -> Option<DocumentBody> {
         let times = self.common;
-        let spec = kinds::of_type(&times.kind, self.own, context)?;
+        let spec = kinds::spec_for_type(&times.kind, self.own, context)?;
         Some(DocumentBody::Schedule(ChaosSchedule {
             when: times.schedule,
             body: Box::new(spec.body(context)?),

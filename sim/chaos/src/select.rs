@@ -1,7 +1,7 @@
-//! Whom a fault befalls: Chaos Mesh's selectors and modes, over members of any system.
+//! Chaos Mesh's selectors and modes, which choose the pods that a fault targets.
 //!
-//! A [`SelectablePod`] is a pod; on a Compose system a container stands for one. What there is to select
-//! from is the caller's business, and so is chance: [`SelectionMode::choose`] is handed its draws.
+//! In a Compose system, each container is a [`SelectablePod`]. The caller supplies the candidate
+//! pods, and the random numbers for [`SelectionMode::choose`].
 
 use std::collections::BTreeMap;
 
@@ -13,9 +13,10 @@ use crate::document::DocumentContext;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SelectablePod {
     pub name: String,
-    /// The names of its containers. What stands for a pod has one, which may be called by two names.
+    /// Names of the pod's containers. For Compose, the single container is listed under both of its
+    /// names.
     pub containers: Vec<String>,
-    /// The namespaces that it is in; a Compose system's may be called by two names.
+    /// The pod's namespace. A Compose container is in two: `default` and its project.
     pub namespaces: Vec<String>,
     pub labels: BTreeMap<String, String>,
     pub phase: ChaosPodPhase,
@@ -23,7 +24,7 @@ pub struct SelectablePod {
 
 /// The phase of a pod (kubernetes.io, "Pod Lifecycle").
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[expect(missing_docs, reason = "they are Kubernetes' words")]
+#[expect(missing_docs, reason = "the variants are Kubernetes pod phases")]
 pub enum ChaosPodPhase {
     #[default]
     Pending,
@@ -35,49 +36,49 @@ pub enum ChaosPodPhase {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum ChaosTarget {
-    /// Pods that are selected when it begins.
+    /// Pods that are selected when the fault starts.
     Selected(PodSelection),
-    /// Whoever answers for these services while it lasts.
+    /// All pods that back these services while the fault is active.
     Route(Vec<Located<ServiceRef>>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum LinkPeer {
-    /// Pods that are selected when the fault begins.
+    /// Pods that are selected when the fault starts.
     Selected(PodSelection),
-    /// These names, or these addresses.
+    /// Hosts given by name or IP address.
     Named(Vec<Located<String>>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceRef {
     pub name: String,
-    /// Its namespace; `None` for the one that the document is applied to.
+    /// Namespace of the service; `None` for the namespace that the document is applied to.
     pub namespace: Option<String>,
 }
 
-/// A selector, and how many of those that it selects.
+/// A selector, and the mode that chooses among the matching pods.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PodSelection {
     pub selector: PodSelector,
     pub mode: SelectionMode,
-    /// `containerNames`: the containers that are meant; empty for the first.
+    /// The target containers (`containerNames`); empty for the pod's first container.
     pub containers: Vec<Located<String>>,
 }
 
-/// Who may be concerned; all that is said must hold.
+/// A pod selector. A pod must match all conditions that are set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodSelector {
     #[serde(skip)]
     pub line: u32,
-    /// In one of these; empty for the one that the document is applied to.
+    /// Namespaces to search; empty for the namespace that the document is applied to.
     pub namespaces: Vec<Located<String>>,
     pub label_selectors: OrderedMap<String, String>,
     pub expression_selectors: Vec<Expression>,
-    /// By namespace and name; then nothing else is said.
+    /// Pod names by namespace. If set, the other conditions are ignored.
     pub pods: OrderedMap<Located<String>, Vec<String>>,
-    /// In one of these phases; empty for any.
+    /// Pod phases to match; empty for any phase.
     pub pod_phase_selectors: Vec<ChaosPodPhase>,
     #[serde(rename = "nodes", alias = "nodeSelectors")]
     _nodes: NoNodes,
@@ -88,45 +89,47 @@ pub struct PodSelector {
 }
 
 unsupported! {
-    NoNodes = "there are no nodes here, only machines with one pod each", "select by labels, namespace or name";
-    NoFields = "pods have no fields here but their name, namespace and phase", "write `pods: {default: [NAME]}` for a name, `podPhaseSelectors` for a phase";
-    NoAnnotations = "pods have no annotations here", "select by labels";
+    NoNodes = "pods cannot be selected by node", "select by labels, namespace or name";
+    NoFields = "the only selectable pod fields are name, namespace \
+        and phase", "write `pods: {default: [NAME]}` for a name, `podPhaseSelectors` for a phase";
+    NoAnnotations = "pod annotations are not simulated", "select by labels";
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Expression {
     pub key: String,
     pub operator: Located<Operator>,
-    /// The values that the operator compares with.
+    /// The values for `In` and `NotIn`.
     #[serde(default)]
     pub values: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum Operator {
-    /// It is there with one of the values.
+    /// The label exists and has one of the values.
     In,
-    /// It is not there with one of the values.
+    /// The label is absent or has none of the values.
     NotIn,
     Exists,
     DoesNotExist,
 }
 
-/// How many of those that are selected.
+/// How many of the matching pods are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SelectionMode {
     One,
     All,
-    /// So many, by chance; all when there are fewer.
+    /// N random pods, or all if fewer match.
     Fixed(u64),
-    /// This percentage, rounded up, by chance.
+    /// This percentage of the pods, rounded up and chosen at random.
     FixedPercent(u64),
-    /// A percentage up to this, by chance, rounded up; it may be nobody.
+    /// A random percentage up to this one, rounded up. It may choose no pods.
     RandomMaxPercent(u64),
 }
 
 impl PodSelector {
-    /// Whether it selects a member, in a document that is applied to the namespace `home`.
+    /// Returns true if the selector matches `member`, for a document applied to the namespace
+    /// `home`.
     pub fn matches(&self, member: &SelectablePod, home: &str) -> bool {
         let is_in = |namespace: &Located<String>| member.namespaces.contains(&namespace.value);
         let pods = &self.pods.0;
@@ -139,14 +142,14 @@ impl PodSelector {
         let is_home = || member.namespaces.iter().any(|namespace| namespace == home);
         (self.namespaces.iter().any(is_in) || (self.namespaces.is_empty() && is_home()))
             && self.label_selectors.0.iter().all(has)
-            && self.expression_selectors.iter().all(|one| one.holds(&member.labels))
+            && self.expression_selectors.iter().all(|one| one.matches(&member.labels))
             && (self.pod_phase_selectors.is_empty()
                 || self.pod_phase_selectors.contains(&member.phase))
     }
 }
 
 impl Expression {
-    fn holds(&self, labels: &BTreeMap<String, String>) -> bool {
+    fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         let value = labels.get(&self.key);
         let is_one = value.is_some_and(|value| self.values.contains(value));
         match self.operator.value {
@@ -159,24 +162,24 @@ impl Expression {
 }
 
 impl SelectionMode {
-    /// Chooses among `count` members: their places, in order. `draw(n)` is a number below `n`.
-    /// The arithmetic is that of Chaos Mesh (pkg/selector/generic/mode.go), whose own draws cannot
-    /// be repeated.
-    pub fn choose(self, count: usize, draw: &mut dyn FnMut(u64) -> u64) -> Vec<usize> {
+    /// Chooses among `count` pods and returns their indexes in ascending order. `random_below(n)`
+    /// must return a random number below `n`. The arithmetic follows Chaos Mesh
+    /// (pkg/selector/generic/mode.go), whose own random choices are not reproducible.
+    pub fn choose(self, count: usize, random_below: &mut dyn FnMut(u64) -> u64) -> Vec<usize> {
         let all = count as u64;
         let many = match self {
             Self::All => all,
             Self::One => 1,
             Self::Fixed(many) => many,
             Self::FixedPercent(percent) => (all * percent).div_ceil(100),
-            Self::RandomMaxPercent(percent) => (all * draw(percent + 1)).div_ceil(100),
+            Self::RandomMaxPercent(percent) => (all * random_below(percent + 1)).div_ceil(100),
         }
         .min(all);
         let mut left: Vec<usize> = (0..count).collect();
         if many < all {
-            // The first steps of a shuffle.
+            // Partial Fisher-Yates shuffle.
             for at in 0..many as usize {
-                let other = at + draw((count - at) as u64) as usize;
+                let other = at + random_below((count - at) as u64) as usize;
                 left.swap(at, other);
             }
             left.truncate(many as usize);
@@ -186,7 +189,7 @@ impl SelectionMode {
     }
 }
 
-/// `selector`, `mode` and `value`, as documents have them.
+/// The `selector`, `mode` and `value` fields of a document.
 #[derive(Deserialize)]
 pub(crate) struct PodSelectorSpec {
     #[serde(default)]
@@ -207,7 +210,8 @@ enum ModeName {
 }
 
 impl PodSelectorSpec {
-    /// Whom it selects. A selector that names no namespace looks in the document's own.
+    /// Validates and returns the selection. A selector without namespaces uses the document's
+    /// namespace.
     pub(crate) fn selection(
         self,
         containers: Vec<Located<String>>,
@@ -217,8 +221,8 @@ impl PodSelectorSpec {
         let line = line_of(&self.selector, &self.mode);
         let mut selector = self.selector.value.unwrap_or_default();
         if selector == PodSelector::default() {
-            let help = "say whom it befalls: `labelSelectors: {app: NAME}`, or `namespaces: [default]` for all";
-            context.add(line, "the selector is empty", help);
+            let help = "select the target pods: `labelSelectors: {app: NAME}`, or `namespaces: [default]` for all";
+            context.error(line, "the selector is empty", help);
         }
         selector.line = line;
         selector.check(context);
@@ -241,9 +245,10 @@ impl PodSelectorSpec {
             text => text.parse().ok().filter(|number| (1..=max).contains(number)),
         };
         if number.is_none() {
-            let help = "`one` and `all` take none, the others a whole number in quotes, as in '50'";
+            let help =
+                "`one` and `all` take no value; other modes take a quoted integer, as in '50'";
             let line = line_of(&self.value, &self.mode);
-            context.add(line, "the `value` does not fit the `mode`", help);
+            context.error(line, "invalid `value` for this `mode`", help);
         }
         mode(number.unwrap_or_default())
     }
@@ -251,26 +256,26 @@ impl PodSelectorSpec {
 
 impl PodSelector {
     fn check(&self, context: &mut DocumentContext) {
-        let says_more = !self.label_selectors.0.is_empty()
+        let has_details = !self.label_selectors.0.is_empty()
             || !self.expression_selectors.is_empty()
             || !self.pod_phase_selectors.is_empty();
-        if !self.pods.0.is_empty() && says_more {
-            let message = "beside `pods` Chaos Mesh looks at nothing else in a selector";
-            let help = "leave the others out, or leave `pods` out";
-            context.add(self.line, message, help);
+        if !self.pods.0.is_empty() && has_details {
+            let message = "Chaos Mesh ignores other conditions in a selector with `pods`";
+            let help = "remove the other conditions, or remove `pods`";
+            context.error(self.line, message, help);
         }
         for one in &self.expression_selectors {
             let compares = matches!(one.operator.value, Operator::In | Operator::NotIn);
             if compares == one.values.is_empty() {
                 let message = "`In` and `NotIn` need `values`, the other operators take none";
                 let help = "write `{key: app, operator: In, values: [a, b]}`";
-                context.add(one.operator.line, message, help);
+                context.error(one.operator.line, message, help);
             }
         }
     }
 }
 
-/// That of a field, or of another one when it is not there.
+/// Returns the line of `field`, or of `other` if `field` is absent.
 fn line_of<T, U>(field: &Located<T>, other: &Located<U>) -> u32 {
     if field.line > 0 { field.line } else { other.line }
 }

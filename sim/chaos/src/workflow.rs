@@ -1,4 +1,4 @@
-//! Workflow: faults beside and after each other.
+//! Workflow: faults that run in series or in parallel.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use crate::quantity::GoDuration;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChaosWorkflow {
-    /// The template that it starts with.
+    /// Index of the entry template.
     pub entry: usize,
-    /// All of them; each may be used several times.
+    /// All templates. Each may be referenced several times.
     pub templates: Vec<Template>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Template {
     pub name: String,
-    /// It is over after so long at the latest.
+    /// Maximum duration of the template.
     pub deadline: Option<Duration>,
     pub step: WorkflowStep,
 }
@@ -30,10 +30,10 @@ pub struct Template {
 #[derive(Clone, Debug, PartialEq)]
 pub enum WorkflowStep {
     Suspend,
-    /// These, each when the one before is over.
+    /// Runs these templates in order, each after the previous one ends.
     Serial(Vec<usize>),
     Parallel(Vec<usize>),
-    /// A fault or a schedule, until its deadline.
+    /// Runs a fault or Schedule until the template's deadline.
     Body(Arc<DocumentBody>),
 }
 
@@ -53,7 +53,8 @@ struct Head {
     children: Vec<Located<String>>,
     #[serde(default, rename = "duration")]
     _duration: NoDuration,
-    // Those of a `Task` or a `StatusCheck`, of which only the type is worth a complaint.
+    // Fields of `Task` and `StatusCheck`. They are parsed so that only the unsupported type is
+    // reported.
     task: Option<Located<IgnoredAny>>,
     conditional_branches: Option<Located<IgnoredAny>>,
     status_check: Option<Located<IgnoredAny>>,
@@ -64,13 +65,13 @@ struct Head {
 }
 
 unsupported! {
-    NoDuration = "a template's end is its `deadline`", "write `deadline`";
-    NoConditions = "a run's course is known before it begins", "write `expect` in the scenario's phases instead";
-    NoWorkflow = "a template is not a Workflow itself", "write its templates beside this one";
+    NoDuration = "a template's length is set by `deadline`", "write `deadline`";
+    NoConditions = "all faults are scheduled before the run starts", "write `expect` in the scenario's phases instead";
+    NoWorkflow = "Workflows cannot be nested", "move its templates into the outer Workflow";
 }
 
-/// Why nothing here can depend on how something went.
-const COURSE: &str = "a run's course is known before it begins";
+/// The reason why conditional templates are unsupported.
+const NO_CONDITIONS: &str = "all faults are scheduled before the run starts";
 
 impl DocumentSpec for WorkflowSpec {
     fn body(self, _: &'static str, context: &mut DocumentContext) -> Option<DocumentBody> {
@@ -81,15 +82,15 @@ impl DocumentSpec for WorkflowSpec {
             let found = names.iter().position(|known| *known == name.value);
             if found.is_none() {
                 let help = format!("there are {}", names.join(", "));
-                context.add(name.line, format!("no template `{}`", name.value), help);
+                context.error(name.line, format!("unknown template `{}`", name.value), help);
             }
             found
         };
         let mut templates = Vec::new();
         for (at, Located { line, value }) in self.templates.into_iter().enumerate() {
             if names[..at].contains(&names[at]) {
-                let message = format!("a second template `{}`", names[at]);
-                context.add(line, message, "give each a name of its own");
+                let message = format!("duplicate template `{}`", names[at]);
+                context.error(line, message, "give each a unique name");
             }
             let head = value.common;
             let children = head.children.iter();
@@ -107,13 +108,14 @@ impl DocumentSpec for WorkflowSpec {
         }
         let entry = entry?;
         let workflow = ChaosWorkflow { entry, templates };
-        check_circles(&workflow, &lines, context);
-        check_ends(&workflow, &lines, context);
+        check_cycles(&workflow, &lines, context);
+        check_deadlines(&workflow, &lines, context);
         Some(DocumentBody::Workflow(workflow))
     }
 }
 
-/// What a template does; `None`, and a complaint, if it has not what its type needs, and that alone.
+/// Converts a template to a step. Returns `None` after reporting fields that are missing or invalid
+/// for its type.
 fn step(
     head: &Head,
     children: Vec<usize>,
@@ -122,9 +124,9 @@ fn step(
 ) -> Option<WorkflowStep> {
     let kind = &head.template_type;
     if matches!(kind.as_str(), "Task" | "StatusCheck") {
-        let message = format!("`{}` is not supported: {COURSE}", kind.value);
-        let help = "leave this template out, and write `expect` in the scenario's phases instead";
-        context.add(kind.line, message, help);
+        let message = format!("`{}` is not supported: {NO_CONDITIONS}", kind.value);
+        let help = "remove this template, and write `expect` in the scenario's phases instead";
+        context.error(kind.line, message, help);
         return None;
     }
     let of_others = [
@@ -134,31 +136,33 @@ fn step(
     ];
     for (key, found) in of_others {
         if let Some(found) = found {
-            let message = format!("`{key}` does not belong to the type `{}`", kind.value);
-            context.add(found.line, message, "leave it out");
+            let message = format!("`{key}` is not allowed in a template of type `{}`", kind.value);
+            context.error(found.line, message, "remove it");
         }
     }
     let message = match (kind.as_str(), &spec, head.children.is_empty()) {
         ("Suspend", None, true) if head.deadline.is_some() => return Some(WorkflowStep::Suspend),
         ("Serial", None, false) => return Some(WorkflowStep::Serial(children)),
         ("Parallel", None, false) => return Some(WorkflowStep::Parallel(children)),
-        ("Suspend", ..) => "`Suspend` has a `deadline`, and nothing else",
-        ("Serial" | "Parallel", ..) => "`Serial` and `Parallel` have `children`, and nothing else",
+        ("Suspend", ..) => "`Suspend` requires `deadline` and takes no other field",
+        ("Serial" | "Parallel", ..) => {
+            "`Serial` and `Parallel` require `children` and take no fault"
+        }
         (_, _, false) => "only `Serial` and `Parallel` have `children`",
         _ => {
-            let body = kinds::of_type(kind, spec, context)?.body(context)?;
+            let body = kinds::spec_for_type(kind, spec, context)?.body(context)?;
             if let DocumentBody::Chaos(chaos) = &body
-                && chaos.lasts.is_some()
+                && chaos.duration.is_some()
             {
                 let message = "`duration` has no effect in a Workflow's template";
-                let help = "write `deadline` beside `templateType` instead";
-                context.add(kind.line, message, help);
+                let help = "write `deadline` next to `templateType` instead";
+                context.error(kind.line, message, help);
             }
             return Some(WorkflowStep::Body(Arc::new(body)));
         }
     };
     let help = "write for example `{name: NAME, templateType: Serial, children: [OTHER]}`";
-    context.add(kind.line, message, help);
+    context.error(kind.line, message, help);
     None
 }
 
@@ -169,9 +173,9 @@ fn children(template: &Template) -> &[usize] {
     }
 }
 
-/// A template that contains itself never ends.
-fn check_circles(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentContext) {
-    // What can be taken away because all of its children are gone is in no circle.
+/// Reports templates that contain themselves, and so would never end.
+fn check_cycles(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentContext) {
+    // A template is acyclic if all of its children are. Iterate to a fixed point.
     let mut is_sound = vec![false; workflow.templates.len()];
     loop {
         let before = is_sound.clone();
@@ -185,12 +189,12 @@ fn check_circles(workflow: &ChaosWorkflow, lines: &[u32], context: &mut Document
     let templates = workflow.templates.iter().zip(lines);
     for ((template, line), _) in templates.zip(is_sound).filter(|(_, is_sound)| !is_sound) {
         let message = format!("the template `{}` contains itself", template.name);
-        context.add(*line, message, "leave it out of its own children");
+        context.error(*line, message, "remove it from its own children");
     }
 }
 
-/// What comes after something that never ends would never come.
-fn check_ends(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentContext) {
+/// Reports a `Serial` child that has no deadline and so blocks the children after it.
+fn check_deadlines(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentContext) {
     for template in &workflow.templates {
         let WorkflowStep::Serial(children) = &template.step else {
             continue;
@@ -198,8 +202,9 @@ fn check_ends(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentCon
         for child in children.iter().rev().skip(1) {
             let Template { name, deadline, step } = &workflow.templates[*child];
             if matches!(step, WorkflowStep::Body(_)) && deadline.is_none() {
-                let message = format!("`{name}` has no deadline, so what follows it never begins");
-                context.add(lines[*child], message, "write `deadline: 30s`");
+                let message =
+                    format!("`{name}` has no deadline, so the templates after it never start");
+                context.error(lines[*child], message, "write `deadline: 30s`");
             }
         }
     }

@@ -1,8 +1,9 @@
-//! From a stated time after the scenario last broke or mended something, every backend that served
-//! at any time in the run serves again, and each does about its even share.
+//! Checks that, from a given time after the last fault or heal, every backend that ever served
+//! requests does so again, with a roughly equal share.
 //!
-//! Source: a lab's original never sends traffic to a backend that came back under a new address,
-//! because its proxy looked the name up once; success alone does not show that.
+//! Source: the original version of a reference system never sends traffic to a backend that returns
+//! with a new address, because its proxy resolves the name only once. The success rate alone does
+//! not reveal this.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +11,15 @@ use squall_units::Share;
 
 use crate::prelude::*;
 
-/// From `within` after the last change on, the backends share the work, each about evenly.
+/// From `within` after the last fault or heal, all backends serve a roughly equal share of the
+/// requests.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct BalancedAfterRecovery {
-    /// How long the system may take.
+    /// Time allowed for recovery after the last fault or heal. Default: 10s.
     pub within: Time,
-    /// How far a share may be from even.
+    /// Maximum deviation of a backend's share from an equal share, in percentage points. Default:
+    /// 10%.
     pub tolerance: Share,
 }
 
@@ -27,8 +30,10 @@ impl Default for BalancedAfterRecovery {
 }
 
 impl InvariantCheck for BalancedAfterRecovery {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let (after, from_us) = crate::after_last_change(run, self.within);
+    const NAME: &str = "balanced-after-recovery";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let (after, from_us) = requests::after_last_change(run, self.within);
         let from = seconds(from_us);
         let mut counts: BTreeMap<&str, u64> = expected(run);
         for name in served(after) {
@@ -36,10 +41,10 @@ impl InvariantCheck for BalancedAfterRecovery {
         }
         let total: u64 = counts.values().sum();
         if total == 0 {
-            return Err(format!("no answer after {from} says which backend served it"));
+            return Err(format!("no response after {from} identifies its backend"));
         }
         if let [only] = counts.keys().collect::<Vec<_>>()[..] {
-            return Err(format!("{only} alone ever answered: there was nobody to share with"));
+            return Err(format!("{only} is the only backend that ever responded"));
         }
         let even = 1.0 / counts.len() as f64;
         let shares = counts.iter();
@@ -48,11 +53,12 @@ impl InvariantCheck for BalancedAfterRecovery {
         let holds = shares.clone().all(|(_, share)| is_even(share));
         let shares = shares.map(|(name, share)| format!("{name} {:.1}%", 100.0 * share));
         let shares = shares.collect::<Vec<_>>().join(", ");
-        Ok(InvariantResult::of(Some(holds), format!("from {from} on: {shares}")))
+        Ok(InvariantResult::new(Some(holds), format!("from {from} on: {shares}")))
     }
 }
 
-/// Who should have a share: whoever ever answered and is still there, and the other pods of their workloads.
+/// Returns the backends that should get traffic: all that ever served a response and still exist,
+/// plus the other pods of their workloads.
 fn expected(record: &RunRecord) -> BTreeMap<&str, u64> {
     let mut pods: BTreeMap<&str, &str> = BTreeMap::new();
     let mut gone = BTreeSet::new();
@@ -68,14 +74,16 @@ fn expected(record: &RunRecord) -> BTreeMap<&str, u64> {
             State::Endpoints { .. } => {}
         }
     }
-    let mut all: BTreeSet<&str> = served(&record.samples).collect();
+    let mut all: BTreeSet<&str> = served(&record.requests).collect();
     let workloads: BTreeSet<&str> = all.iter().filter_map(|name| pods.get(name).copied()).collect();
     let siblings = pods.iter().filter(|(_, workload)| workloads.contains(*workload));
     all.extend(siblings.map(|(name, _)| *name));
     all.difference(&gone).map(|name| (*name, 0)).collect()
 }
 
-fn served<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> impl Iterator<Item = &'a str> {
+fn served<'a>(
+    samples: impl IntoIterator<Item = &'a RequestRecord>,
+) -> impl Iterator<Item = &'a str> {
     let ok = samples.into_iter().filter(|sample| sample.is_ok());
     ok.filter_map(|sample| Some(sample.backend.as_ref()?.as_str()))
 }
@@ -83,55 +91,55 @@ fn served<'a>(samples: impl IntoIterator<Item = &'a Sample>) -> impl Iterator<It
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{by, judge, ok, record, repair};
+    use crate::fixtures::{by, evaluate, ok, record, repair};
 
     const EVEN: BalancedAfterRecovery =
         BalancedAfterRecovery { within: Time(Duration::ZERO), tolerance: Share(0.1) };
 
     fn run(backends: &[(u64, &str)]) -> RunRecord {
         let mut record = record(backends.iter().map(|(at_s, who)| by(*at_s, who)).collect());
-        record.happenings = vec![repair(10)];
+        record.events = vec![repair(10)];
         record
     }
 
     #[test]
-    fn even_shares_hold() {
+    fn passes_on_equal_shares() {
         let record = run(&[(0, "a"), (1, "b"), (11, "a"), (12, "b"), (13, "a"), (14, "b")]);
-        let InvariantResult { holds, detail, .. } = judge(&EVEN, &record);
+        let InvariantResult { passed: holds, detail, .. } = evaluate(&EVEN, &record);
         assert_eq!(holds, Some(true));
         assert_eq!(detail, "from 10.000 s on: a 50.0%, b 50.0%");
     }
 
     #[test]
-    fn a_backend_that_never_comes_back_breaks_it() {
+    fn fails_when_a_backend_never_serves_again() {
         let record = run(&[(0, "a"), (1, "b"), (11, "a"), (12, "a")]);
         assert_eq!(
-            judge(&EVEN, &record),
-            InvariantResult::broken("from 10.000 s on: a 100.0%, b 0.0%")
+            evaluate(&EVEN, &record),
+            InvariantResult::fail("from 10.000 s on: a 100.0%, b 0.0%")
         );
     }
 
     #[test]
-    fn a_pod_that_never_gets_a_request_breaks_it() {
+    fn fails_when_a_pod_gets_no_requests() {
         let mut record = run(&[(0, "web-a"), (1, "web-b"), (11, "web-a"), (12, "web-b")]);
         record.changes =
-            ["web-a", "web-b", "web-c"].map(|pod| crate::samples::pod_of(pod, "web")).into();
-        let judged = judge(&EVEN, &record);
-        assert_eq!(judged.holds, Some(false), "{}", judged.detail);
-        // One that is gone needs none, and the others share.
+            ["web-a", "web-b", "web-c"].map(|pod| crate::fixtures::pod_of(pod, "web")).into();
+        let result = evaluate(&EVEN, &record);
+        assert_eq!(result.passed, Some(false), "{}", result.detail);
+        // A deleted pod needs no traffic, and the remaining pods are balanced.
         let gone =
-            squall_record::Change { at_us: 5, state: State::PodGone { name: "web-c".into() } };
+            squall_record::StateChange { at_us: 5, state: State::PodGone { name: "web-c".into() } };
         record.changes.push(gone);
-        assert_eq!(judge(&EVEN, &record).holds, Some(true));
+        assert_eq!(evaluate(&EVEN, &record).passed, Some(true));
     }
 
     #[test]
-    fn one_alone_shares_with_nobody() {
-        assert_eq!(judge(&EVEN, &run(&[(0, "a"), (11, "a")])).holds, None);
+    fn inconclusive_with_a_single_backend() {
+        assert_eq!(evaluate(&EVEN, &run(&[(0, "a"), (11, "a")])).passed, None);
     }
 
     #[test]
-    fn answers_that_name_no_backend_show_nothing() {
-        assert_eq!(judge(&EVEN, &record(vec![ok(0)])).holds, None);
+    fn inconclusive_when_responses_name_no_backend() {
+        assert_eq!(evaluate(&EVEN, &record(vec![ok(0)])).passed, None);
     }
 }

@@ -1,25 +1,25 @@
-//! For each request that a client sent, the system made no more than so many calls downstream.
+//! Checks that the system makes at most N downstream calls per client request.
 //!
-//! Clients that read the metrics of one instance each carry the counter of its calls as their `value`. What
-//! counts is by how much it grew, as Prometheus' `increase` sees it: a counter that is less than before was
-//! set back by a restart, and grew by what it is now. What an instance did after it was last read is not
-//! seen, and calls for others than that client count, too: leave room for both.
+//! One client per instance reads that instance's call counter as its `value`. The check uses the
+//! counter's increase, like Prometheus' `increase`: a decrease means a restart, so the new value is
+//! the increase. Calls after the last read are not seen, and calls for other clients are included,
+//! so leave a margin for both.
 //!
-//! Source: the resilience lab, whose endless loop burns a core for a single transfer, also after its client
-//! left, and whose remedy is six tries.
+//! Source: the SplitDim resilience exercise, whose endless retry loop uses a full core for one
+//! transfer, even after the client disconnects. Its fix allows six attempts.
 
 use crate::prelude::*;
 
-/// Each request of `requests` causes at most `at_most` calls. The clients `calls` each read the counter of one
-/// instance; if none is named, they are all whose names begin with `calls`.
+/// Each request of the client `requests` causes at most `at_most` downstream calls on average.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct BoundedRetries {
-    /// The client that sends requests.
-    pub requests: Named,
-    /// The clients that each read the counter of calls of one instance, as their `value`.
-    pub calls: Vec<Named>,
-    /// How many calls there may be for each request.
+    /// The client that sends the requests. Default: `transfers`.
+    pub requests: SpannedName,
+    /// The clients that each read one instance's call counter as their `value`. Default: all
+    /// clients whose names start with `calls`.
+    pub calls: Vec<SpannedName>,
+    /// Maximum number of calls per request. Default: 24.
     pub at_most: u32,
 }
 
@@ -28,18 +28,20 @@ impl Default for BoundedRetries {
         Self {
             requests: "transfers".into(),
             calls: Vec::new(),
-            // The lab's six tries of two reads and two writes.
+            // SplitDim's six attempts, each with two reads and two writes.
             at_most: 24,
         }
     }
 }
 
 impl InvariantCheck for BoundedRetries {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+    const NAME: &str = "bounded-retries";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let (mut calls, mut until_us, mut unread) = (0_i64, 0, Vec::new());
         for client in &self.calls {
             let mut last = None;
-            for read in crate::of(run, client).filter(|read| read.is_ok()) {
+            for read in requests::client_requests(run, client).filter(|read| read.is_ok()) {
                 let Some(value) = read.value else { continue };
                 until_us = until_us.max(read.ended_us());
                 let grown = match last {
@@ -54,36 +56,39 @@ impl InvariantCheck for BoundedRetries {
                 unread.push(&**client);
             }
         }
-        let sent = crate::of(run, &self.requests).filter(|one| one.sent_us <= until_us);
+        let sent =
+            requests::client_requests(run, &self.requests).filter(|one| one.sent_us <= until_us);
         let requests = sent.count() as i64;
         let allowed = i64::from(self.at_most).saturating_mul(requests);
         let seen = format!("{calls} calls for {requests} requests");
-        let judged = if requests == 0 {
+        let result = if requests == 0 {
             let none = format!("{} sent no request before a count was read", self.requests);
-            InvariantResult::open(none)
+            InvariantResult::inconclusive(none)
         } else if calls > allowed {
             let each = self.at_most;
-            InvariantResult::broken(format!("{seen}; {allowed} would be {each} for each"))
+            InvariantResult::fail(format!("{seen}; the limit is {allowed} ({each} per request)"))
         } else if unread.is_empty() {
-            InvariantResult::good(format!("{seen}, at most {allowed}"))
+            InvariantResult::pass(format!("{seen}, at most {allowed}"))
         } else {
-            InvariantResult::open(format!("{seen}, but {} read no count", unread.join(", ")))
+            InvariantResult::inconclusive(format!(
+                "{seen}, but {} read no count",
+                unread.join(", ")
+            ))
         };
         let each_x100 = calls.saturating_mul(100).checked_div(requests).unwrap_or(0);
-        Ok(judged.figure("calls", calls).figure("calls_per_request_x100", each_x100))
+        Ok(result.metric("calls", calls).metric("calls_per_request_x100", each_x100))
     }
 
-    fn fit(&mut self, needs: &mut InvariantNeeds<'_>) {
+    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
         needs.client("requests", &self.requests);
         if self.calls.is_empty() {
             let names = needs.clients().iter().map(|client| client.name);
             let calls = names.filter(|name| name.starts_with("calls"));
-            self.calls = calls.map(Named::from).collect();
+            self.calls = calls.map(SpannedName::from).collect();
         }
         if self.calls.is_empty() {
-            let help =
-                "let one for each instance read its metrics, and write `calls: [CLIENT, CLIENT]`";
-            needs.wrong("needs clients that count calls, and there is none", help);
+            let help = "add one client per instance that reads its metrics, and write `calls: [CLIENT, CLIENT]`";
+            needs.error("needs clients that read call counters, but there are none", help);
         }
         for client in &self.calls {
             needs.client_with_number("calls", client);
@@ -94,61 +99,61 @@ impl InvariantCheck for BoundedRetries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{judge, read, record, transfer};
-    use squall_record::Sample;
+    use crate::fixtures::{empty, evaluate, read, record};
+    use squall_record::RequestRecord;
 
-    fn counter(at_s: u64, client: &str, value: i64) -> Sample {
-        Sample { client: client.into(), ..read(at_s, value) }
+    fn counter(at_s: u64, client: &str, value: i64) -> RequestRecord {
+        RequestRecord { client: client.into(), ..read(at_s, value) }
     }
 
-    fn judged(samples: Vec<Sample>) -> InvariantResult {
+    fn run_check(samples: Vec<RequestRecord>) -> InvariantResult {
         let retries = BoundedRetries {
             requests: "transfers".into(),
             calls: vec!["calls1".into(), "calls2".into()],
             at_most: 24,
         };
-        judge(&retries, &record(samples))
+        evaluate(&retries, &record(samples))
     }
 
-    fn of_one_request(first: &[i64], second: &[i64]) -> InvariantResult {
-        let mut samples = vec![transfer(0, "a", "b", 1)];
+    fn check_one_request(first: &[i64], second: &[i64]) -> InvariantResult {
+        let mut samples = vec![empty(0, "transfers")];
         for (client, values) in [("calls1", first), ("calls2", second)] {
             let reads = values.iter().zip(1..);
             samples.extend(reads.map(|(value, at_s)| counter(at_s, client, *value)));
         }
-        judged(samples)
+        run_check(samples)
     }
 
     #[test]
-    fn a_loop_is_a_breach() {
-        let good = of_one_request(&[0, 24], &[7, 7]);
-        assert_eq!((good.holds, good.figures["calls"]), (Some(true), 24));
-        assert_eq!(good.figures["calls_per_request_x100"], 2400);
-        let both = of_one_request(&[0, 20], &[7, 12]);
-        assert_eq!(both.holds, Some(false));
-        assert_eq!(both.detail, "25 calls for 1 requests; 24 would be 24 for each");
+    fn fails_when_calls_exceed_the_limit() {
+        let good = check_one_request(&[0, 24], &[7, 7]);
+        assert_eq!((good.passed, good.metrics["calls"]), (Some(true), 24));
+        assert_eq!(good.metrics["calls_per_request_x100"], 2400);
+        let both = check_one_request(&[0, 20], &[7, 12]);
+        assert_eq!(both.passed, Some(false));
+        assert_eq!(both.detail, "25 calls for 1 requests; the limit is 24 (24 per request)");
     }
 
     #[test]
-    fn a_restart_hides_nothing_that_was_read() {
-        let again = of_one_request(&[0, 15, 10], &[0]);
-        assert_eq!((again.holds, again.figures["calls"]), (Some(false), 25));
+    fn counter_reset_keeps_earlier_calls() {
+        let again = check_one_request(&[0, 15, 10], &[0]);
+        assert_eq!((again.passed, again.metrics["calls"]), (Some(false), 25));
     }
 
     #[test]
-    fn a_request_after_the_last_count_allows_nothing() {
+    fn request_after_last_counter_read_adds_no_budget() {
         let reads = [("calls1", 1, 0), ("calls1", 2, 25), ("calls2", 1, 0)];
-        let mut samples = vec![transfer(0, "a", "b", 1)];
+        let mut samples = vec![empty(0, "transfers")];
         samples.extend(reads.map(|(client, at_s, value)| counter(at_s, client, value)));
-        samples.push(transfer(9, "a", "b", 1));
-        assert_eq!(judged(samples).holds, Some(false));
+        samples.push(empty(9, "transfers"));
+        assert_eq!(run_check(samples).passed, Some(false));
     }
 
     #[test]
-    fn without_requests_or_counts_nothing_is_shown() {
-        assert_eq!(judged(vec![counter(0, "calls1", 1)]).holds, None);
-        let one = of_one_request(&[0, 1], &[]);
-        assert_eq!(one.holds, None);
+    fn inconclusive_without_requests_or_counters() {
+        assert_eq!(run_check(vec![counter(0, "calls1", 1)]).passed, None);
+        let one = check_one_request(&[0, 1], &[]);
+        assert_eq!(one.passed, None);
         assert!(one.detail.ends_with("calls2 read no count"), "{}", one.detail);
     }
 }

@@ -1,43 +1,49 @@
-//! Every request got an HTTP answer, whatever its status: none hung, was refused or cut off.
+//! Checks that every request got an HTTP response with any status: none timed out, was refused or
+//! was reset.
 //!
-//! Source: the fault-tolerance lab with two databases and two backends, whose promise is that "the
-//! application remains available" while one of either is gone.
+//! Source: the fault-tolerance reference system with two databases and two backends, which promises
+//! that "the application remains available" while one of either is down.
 
 use crate::prelude::*;
 
-/// Every request got an HTTP answer.
+/// Every request got an HTTP response, with any status.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct EveryRequestAnswered;
 
 impl InvariantCheck for EveryRequestAnswered {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let unanswered = |one: &Sample| !matches!(one.outcome, Outcome::Status(_));
-        let judged = crate::none(&run.samples, unanswered, "answered");
-        Ok(crate::under_faults(run, judged))
+    const NAME: &str = "every-request-answered";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let unanswered = |one: &RequestRecord| !matches!(one.outcome, HttpResult::Status(_));
+        let result = requests::check_requests(&run.requests, unanswered, "answered");
+        Ok(requests::under_faults(run, result))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{fails, judge, ok, record, status};
+    use crate::fixtures::{evaluate, fails, ok, record, status};
 
     #[test]
-    fn a_server_error_is_an_answer() {
+    fn server_error_counts_as_a_response() {
         let record = record(vec![ok(0), status(1, 500)]);
-        assert_eq!(judge(&EveryRequestAnswered, &record), InvariantResult::good("2 of 2 answered"));
+        assert_eq!(
+            evaluate(&EveryRequestAnswered, &record),
+            InvariantResult::pass("2 of 2 answered")
+        );
     }
 
     #[test]
-    fn a_timeout_is_none() {
-        let InvariantResult { holds, detail, .. } =
-            judge(&EveryRequestAnswered, &record(vec![ok(0), fails(1), fails(2)]));
+    fn fails_on_timeout() {
+        let InvariantResult { passed: holds, detail, .. } =
+            evaluate(&EveryRequestAnswered, &record(vec![ok(0), fails(1), fails(2)]));
         assert_eq!(holds, Some(false));
         assert!(detail.starts_with("2 of 3 not answered; the first: load, sent at 1.000 s"));
     }
 
     #[test]
-    fn without_requests_nothing_is_shown() {
-        assert_eq!(judge(&EveryRequestAnswered, &record(vec![])).holds, None);
+    fn inconclusive_without_requests() {
+        assert_eq!(evaluate(&EveryRequestAnswered, &record(vec![])).passed, None);
     }
 }

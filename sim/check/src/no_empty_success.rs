@@ -1,24 +1,25 @@
-//! A success says what successes say: where a client reads the backend or a value from its answers, or some of its
-//! successful answers carry a database, all of them do.
+//! Checks that successful responses are complete. If a client extracts a backend or a value, or if
+//! some of its successful responses identify a database, then all of its successful responses must.
 //!
-//! Source: a lab's original answers 200 with `{"error": …}` when its database fails, so that
-//! whoever only counts statuses sees nothing.
+//! Source: the original version of a reference system returns 200 with `{"error": …}` when its
+//! database fails, which status counts alone do not reveal.
 
 use squall_record::Name;
 
 use crate::prelude::*;
 
-/// A success has what others of its client have (`backend`, `database`, `value`).
+/// Every successful response has the `backend`, `database` and `value` that its client normally
+/// extracts.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct NoEmptySuccess {
-    /// What each client reads from its answers: the backend, and a value.
+    /// For each client, whether it extracts a backend and whether it extracts a value.
     #[serde(skip)]
     #[schemars(skip)]
     reads: BTreeMap<String, (bool, bool)>,
 }
 
-/// What clients read follows from the scenario.
+/// Ignores `reads`, which is derived from the scenario.
 impl PartialEq for NoEmptySuccess {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -26,8 +27,10 @@ impl PartialEq for NoEmptySuccess {
 }
 
 impl InvariantCheck for NoEmptySuccess {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let ok = || run.samples.iter().filter(|sample| sample.is_ok());
+    const NAME: &str = "no-empty-success";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let ok = || run.requests.iter().filter(|sample| sample.is_ok());
         let mut usual: BTreeMap<&Name, [bool; 3]> = BTreeMap::new();
         for sample in ok() {
             let usual = usual.entry(&sample.client).or_default();
@@ -41,30 +44,30 @@ impl InvariantCheck for NoEmptySuccess {
                 usual[2] |= value;
             }
         }
-        let is_empty = |sample: &Sample| usual.get(&sample.client) != Some(&carried(sample));
-        Ok(crate::none(ok(), is_empty, "as complete as others"))
+        let is_empty = |sample: &RequestRecord| usual.get(&sample.client) != Some(&carried(sample));
+        Ok(requests::check_requests(ok(), is_empty, "as complete as others"))
     }
 
-    fn fit(&mut self, needs: &mut InvariantNeeds<'_>) {
+    fn bind(&mut self, needs: &mut InvariantRequirements<'_>) {
         let clients = needs.clients().iter();
         let reads = clients.map(|one| (one.name.to_owned(), (one.names_backend, one.reads_number)));
         self.reads = reads.collect();
     }
 }
 
-fn carried(sample: &Sample) -> [bool; 3] {
+fn carried(sample: &RequestRecord) -> [bool; 3] {
     [sample.backend.is_some(), sample.database.is_some(), sample.value.is_some()]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{by, fails, judge, ok, record, status};
+    use crate::fixtures::{by, evaluate, fails, ok, record, status};
 
     #[test]
-    fn successes_that_say_nothing_beside_others_that_do() {
-        let InvariantResult { holds, detail, .. } =
-            judge(&NoEmptySuccess::default(), &record(vec![by(0, "a"), ok(1), by(2, "b")]));
+    fn fails_when_one_success_lacks_the_backend() {
+        let InvariantResult { passed: holds, detail, .. } =
+            evaluate(&NoEmptySuccess::default(), &record(vec![by(0, "a"), ok(1), by(2, "b")]));
         assert_eq!(holds, Some(false));
         assert!(
             detail
@@ -74,22 +77,22 @@ mod tests {
     }
 
     #[test]
-    fn a_client_whose_answers_never_say_what_it_reads_is_told_nothing() {
+    fn fails_when_configured_value_is_never_present() {
         let reads = BTreeMap::from([("load".to_owned(), (false, true))]);
-        let judged = judge(&NoEmptySuccess { reads }, &record(vec![ok(0), ok(1)]));
-        assert_eq!(judged.holds, Some(false), "{}", judged.detail);
+        let result = evaluate(&NoEmptySuccess { reads }, &record(vec![ok(0), ok(1)]));
+        assert_eq!(result.passed, Some(false), "{}", result.detail);
     }
 
     #[test]
-    fn failures_need_not_say_anything() {
+    fn failed_requests_are_ignored() {
         let record = record(vec![by(0, "a"), fails(1), status(2, 503)]);
-        assert_eq!(judge(&NoEmptySuccess::default(), &record).holds, Some(true));
+        assert_eq!(evaluate(&NoEmptySuccess::default(), &record).passed, Some(true));
     }
 
     #[test]
-    fn a_client_that_reads_nothing_misses_nothing() {
+    fn passes_for_client_without_extractors() {
         assert_eq!(
-            judge(&NoEmptySuccess::default(), &record(vec![ok(0), ok(1)])).holds,
+            evaluate(&NoEmptySuccess::default(), &record(vec![ok(0), ok(1)])).passed,
             Some(true)
         );
     }

@@ -1,53 +1,55 @@
-//! Every request was answered with a status of success (200 to 399).
+//! Checks that every request got a successful status (200 to 399).
 //!
-//! Source: what the fault-tolerance lab with two databases and two backends shows in its
-//! screenshots: all answers are 200 with one database or one backend down.
+//! Source: the screenshots of the fault-tolerance reference system with two databases and two
+//! backends, in which all responses are 200 with one database or backend down.
 
 use crate::prelude::*;
 
-/// Every request was answered with 200 to 399.
+/// Every request got a status from 200 to 399.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct NoFailedRequest;
 
 impl InvariantCheck for NoFailedRequest {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let judged = crate::none(&run.samples, |one| !one.is_ok(), "successful");
-        Ok(crate::under_faults(run, judged))
+    const NAME: &str = "no-failed-request";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let result = requests::check_requests(&run.requests, |one| !one.is_ok(), "successful");
+        Ok(requests::under_faults(run, result))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{fails, fault, judge, ok, record, status};
+    use crate::fixtures::{evaluate, fails, fault, ok, record, status};
 
     #[test]
-    fn holds_when_all_is_well() {
-        assert_eq!(judge(&NoFailedRequest, &record(vec![ok(0), ok(1)])).holds, Some(true));
+    fn passes_when_all_requests_succeed() {
+        assert_eq!(evaluate(&NoFailedRequest, &record(vec![ok(0), ok(1)])).passed, Some(true));
     }
 
     #[test]
-    fn requests_that_were_over_before_the_fault_show_nothing() {
+    fn inconclusive_when_all_requests_precede_the_fault() {
         let mut record = record(vec![ok(0), ok(1)]);
-        record.happenings = vec![fault(5)];
-        let judged = judge(&NoFailedRequest, &record);
-        assert_eq!(judged.holds, None);
-        assert!(judged.detail.ends_with("since the first fault, at 5.000 s"));
-        record.samples.push(ok(6));
-        assert_eq!(judge(&NoFailedRequest, &record).holds, Some(true));
+        record.events = vec![fault(5)];
+        let result = evaluate(&NoFailedRequest, &record);
+        assert_eq!(result.passed, None);
+        assert!(result.detail.ends_with("since the first fault, at 5.000 s"));
+        record.requests.push(ok(6));
+        assert_eq!(evaluate(&NoFailedRequest, &record).passed, Some(true));
     }
 
     #[test]
-    fn an_error_status_breaks_it() {
-        let InvariantResult { holds, detail, .. } =
-            judge(&NoFailedRequest, &record(vec![ok(0), status(1, 502)]));
+    fn fails_on_error_status() {
+        let InvariantResult { passed: holds, detail, .. } =
+            evaluate(&NoFailedRequest, &record(vec![ok(0), status(1, 502)]));
         assert_eq!(holds, Some(false));
         assert!(detail.contains("1 of 2 not successful"), "{detail}");
         assert!(detail.contains("502"), "{detail}");
     }
 
     #[test]
-    fn a_timeout_breaks_it() {
-        assert_eq!(judge(&NoFailedRequest, &record(vec![ok(0), fails(1)])).holds, Some(false));
+    fn fails_on_timeout() {
+        assert_eq!(evaluate(&NoFailedRequest, &record(vec![ok(0), fails(1)])).passed, Some(false));
     }
 }

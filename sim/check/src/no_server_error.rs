@@ -1,36 +1,41 @@
-//! No answer was a server error (500 to 599). A request without an answer is not counted: that is
-//! the matter of [`crate::every_request_answered`].
+//! Checks that no response has a 5xx status. Requests without a response are left to
+//! [`crate::every_request_answered`].
 //!
-//! Source: a backend that turns every failure of its database into a 500 tells its clients less
-//! than it knows; the labs' originals do so.
+//! Source: the original versions of the reference systems turn every database failure into a 500,
+//! which hides the cause from clients.
 
 use crate::prelude::*;
 
-/// No answer was a 5xx.
+/// No response has a 5xx status.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct NoServerError;
 
 impl InvariantCheck for NoServerError {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let is_error = |one: &Sample| matches!(one.outcome, Outcome::Status(500..=599));
-        let judged = crate::none(&run.samples, is_error, "free of server errors");
-        Ok(crate::under_faults(run, judged))
+    const NAME: &str = "no-server-error";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let is_error = |one: &RequestRecord| matches!(one.outcome, HttpResult::Status(500..=599));
+        let result = requests::check_requests(&run.requests, is_error, "free of server errors");
+        Ok(requests::under_faults(run, result))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{fails, judge, ok, record, status};
+    use crate::fixtures::{evaluate, fails, ok, record, status};
 
     #[test]
-    fn other_failures_do_not_count() {
+    fn timeouts_and_client_errors_are_ignored() {
         let record = record(vec![ok(0), fails(1), status(2, 404)]);
-        assert_eq!(judge(&NoServerError, &record).holds, Some(true));
+        assert_eq!(evaluate(&NoServerError, &record).passed, Some(true));
     }
 
     #[test]
-    fn a_503_breaks_it() {
-        assert_eq!(judge(&NoServerError, &record(vec![ok(0), status(1, 503)])).holds, Some(false));
+    fn fails_on_503() {
+        assert_eq!(
+            evaluate(&NoServerError, &record(vec![ok(0), status(1, 503)])).passed,
+            Some(false)
+        );
     }
 }

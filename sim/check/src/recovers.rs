@@ -1,21 +1,21 @@
-//! From a stated time after the scenario last broke or mended something, every request succeeds.
+//! Checks that every request succeeds from a given time after the last fault or heal.
 //!
-//! The liveness half of a fault's test: first the faults, then their end, then the demand that the
-//! system is well again within a bound. A fault that is never undone counts as the last change, so
-//! the system must then do without what it lost.
+//! This is the liveness half of a fault test: inject faults, heal them, then require recovery
+//! within a bound. If a fault is never healed, the bound starts at its injection, so the system
+//! must tolerate it permanently.
 //!
-//! Source: the labs' restore steps (`docker-compose restart backend1`), each followed by the claim
-//! that traffic returns.
+//! Source: the restore steps of the reference systems (`docker-compose restart backend1`), each
+//! followed by the claim that traffic returns.
 
 use squall_record::Name;
 
 use crate::prelude::*;
 
-/// From `within` after the last change on, every request succeeds.
+/// From `within` after the last fault or heal, every request succeeds.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct Recovers {
-    /// How long the system may take.
+    /// Time allowed for recovery after the last fault or heal. Default: 10s.
     pub within: Time,
 }
 
@@ -26,83 +26,86 @@ impl Default for Recovers {
 }
 
 impl InvariantCheck for Recovers {
-    fn judge(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let (samples, from_us) = crate::after_last_change(run, self.within);
+    const NAME: &str = "recovers";
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let (samples, from_us) = requests::after_last_change(run, self.within);
         let from = seconds(from_us);
-        let InvariantResult { holds, detail, .. } =
-            crate::none(samples, |one| !one.is_ok(), "successful");
+        let InvariantResult { passed: holds, detail, .. } =
+            requests::check_requests(samples, |one| !one.is_ok(), "successful");
         Ok(match stuck(run, from_us) {
-            Some(stuck) if holds != Some(false) => InvariantResult::broken(format!(
-                "{} sent nothing after {from}: it still waited for a request of {}, which came to {}",
+            Some(stuck) if holds != Some(false) => InvariantResult::fail(format!(
+                "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
                 stuck.client,
                 seconds(stuck.sent_us),
                 stuck.outcome
             )),
             _ if holds.is_none() => {
-                InvariantResult::open(format!("no request was sent after {from}"))
+                InvariantResult::inconclusive(format!("no request was sent after {from}"))
             }
-            _ => InvariantResult::of(holds, format!("from {from} on: {detail}")),
+            _ => InvariantResult::new(holds, format!("from {from} on: {detail}")),
         })
     }
 }
 
-/// The last request of a client that was sent before this time, and was waited for in vain beyond it.
-fn stuck(record: &RunRecord, from_us: u64) -> Option<&Sample> {
-    let in_order = record.samples.iter();
-    let last: BTreeMap<&Name, &Sample> = in_order.map(|one| (&one.client, one)).collect();
+/// Returns a client's last request if it was sent before `from_us` and failed after it.
+fn stuck(record: &RunRecord, from_us: u64) -> Option<&RequestRecord> {
+    let in_order = record.requests.iter();
+    let last: BTreeMap<&Name, &RequestRecord> = in_order.map(|one| (&one.client, one)).collect();
     last.into_values().find(|one| one.sent_us < from_us && one.ended_us() > from_us && !one.is_ok())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{fails, fault, judge, ok, record, repair};
+    use crate::fixtures::{evaluate, fails, fault, ok, record, repair};
 
     const WITHIN: Duration = Duration::from_secs(2);
 
     #[test]
-    fn failures_before_the_bound_are_forgiven() {
+    fn failures_before_the_deadline_are_ignored() {
         let mut record = record(vec![ok(0), fails(10), fails(21), ok(22), ok(23)]);
-        record.happenings = vec![fault(10), repair(20)];
-        let InvariantResult { holds, detail, .. } =
-            judge(&Recovers { within: WITHIN.into() }, &record);
+        record.events = vec![fault(10), repair(20)];
+        let InvariantResult { passed: holds, detail, .. } =
+            evaluate(&Recovers { within: WITHIN.into() }, &record);
         assert_eq!(holds, Some(true));
         assert_eq!(detail, "from 22.000 s on: 2 of 2 successful");
     }
 
     #[test]
-    fn a_failure_after_it_is_not() {
+    fn fails_on_failure_after_the_deadline() {
         let mut record = record(vec![ok(0), ok(22), fails(23)]);
-        record.happenings = vec![fault(10), repair(20)];
-        assert_eq!(judge(&Recovers { within: WITHIN.into() }, &record).holds, Some(false));
+        record.events = vec![fault(10), repair(20)];
+        assert_eq!(evaluate(&Recovers { within: WITHIN.into() }, &record).passed, Some(false));
     }
 
     #[test]
-    fn a_client_that_still_waits_has_not_recovered() {
-        let hangs = Sample { client: "other".into(), latency_us: 90_000_000, ..fails(11) };
+    fn fails_when_a_client_is_still_blocked() {
+        let hangs = RequestRecord { client: "other".into(), latency_us: 90_000_000, ..fails(11) };
         let mut record = record(vec![ok(0), hangs, ok(22), ok(23)]);
-        record.happenings = vec![fault(10), repair(20)];
+        record.events = vec![fault(10), repair(20)];
         let within = WITHIN.into();
-        let judged = judge(&Recovers { within }, &record);
-        assert_eq!(judged.holds, Some(false));
-        let detail = "other sent nothing after 22.000 s: it still waited for a request of 11.000 s";
-        assert!(judged.detail.starts_with(detail), "{}", judged.detail);
+        let result = evaluate(&Recovers { within }, &record);
+        assert_eq!(result.passed, Some(false));
+        let detail =
+            "other sent nothing after 22.000 s: it was still blocked on a request sent at 11.000 s";
+        assert!(result.detail.starts_with(detail), "{}", result.detail);
     }
 
     #[test]
-    fn a_run_that_ends_too_early_shows_nothing() {
+    fn inconclusive_when_run_ends_before_the_deadline() {
         let mut record = record(vec![ok(0), ok(21)]);
-        record.happenings = vec![repair(20)];
+        record.events = vec![repair(20)];
         assert_eq!(
-            judge(&Recovers { within: WITHIN.into() }, &record),
-            InvariantResult::open("no request was sent after 22.000 s")
+            evaluate(&Recovers { within: WITHIN.into() }, &record),
+            InvariantResult::inconclusive("no request was sent after 22.000 s")
         );
     }
 
     #[test]
-    fn without_any_change_it_speaks_of_the_start() {
+    fn deadline_counts_from_the_start_without_faults() {
         assert_eq!(
-            judge(&Recovers { within: WITHIN.into() }, &record(vec![fails(0), ok(3)])).holds,
+            evaluate(&Recovers { within: WITHIN.into() }, &record(vec![fails(0), ok(3)])).passed,
             Some(true)
         );
     }

@@ -1,4 +1,4 @@
-//! What can be asked for on the command line.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,16 +9,19 @@ use clap_complete::Shell;
 use crate::compare::args::CompareArgs;
 use crate::history::HistoryArgs;
 use crate::load::args::LoadArgs;
-use crate::options::{Chance, Format, duration};
+use crate::matrix::args::MatrixArgs;
+use crate::options::{Format, RunSelection, duration};
+use crate::output::OutputArgs;
 use crate::report::{ReportArgs, ReportOutputs};
-use crate::scenarios;
+use crate::scenarios::{self, ResolvedFile};
 use crate::sweep::args::{MergeArgs, SweepArgs};
-use crate::table::args::TableArgs;
 use crate::watch::args::WatchArgs;
 use crate::why::WhyArgs;
 
-/// Plays failures of replicated services: the real code of every replica in one process, on a
-/// deterministic network, from the manifests that you deploy.
+/// Deterministic simulation testing for Docker Compose and Kubernetes systems.
+///
+/// Runs your system from its manifests on a simulated network in virtual time, injects faults, and
+/// checks the results. The same seed always reproduces the same run.
 #[derive(Debug, Parser)]
 #[command(name = "squall", version = env!("SQUALL_VERSION"), max_term_width = 100, after_help = EXAMPLES)]
 pub(crate) struct CliArgs {
@@ -28,112 +31,122 @@ pub(crate) struct CliArgs {
 
 const EXAMPLES: &str = "\
 Examples:
-  squall list                                        the scenarios below ./scenarios
-  squall outages                                     outages that others had, to play
+  squall list                                        list the scenarios in ./scenarios
+  squall outages                                     list reproductions of real outages
   squall run scenarios/postgres-compose/steady.yaml
-  squall run docker-compose.yml                      your system, each service killed in turn
-  squall run FILE --seed 7 --format json             for programs
-  squall run FILE --variant kvstore                  one of the variants that FILE has
-  squall run FILE --explore --seed 7                 with faults that the seed draws
-  squall shrink FILE --explore --seed 7              the smallest that fails in the same way
-  squall run FILE --twice                            is the run the same in a second process?
-  squall run FILE --shell api --at 25s               a shell on a simulated machine, then
-  squall run FILE --on docker                        the same against the real stack
-  squall run FILE --on kubernetes                    the same on a real cluster
-  squall why FILE --seed 7 --request 812             one request, back to the fault that hit it
-  squall watch FILE                                  a dashboard of the run
-  squall load http://127.0.0.1:8081/users            requests to a real stack, one by one
-  squall run FILE --html run.html                    a page with charts of the run
-  squall history run.json --format edn               invocations and completions, for checkers
-  squall sweep scenarios --seeds 0..200              many seeds, on all cores
-  squall table scenarios/splitdim                    all its scenarios and variants, compared
-  squall compare FILE                                how far the simulation is from the real stack
-  squall compare --configs OLD NEW FILE              what an edit of nginx.conf does in a failover
-  squall check docker-compose.yml nginx.conf         what is wrong, what has no effect here
+  squall run docker-compose.yml                      kill each of your services in turn
+  squall init docker-compose.yml > scenario.yaml     save that scenario for editing
+  squall run FILE --verbose                          print the details of each phase
+  squall run FILE --seed 7 --format json             print the result as JSON
+  squall run FILE --variant kvstore                  run one of the scenario's variants
+  squall run FILE --explore --seed 7                 generate faults from the seed
+  squall generate FILE --seed 7                      print the scenario with those faults
+  squall shrink FILE --explore --seed 7              minimize a failing run
+  squall run FILE --check-determinism                verify that the run is reproducible
+  squall run FILE --shell api --at 25s               open a shell on a simulated host
+  squall run FILE --on docker                        run the scenario on Docker
+  squall run FILE --on kubernetes                    run the scenario on a cluster
+  squall why FILE --seed 7 --request 812             trace a request back to the fault
+  squall watch FILE                                  replay the run in a dashboard
+  squall load http://127.0.0.1:8081/users            send requests to a real deployment
+  squall run FILE --html run.html                    write an HTML report with charts
+  squall history run.json --format edn               export a history for Jepsen checkers
+  squall sweep scenarios --seeds 0..200              run many seeds on all cores
+  squall matrix scenarios/splitdim                   compare scenarios and variants
+  squall compare FILE                                compare the simulation with Docker
+  squall compare --configs OLD NEW FILE              measure the effect of a config change
+  squall validate docker-compose.yml nginx.conf      find errors and ignored settings
 
 Exit status:
-  0 passed   1 failed   2 unknown (nothing was shown)
-  254 bad arguments or input; nothing was started   255 the testbed is broken";
+  0 passed   1 failed   2 inconclusive
+  254 invalid arguments or input (nothing was run)   255 simulator error";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Play a scenario and judge it
+    /// Run a scenario and check its expectations and invariants
     Run(RunArgs),
-    /// Play scenarios with many seeds, each in a process of its own
+    /// Run scenarios with many seeds in parallel
     Sweep(SweepArgs),
-    /// Play scenarios and their variants, and compare them in a table
-    Table(TableArgs),
-    /// Follow one request through the system, and say why it failed
+    /// Run scenarios and their variants, and compare the results in a table
+    Matrix(MatrixArgs),
+    /// Trace one request through the system and explain its outcome
     Why(WhyArgs),
-    /// Compare the simulation with the real stack, or two versions of a configuration
+    /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),
-    /// Show a run as a dashboard, played at any speed
+    /// Replay a run in a terminal dashboard
     Watch(WatchArgs),
-    /// Send requests one after the other, and say who answered each, and from which database
+    /// Send sequential requests and print the backend and database that served each
     Load(LoadArgs),
-    /// Write the reports of a run that is over: a page with charts, JUnit, Markdown, a trace
+    /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run
     Report(ReportArgs),
-    /// Print a run as a history of invocations and completions, for checkers such as Jepsen's
+    /// Export a recorded run as a Jepsen-style history
     History(HistoryArgs),
-    /// Put the outputs of several sweeps together
+    /// Merge the results of several sweep shards
     Merge(MergeArgs),
-    /// Write the scenario that an exploring run of a seed plays
-    Draw(DrawArgs),
-    /// Reduce a failing scenario to a small one that fails in the same way
+    /// Print a scenario with the faults that `--explore` generates for a seed
+    Generate(GenerateArgs),
+    /// Print a starter scenario for a Compose file
+    Init {
+        /// A Compose file, or the directory that contains it
+        #[arg(value_name = "FILE", value_parser = scenarios::file)]
+        file: PathBuf,
+    },
+    /// Reduce a failing scenario to a minimal one that fails in the same way
     Shrink(ShrinkArgs),
-    /// Remove what runs on Docker and on a cluster have left that were killed
+    /// Remove Docker and Kubernetes resources left behind by killed runs
     Clean {
-        /// The cluster, as `kubectl` names it [default: the current one, if it is local]
+        /// The kubectl context [default: the current context, if its cluster is local]
         #[arg(long, value_name = "NAME")]
         context: Option<String>,
-        /// Remove unpacked images instead; a run that needs one unpacks it again
+        /// Remove cached unpacked images instead; runs unpack them again when needed
         #[arg(long)]
         images: bool,
     },
-    /// List the scenarios in a folder and below
+    /// List the scenarios in a directory tree
     List {
-        /// Where to look
+        /// The directory to search
         #[arg(value_name = "DIR", default_value = "scenarios")]
-        folder: PathBuf,
+        directory: PathBuf,
     },
-    /// List outages that others had, or play one
+    /// List the built-in reproductions of real outages, or run one
     #[command(after_help = OUTAGES)]
     Outages {
-        /// The one to play
+        /// The outage to run
         name: Option<String>,
-        /// Options of `squall run`
+        /// Options passed to `squall run`
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         options: Vec<String>,
     },
-    /// Check files without running anything
-    Check {
-        /// Scenario files, Compose files, Kubernetes' manifests and folders of them, nginx's *.conf,
-        /// HAProxy's *.cfg
+    /// Validate files and list ignored settings, without running anything
+    Validate {
+        /// Scenario files, Compose files, Kubernetes manifests or directories of them, nginx *.conf
+        /// or HAProxy *.cfg files
         #[arg(value_name = "FILE", required_unless_present = "supported")]
         files: Vec<PathBuf>,
-        /// Print each directive or field that this can have, with what becomes of it
+        /// List all directives or fields of this format and whether each is supported
         #[arg(long, value_name = "WHAT", value_parser = ["nginx", "haproxy", "kubernetes"], conflicts_with = "files")]
         supported: Option<String>,
     },
-    /// Print the JSON schema of scenario files, with which editors complete and check them
+    /// Print the JSON Schema of scenario files, for editor completion and validation
     Schema,
-    /// Print what completes this command in a shell: `squall completions bash > ~/.local/share/bash-completion/completions/squall`
+    /// Print a shell completion script: `squall completions bash >
+    /// ~/.local/share/bash-completion/completions/squall`
     Completions { shell: Shell },
-    /// Write pages for `man`, one for each command
+    /// Write a man page for each command
     Man {
-        /// Where to
+        /// The output directory
         #[arg(value_name = "DIR", default_value = "man")]
-        folder: PathBuf,
+        directory: PathBuf,
     },
 }
 
 impl CliCommand {
-    /// Whether containers are simulated, or their files removed.
+    /// Returns true if the command simulates containers or removes their files.
     pub(crate) fn has_containers(&self) -> bool {
         match self {
             Self::Run(args) => args.on == RunPlatform::Simulation,
             Self::Clean { images, .. } => *images,
-            Self::Sweep(_) | Self::Table(_) | Self::Why(_) | Self::Watch(_) | Self::Shrink(_) => {
+            Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Watch(_) | Self::Shrink(_) => {
                 true
             }
             _ => false,
@@ -143,82 +156,84 @@ impl CliCommand {
 
 const OUTAGES: &str = "\
 Examples:
-  squall outages                                        all of them
+  squall outages                                        list all outages
   squall outages nginx-resolves-once                    fails as reported
-  squall outages nginx-resolves-once --variant cured    passes
-  squall outages nginx-resolves-once --html page.html   a page with charts";
+  squall outages nginx-resolves-once --variant fixed    passes
+  squall outages nginx-resolves-once --html page.html   write an HTML report";
 
 const SHELL: &str = "\
-A shell in the middle of a run:
+Opening a shell during a run:
   squall run FILE --shell api --at 25s
   echo 'curl -s http://nginx/' | squall run FILE --shell api
-It has the programs of this computer, and the network, the names, the clock and the files of the
-simulated machine. Time stands still while you type, and goes on while a command waits. When the
-shell ends, the run goes on.";
+The shell uses the local machine's programs with the simulated host's network, DNS, clock and
+files. Virtual time is paused while you type and advances while a command blocks. The run resumes
+when the shell exits.";
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = SHELL)]
 pub(crate) struct RunArgs {
-    /// A scenario file, which begins with `scenario:`; or a Compose file, whose services are then killed in turn; or the
-    /// folder of one
-    #[arg(value_name = "FILE", value_parser = scenarios::file)]
-    pub(crate) file: PathBuf,
+    /// A scenario file, a Compose file (each service is killed in turn), or a directory that
+    /// contains one
+    #[arg(value_name = "FILE", value_parser = scenarios::resolve)]
+    pub(crate) file: ResolvedFile,
     #[command(flatten)]
-    pub(crate) chance: Chance,
-    /// Where it is played: in the simulation, with the images of its Compose file on Docker, or with those of its manifests
-    /// on a cluster
+    pub(crate) selection: RunSelection,
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+    /// The platform to run on
     #[arg(long, value_enum, default_value_t = RunPlatform::Simulation)]
     pub(crate) on: RunPlatform,
-    /// With `--on kubernetes`: the cluster, as `kubectl` names it [default: the current one, if it is local]
+    /// The kubectl context for `--on kubernetes` [default: the current context, if its cluster is
+    /// local]
     #[arg(long, value_name = "NAME")]
     pub(crate) context: Option<String>,
-    /// What is written to standard output
+    /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
-    /// Play the seed again in a second process, and show the first event that differs
+    /// Repeat the run in a second process and report the first event that differs
     #[arg(long)]
-    pub(crate) twice: bool,
-    /// Open a shell on this simulated machine: a service's, a container's or a client's
+    pub(crate) check_determinism: bool,
+    /// Open a shell on the simulated host of this service, container or client
     #[arg(long, value_name = "HOST")]
     pub(crate) shell: Option<String>,
-    /// When the shell opens, as the report counts time: `25s`, or `00:25.5` [default: when the
-    /// system is up, at the start of the first phase]
-    #[arg(long, value_name = "TIME", requires = "shell", value_parser = moment)]
+    /// Virtual time at which the shell opens: `25s` or `00:25.5` [default: the start of the first
+    /// phase]
+    #[arg(long, value_name = "TIME", requires = "shell", value_parser = parse_virtual_time)]
     pub(crate) at: Option<Duration>,
-    /// Write every event to this file, one line for each
+    /// Write the event trace to this file, one line per event
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
-    /// Write all that is known of the run to this file, for `squall report`, `squall watch`,
-    /// `squall load` and `squall history`
+    /// Save the run's record to this file, for `squall report`, `squall watch`, `squall load` and
+    /// `squall history`
     #[arg(long, value_name = "FILE")]
     pub(crate) record: Option<PathBuf>,
-    /// Afterwards, write what the services said to standard error
+    /// Print the services' logs to stderr after the run
     #[arg(long)]
     pub(crate) logs: bool,
     #[command(flatten)]
     pub(crate) reports: ReportOutputs,
 }
 
-/// Where a scenario is played.
+/// The platform that a scenario runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum RunPlatform {
-    /// In virtual time.
+    /// The deterministic simulator, in virtual time
     Simulation,
-    /// On the real stack.
+    /// Docker, with the images of the Compose file
     Docker,
-    /// On a real cluster.
+    /// A Kubernetes cluster, with the images of the manifests
     Kubernetes,
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct DrawArgs {
-    /// The scenario file, with a phase that has an `explore`; or a Compose file
+pub(crate) struct GenerateArgs {
+    /// A scenario file in which at least one phase has `explore`
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
-    /// Draw for this variant of the scenario
+    /// Use this variant of the scenario
     #[arg(long, value_name = "NAME")]
     pub(crate) variant: Option<String>,
-    /// The seed that draws
+    /// The seed to generate faults from
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
 }
@@ -229,24 +244,24 @@ pub(crate) struct ShrinkArgs {
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
     #[command(flatten)]
-    pub(crate) chance: Chance,
-    /// Where the result is written [default: beside FILE, as NAME-shrunk.yaml]
+    pub(crate) selection: RunSelection,
+    /// The output file [default: NAME-shrunk.yaml next to FILE]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// Try at most so many smaller scenarios
+    /// Maximum number of candidate scenarios to run
     #[arg(long, value_name = "RUNS", default_value_t = SHRINK_RUNS)]
-    pub(crate) budget: u64,
-    /// Stop after this time and take the smallest so far
+    pub(crate) max_runs: u64,
+    /// Stop after this real time and keep the smallest scenario so far
     #[arg(long, value_name = "LIMIT", default_value = "10m", value_parser = duration)]
-    pub(crate) time: Duration,
+    pub(crate) max_time: Duration,
 }
 
 /// The defaults of `squall shrink`.
 pub(crate) const SHRINK_RUNS: u64 = 500;
 pub(crate) const SHRINK_TIME: Duration = Duration::from_secs(600);
 
-/// A time of a run: a duration, or as the report writes it, in minutes and seconds.
-fn moment(text: &str) -> Result<Duration, String> {
+/// Parses a virtual time, written as a duration or as `MM:SS` like in reports.
+fn parse_virtual_time(text: &str) -> Result<Duration, String> {
     let Some((minutes, seconds)) = text.split_once(':') else {
         return duration(text);
     };
@@ -255,9 +270,7 @@ fn moment(text: &str) -> Result<Duration, String> {
     let seconds = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     match (minutes, seconds) {
         (Some(minutes), Some(seconds)) => Ok(Duration::from_secs(60) * minutes + seconds),
-        _ => {
-            Err("write minutes and seconds, such as 00:25.5, or a duration, such as 25s".to_owned())
-        }
+        _ => Err("expected MM:SS, such as 00:25.5, or a duration, such as 25s".to_owned()),
     }
 }
 

@@ -1,46 +1,49 @@
-//! `squall clean`: removes what killed runs have left, on Docker and on a cluster.
+//! `squall clean`: removes Docker and Kubernetes resources left behind by killed runs.
 
-use squall_kubernetes::ClusterContext;
+use squall_platform_kubernetes::ClusterContext;
 
 use crate::docker;
-use crate::exit::{CommandExit, CommandResult, bad_input, say};
+use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
 
 pub(crate) fn clean(context: Option<&str>) -> CommandResult {
     let cluster = ClusterContext::choose(context);
     if context.is_none() && cluster.is_err() {
-        // Whoever has no cluster here has left nothing on one.
-        return tell([docker::clean()]);
+        // Without a local cluster, only Docker can have leftovers.
+        return print_reports([docker::clean()]);
     }
     let cluster = cluster.and_then(|context| {
-        squall_kubernetes::clean(&context).map_err(|error| format!("{}: {error}", context.name()))
+        squall_platform_kubernetes::clean(&context)
+            .map_err(|error| format!("{}: {error}", context.name()))
     });
-    tell([docker::clean(), cluster])
+    print_reports([docker::clean(), cluster])
 }
 
-fn tell<const N: usize>(worlds: [Result<squall_real::CleanupReport, String>; N]) -> CommandResult {
-    let is_one_there = worlds.iter().any(Result::is_ok);
+fn print_reports<const N: usize>(
+    platforms: [Result<squall_platform_common::CleanupReport, String>; N],
+) -> CommandResult {
+    let is_one_there = platforms.iter().any(Result::is_ok);
     let mut is_clean = true;
-    for world in worlds {
-        let report = match world {
+    for platform in platforms {
+        let report = match platform {
             Ok(report) => report,
             Err(why) if is_one_there => {
-                say(format_args!("note: not looked at: {why}"));
+                print_stderr(format_args!("note: skipped: {why}"));
                 continue;
             }
             Err(why) => return Err(bad_input(why)),
         };
         is_clean &= report.removed.is_empty();
         for trace in report.removed {
-            say(format_args!("removed: {trace}"));
+            print_stderr(format_args!("removed: {trace}"));
         }
         for run in report.spared {
-            say(format_args!(
-                "left alone: what `squall-{run}` has made; that run goes on, or was killed less than a minute ago"
+            print_stderr(format_args!(
+                "kept: resources of `squall-{run}`, which is still running or was killed less than a minute ago"
             ));
         }
     }
     if is_clean {
-        say("nothing is left of any run that is over");
+        print_stderr("nothing to remove");
     }
     Ok(CommandExit::Passed)
 }

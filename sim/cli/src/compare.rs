@@ -1,35 +1,35 @@
-//! `squall compare`: what differs when a scenario is played in two ways.
+//! `squall compare`: compares two ways of running a scenario.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`args`] | what can be asked for |
-//! | `worlds`, `beside` | the simulation and the real stack, and how that is shown |
-//! | `records` | two runs that are over, and the page of two runs |
-//! | `configs` | `--configs`: two versions of the system's files, found and planned |
-//! | `play` | plans with the same seeds, each run in a process of its own |
-//! | `holds` | which differences hold over many seeds |
-//! | `print` | the result for people and for programs |
+//! | [`args`] | command-line arguments |
+//! | `platforms`, `side_by_side` | compares the simulation with a real platform, and prints the result |
+//! | `records` | compares two recorded runs, and writes the HTML comparison |
+//! | `configs` | `--configs`: plans the scenario with two versions of a file |
+//! | `runs` | runs several plans with the same seeds |
+//! | `significance` | finds the statistically significant differences |
+//! | `print` | output of `--configs` |
 //!
-//! Deliberately absent: what is compared; [`squall_report::figures`] has it.
+//! Out of scope: the metrics themselves, which [`squall_report::metrics`] defines.
 
 pub(crate) mod args;
-mod beside;
 mod configs;
-mod holds;
-mod play;
+mod platforms;
 mod print;
 mod records;
-mod worlds;
+mod runs;
+mod side_by_side;
+mod significance;
 
 use squall_report::page;
-use squall_story::ProgramRegistry;
+use squall_scenario::ProgramRegistry;
 
-use crate::exit::{CommandExit, CommandResult, refused, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout, reject_input};
 use crate::files::{self, FileMark};
 use args::CompareArgs;
-use holds::VersionDifferences;
+use significance::VersionDifferences;
 
-/// Does what `squall compare` is asked for.
+/// Runs `squall compare`.
 pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(page) = &args.html {
         files::check(page, FileMark(page::MARK))?;
@@ -38,18 +38,18 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
         return records::compare(args, other);
     }
     let is_same = if args.configs.is_empty() {
-        let worlds = worlds::play(args, programs)?;
-        written(beside::print(&worlds, args.format))?;
-        worlds.suit()
+        let comparison = platforms::run_both(args, programs)?;
+        check_stdout(side_by_side::print(&comparison, args.format))?;
+        comparison.is_match()
     } else {
-        let versions = configs::open(args, programs).map_err(refused)?;
+        let versions = configs::open(args, programs).map_err(reject_input)?;
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.plan));
-        let mut runs = play::play(args, &plans)?.into_iter();
+        let mut runs = runs::run_all(args, &plans)?.into_iter();
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
         let tolerance = args.tolerance(&versions[0].plan.scenario);
-        let differences = VersionDifferences::of(&runs, &tolerance);
-        written(print::print(args, &versions, &differences))?;
+        let differences = VersionDifferences::new(&runs, &tolerance);
+        check_stdout(print::print(args, &versions, &differences))?;
         if args.html.is_some() {
             let runs = versions.each_ref().map(|version| version.run(args));
             let [old, new] = runs;

@@ -1,4 +1,4 @@
-//! What the command ends with, and how complaints are printed.
+//! Exit statuses and error output.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -8,19 +8,19 @@ use anstyle::{AnsiColor, Style};
 use squall_host::Diagnostics;
 use squall_record::Verdict;
 
-/// The ends that the command can come to, with their statuses.
+/// The exit status of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommandExit {
     Passed = 0,
-    /// An expectation or an invariant does not hold.
+    /// An expectation or invariant failed.
     Failed = 1,
-    Unknown = 2,
-    /// Bad arguments or input; nothing was started.
+    Inconclusive = 2,
+    /// Invalid arguments or input; nothing was run.
     BadInput = 254,
-    BrokenTestbed = 255,
+    SimulatorError = 255,
 }
 
-/// What a command comes to. Whoever returns an error has said why.
+/// The result of a command. If it is `Err`, the error has already been printed.
 pub(crate) type CommandResult = Result<CommandExit, CommandExit>;
 
 impl From<Verdict> for CommandExit {
@@ -28,59 +28,59 @@ impl From<Verdict> for CommandExit {
         match verdict {
             Verdict::Passed => Self::Passed,
             Verdict::Failed => Self::Failed,
-            Verdict::Unknown => Self::Unknown,
+            Verdict::Inconclusive => Self::Inconclusive,
         }
     }
 }
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 
-/// Prints a complaint on standard error, with everything that caused it.
-pub(crate) fn complain(error: &dyn Error) {
+/// Prints an error and its chain of sources to stderr.
+pub(crate) fn print_error(error: &dyn Error) {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     let text: Vec<String> = causes.map(ToString::to_string).collect();
-    say(format_args!("{ERROR}error{ERROR:#}: {}", text.join(": ")));
+    print_stderr(format_args!("{ERROR}error{ERROR:#}: {}", text.join(": ")));
 }
 
-/// Prints all that is wrong with an input.
-pub(crate) fn refused(problems: impl Into<Diagnostics>) -> CommandExit {
+/// Prints all diagnostics for an invalid input.
+pub(crate) fn reject_input(problems: impl Into<Diagnostics>) -> CommandExit {
     for problem in &problems.into().0 {
-        complain(problem);
+        print_error(problem);
     }
     CommandExit::BadInput
 }
 
-/// Prints a mistake in the arguments or the input, in words of our own.
-pub(crate) fn bad_input(mistake: impl Display) -> CommandExit {
-    say(format_args!("error: {mistake}"));
+/// Prints a message about invalid arguments or input.
+pub(crate) fn bad_input(message: impl Display) -> CommandExit {
+    print_stderr(format_args!("error: {message}"));
     CommandExit::BadInput
 }
 
-/// Prints what keeps the command from its work.
-pub(crate) fn unable(error: impl Into<Box<dyn Error>>) -> CommandExit {
-    complain(&*error.into());
+/// Prints an error that prevents the command from starting.
+pub(crate) fn setup_error(error: impl Into<Box<dyn Error>>) -> CommandExit {
+    print_error(&*error.into());
     CommandExit::BadInput
 }
 
-pub(crate) fn broken(error: impl Into<Box<dyn Error>>) -> CommandExit {
-    complain(&*error.into());
-    CommandExit::BrokenTestbed
+pub(crate) fn simulator_error(error: impl Into<Box<dyn Error>>) -> CommandExit {
+    print_error(&*error.into());
+    CommandExit::SimulatorError
 }
 
-/// Prints a line on standard error.
-pub(crate) fn say(line: impl Display) {
-    // Nobody is left to be told that standard error is closed.
+/// Prints a line to stderr.
+pub(crate) fn print_stderr(line: impl Display) {
+    // A failure to write to stderr cannot be reported.
     drop(writeln!(anstream::stderr().lock(), "{line}"));
 }
 
-/// Says what is wrong with standard output. What it has lost is not a result, whatever came of the command.
-pub(crate) fn written(result: io::Result<()>) -> Result<(), CommandExit> {
-    unless_closed(result)
+/// Turns a failed write to stdout into an error, because the output is lost even if the run passed.
+pub(crate) fn check_stdout(result: io::Result<()>) -> Result<(), CommandExit> {
+    ignore_broken_pipe(result)
         .map_err(|error| bad_input(format_args!("cannot write to standard output: {error}")))
 }
 
-/// Nothing is lost on a reader that has seen enough (`squall … | head`).
-pub(crate) fn unless_closed(result: io::Result<()>) -> io::Result<()> {
+/// Ignores a broken pipe, as in `squall … | head`.
+pub(crate) fn ignore_broken_pipe(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         result => result,

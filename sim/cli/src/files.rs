@@ -1,7 +1,7 @@
-//! Files that commands write: beside their place, and renamed once they are whole, so that what was there is there until
-//! then. Never over a file of another kind, which is seen before anything is played for it.
+//! Writes output files atomically, through a temporary file and a rename. Refuses to overwrite a
+//! file of another type, and checks this before the run starts.
 //!
-//! Deliberately absent: what is in them.
+//! Out of scope: the files' contents.
 
 use std::fs::{File, Permissions};
 use std::io::{self, BufWriter, Read, Write};
@@ -12,52 +12,53 @@ use tempfile::NamedTempFile;
 
 use crate::exit::{CommandExit, bad_input};
 
-/// Where the mark of a file is looked for: its first so many bytes.
+/// Number of leading bytes searched for a file's marker.
 const HEAD_BYTES: u64 = 4096;
 
-/// A text near the beginning of every file of a kind that Squall writes, and of hardly any other.
+/// A string near the start of a file that identifies it as one type of Squall output.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FileMark(pub(crate) &'static str);
 
 pub(crate) const RECORD: FileMark = FileMark("{\"summary\":{\"scenario\":");
-/// The trace of a run; `story` is the first to do something.
-pub(crate) const TRACE: FileMark = FileMark("0.000000 story ");
+/// The marker of an event trace, whose first event is from the root task's host.
+pub(crate) const TRACE: FileMark = FileMark("0.000000 root ");
 pub(crate) const RESULTS: FileMark = FileMark("{\"scenario\":");
-/// What `squall shrink` has written.
+/// The marker of a scenario written by `squall shrink`.
 pub(crate) const SHRUNK: FileMark = FileMark("# Written by: ");
 
-/// Says why a file cannot be written, or must not be, while there is still time to name another.
+/// Checks in advance that `file` can be written and would not replace an unrelated file. Prints any
+/// error.
 pub(crate) fn check(file: &Path, mark: FileMark) -> Result<(), CommandExit> {
-    let cannot = |why: &str| Err(refused(file, why));
-    let place = place(file);
+    let cannot = |why: &str| Err(write_error(file, why));
+    let place = resolve_path(file);
     if place.is_dir() {
-        return cannot("this is a folder");
+        return cannot("this is a directory");
     }
-    let folder = folder(&place);
-    if !folder.is_dir() {
-        return cannot(&format!("there is no folder {}", folder.display()));
+    let directory = directory(&place);
+    if !directory.is_dir() {
+        return cannot(&format!("there is no directory {}", directory.display()));
     }
     if is_special(&place) {
         return Ok(());
     }
-    match is_of(&place, mark) {
+    match is_replaceable(&place, mark) {
         Ok(true) => {}
         Ok(false) => {
-            let why = "another file is there, which Squall does not replace\n  help: name a new file, or remove that one";
+            let why = "refusing to overwrite an unrelated file\n  help: choose another path, or remove the file";
             return cannot(why);
         }
         Err(error) => return cannot(&error.to_string()),
     }
-    let beside = beside(folder);
-    beside.map(drop).map_err(|error| refused(file, &error.to_string()))
+    let temporary = temp_file_in(directory);
+    temporary.map(drop).map_err(|error| write_error(file, &error.to_string()))
 }
 
-/// Writes a file, and says it when that fails.
+/// Writes a file atomically. Prints any error.
 pub(crate) fn write(
     file: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), CommandExit> {
-    let place = place(file);
+    let place = resolve_path(file);
     let fill = |out: File| {
         let mut out = BufWriter::new(out);
         write(&mut out)?;
@@ -66,36 +67,36 @@ pub(crate) fn write(
     let result = if is_special(&place) {
         File::create(&place).and_then(fill)
     } else {
-        beside(folder(&place)).and_then(|out| {
+        temp_file_in(directory(&place)).and_then(|out| {
             fill(out.as_file().try_clone()?)?;
             out.persist(&place)?;
             Ok(())
         })
     };
-    result.map_err(|error| refused(file, &error.to_string()))
+    result.map_err(|error| write_error(file, &error.to_string()))
 }
 
-fn refused(file: &Path, why: &str) -> CommandExit {
+fn write_error(file: &Path, why: &str) -> CommandExit {
     bad_input(format_args!("{}: cannot write the file: {why}", file.display()))
 }
 
-/// Where the file really is: a link stays one.
-fn place(file: &Path) -> PathBuf {
+/// Resolves symlinks, so that the rename replaces the target and not the link.
+fn resolve_path(file: &Path) -> PathBuf {
     file.canonicalize().unwrap_or_else(|_| file.to_owned())
 }
 
-fn folder(file: &Path) -> &Path {
-    let folder = file.parent().filter(|it| !it.as_os_str().is_empty());
-    folder.unwrap_or(Path::new("."))
+fn directory(file: &Path) -> &Path {
+    let directory = file.parent().filter(|it| !it.as_os_str().is_empty());
+    directory.unwrap_or(Path::new("."))
 }
 
-/// `/dev/stdout` and its kin have nothing to lose, and cannot be renamed to.
+/// Returns true for special files such as `/dev/stdout`, which are written directly.
 fn is_special(place: &Path) -> bool {
     place.metadata().is_ok_and(|it| !it.is_file())
 }
 
-/// Whether nothing is lost with what is there.
-fn is_of(place: &Path, mark: FileMark) -> io::Result<bool> {
+/// Returns true if the file is missing, is empty or has the marker.
+fn is_replaceable(place: &Path, mark: FileMark) -> io::Result<bool> {
     let mut head = Vec::new();
     match File::open(place) {
         Ok(there) => there.take(HEAD_BYTES).read_to_end(&mut head)?,
@@ -105,9 +106,9 @@ fn is_of(place: &Path, mark: FileMark) -> io::Result<bool> {
     Ok(head.is_empty() || String::from_utf8_lossy(&head).contains(mark.0))
 }
 
-fn beside(folder: &Path) -> io::Result<NamedTempFile> {
-    // As for any new file, the user's mask takes some of these away.
-    let everybody = Permissions::from_mode(0o666);
+fn temp_file_in(directory: &Path) -> io::Result<NamedTempFile> {
+    // The umask applies, as for any new file.
+    let read_write = Permissions::from_mode(0o666);
     let mut builder = tempfile::Builder::new();
-    builder.prefix(".squall-").permissions(everybody).tempfile_in(folder)
+    builder.prefix(".squall-").permissions(read_write).tempfile_in(directory)
 }

@@ -1,22 +1,24 @@
-//! The images of a run: found on this machine or built there, and unpacked once; `squall clean --images`.
+//! Finds or builds a run's images on the local machine and caches them unpacked. Also `squall clean
+//! --images`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use squall_cluster::{LocalImage, WantedImage};
+use squall_container::{LocalImage, WantedImage};
 use squall_image::{Cleaned, ImageError, ImageFinder, ImageStore};
 
-use crate::exit::{CommandExit, CommandResult, say, unable};
+use crate::exit::{CommandExit, CommandResult, print_stderr, setup_error};
 
-/// Which programs are asked for images, separated by commas: `docker,podman` unless it is set, and none if it is empty.
+/// Environment variable with the comma-separated container engines to query for images. Default:
+/// `docker,podman`. Empty disables them.
 const ENGINES: &str = "SQUALL_ENGINES";
 
-/// Finds the images of a run. One that was never built is built only if `builds`.
-pub(crate) fn finder(builds: bool) -> squall_story::ImageLookup {
-    // Each remembers what it has found, and keeps others from removing it.
+/// Returns the image lookup for a run. It builds missing images only if `builds` is true.
+pub(crate) fn finder(builds: bool) -> squall_scenario::ImageLookup {
+    // Each finder caches its images and prevents other processes from removing them.
     let finders: Mutex<BTreeMap<Vec<PathBuf>, Arc<ImageFinder>>> = Mutex::default();
-    squall_story::ImageLookup::new(move |archives, image| {
+    squall_scenario::ImageLookup::new(move |archives, image| {
         let mut finders = finders.lock().unwrap_or_else(PoisonError::into_inner);
         let finder = match finders.get(archives) {
             Some(finder) => finder.clone(),
@@ -31,32 +33,33 @@ pub(crate) fn finder(builds: bool) -> squall_story::ImageLookup {
     })
 }
 
-/// `squall clean --images`: removes what is unpacked.
+/// Runs `squall clean --images`, which removes the unpacked images.
 pub(crate) fn clean() -> CommandResult {
-    let Cleaned { freed_bytes, in_use } = store().and_then(|it| it.clean()).map_err(unable)?;
-    say(format_args!("removed: unpacked images, {} MB", freed_bytes / 1_000_000));
+    let Cleaned { freed_bytes, in_use } = store().and_then(|it| it.clean()).map_err(setup_error)?;
+    print_stderr(format_args!("removed: unpacked images, {} MB", freed_bytes / 1_000_000));
     for image in in_use {
-        say(format_args!("left alone: {image}, which a run uses"));
+        print_stderr(format_args!("kept: {image}, which is in use"));
     }
     Ok(CommandExit::Passed)
 }
 
 fn store() -> Result<ImageStore, ImageError> {
-    ImageStore::open(ImageStore::default_folder(), ImageStore::SIZE_MAX_BYTES)
+    ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)
 }
 
 fn open(archives: &[PathBuf]) -> Result<ImageFinder, ImageError> {
-    let finder = ImageFinder::new(store()?, archives.to_vec()).saying(|line| say(line));
+    let finder =
+        ImageFinder::new(store()?, archives.to_vec()).with_progress(|line| print_stderr(line));
     Ok(match std::env::var(ENGINES) {
         Ok(engines) => {
             let engines = engines.split(',').filter(|engine| !engine.is_empty());
-            finder.asking(engines.map(PathBuf::from).collect())
+            finder.with_engines(engines.map(PathBuf::from).collect())
         }
         Err(_) => finder,
     })
 }
 
-/// The image, or what would bring it here.
+/// Returns the image, or a message that explains how to obtain it.
 fn find(
     finder: &ImageFinder,
     image: &WantedImage,
@@ -78,9 +81,9 @@ fn find(
     let reference = &image.reference;
     Ok(match (found, engine) {
         (Some(found), _) => Ok(LocalImage { root: found.root, config: found.config }),
-        (None, Some(engine)) => Err(format!("not here: `{engine} pull {reference}`")),
-        (None, None) => {
-            Err(format!("the image {reference} is not here, and neither Docker nor Podman answers"))
-        }
+        (None, Some(engine)) => Err(format!("not found locally: `{engine} pull {reference}`")),
+        (None, None) => Err(format!(
+            "the image {reference} was not found locally, and neither Docker nor Podman is available"
+        )),
     })
 }

@@ -1,13 +1,13 @@
-//! `--on kubernetes`: a real cluster.
+//! `--on kubernetes`: runs a scenario on a Kubernetes cluster.
 
 use std::sync::Arc;
 
-use squall_kubernetes::{ClusterContext, Error};
+use squall_platform_kubernetes::{ClusterContext, Error};
 use squall_record::RunRecord;
-use squall_stage::{ProgressListener, RunOptions};
-use squall_story::ScenarioPlan;
+use squall_runner::{ProgressListener, RunOptions};
+use squall_scenario::ScenarioPlan;
 
-use crate::exit::{CommandExit, bad_input, complain, refused, say};
+use crate::exit::{CommandExit, bad_input, print_error, print_stderr, reject_input};
 
 pub(crate) fn run(
     plan: &ScenarioPlan,
@@ -16,21 +16,21 @@ pub(crate) fn run(
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {
     let context = ClusterContext::choose(context).map_err(bad_input)?;
-    say(format_args!(
+    print_stderr(format_args!(
         "note: on the cluster `{}`; images that its nodes lack are loaded first, which can take minutes",
         context.name()
     ));
-    squall_kubernetes::run(plan, &context, options, progress).map_err(stopped)
+    squall_platform_kubernetes::run(plan, &context, options, progress).map_err(stopped)
 }
 
 fn stopped(error: Error) -> CommandExit {
-    if let Error::Unable(problems) = error {
-        return refused(problems);
+    if let Error::Unsupported(problems) = error {
+        return reject_input(problems);
     }
-    complain(&error);
+    print_error(&error);
     match error {
-        Error::Unable(_) | Error::Cluster(_) => CommandExit::BadInput,
-        Error::Interrupted => CommandExit::Unknown,
-        Error::Left(_) | Error::Io(_) => CommandExit::BrokenTestbed,
+        Error::Unsupported(_) | Error::Cluster(_) => CommandExit::BadInput,
+        Error::Interrupted => CommandExit::Inconclusive,
+        Error::Leftovers(_) | Error::Io(_) => CommandExit::SimulatorError,
     }
 }

@@ -1,48 +1,48 @@
-//! The command `squall`: reads the command line, puts the parts together, prints, exits.
+//! The `squall` command-line tool: parses arguments, connects the other crates and prints results.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `args` | the arguments |
-//! | `run` | `squall run`: plays a scenario and prints how it goes |
-//! | `shell` | `--shell`: a shell on one of the simulated machines |
-//! | `twice` | `--twice`: plays the same in a second process, and finds the first event that differs |
-//! | `sweep` | `squall sweep`: many seeds, each in a process of its own; `squall merge` |
-//! | `docker` | `--on docker`: the real stack |
-//! | `kubernetes` | `--on kubernetes`: a real cluster |
-//! | `clean` | `squall clean`: what killed runs have left on either |
-//! | `table` | `squall table`: scenarios and their variants, compared |
-//! | `compare` | `squall compare`: the simulation beside the real stack, or two versions of a configuration |
-//! | `each` | runs for a table or a comparison, each in a process of its own |
-//! | `explore` | `--explore`, `squall draw`: faults that a seed draws |
-//! | `shrink` | `squall shrink`: the smallest scenario that fails in the same way |
-//! | `why` | `squall why`: one request, back to the fault that hit it |
-//! | `watch` | `squall watch`: a run as a dashboard |
-//! | `load` | `squall load`: requests one by one, from a real stack or out of a record |
-//! | `history` | `squall history`: a run as invocations and completions, for checkers |
-//! | `images` | the images of a run; `squall clean --images` |
+//! | `args` | command-line arguments |
+//! | `run` | `squall run` |
+//! | `shell` | `--shell`: a shell on a simulated host |
+//! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
+//! | `sweep` | `squall sweep`, `squall merge` |
+//! | `docker` | `--on docker` |
+//! | `kubernetes` | `--on kubernetes` |
+//! | `clean` | `squall clean` |
+//! | `matrix` | `squall matrix` |
+//! | `compare` | `squall compare` |
+//! | `parallel` | parallel runs in child processes |
+//! | `explore` | `--explore`, `squall generate`, `squall init`; opening scenarios |
+//! | `shrink` | `squall shrink` |
+//! | `why` | `squall why` |
+//! | `watch` | `squall watch` |
+//! | `load` | `squall load` |
+//! | `history` | `squall history` |
+//! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
-//! | `options` | options that several commands have |
-//! | `files` | files that commands write, and what they must not replace |
-//! | `report` | `--html` and its like, `squall report`: reports as files |
-//! | `record` | the record of a run, read again |
-//! | `outages` | `squall outages`: what others have gone through, to play |
-//! | `scenarios` | the scenario files of a folder; `squall list` |
-//! | `check` | `squall check`: what is wrong with files, and what has no effect here |
-//! | `exit` | the exit status |
+//! | `options` | options shared by several commands |
+//! | `output` | `--verbose`, `--quiet`, the terminal width |
+//! | `files` | atomic file output with overwrite protection |
+//! | `report` | `squall report` and the report options such as `--html` |
+//! | `record` | reads a saved record |
+//! | `outages` | `squall outages` |
+//! | `scenarios` | finds scenario files; `squall list` |
+//! | `validate` | `squall validate` |
+//! | `exit` | exit statuses and error output |
 //!
-//! Data goes to standard output, and everything else to standard error. Deliberately absent: any judgement of a
-//! run, and anything that a second front end would have to repeat.
+//! Results go to stdout and everything else to stderr. Out of scope: evaluating checks, and any
+//! logic that another front end would also need.
 
 mod args;
-mod check;
 mod clean;
 mod compare;
+mod determinism;
 #[cfg(feature = "docker")]
 mod docker;
 #[cfg(not(feature = "docker"))]
-#[path = "docker/left_out.rs"]
+#[path = "docker/disabled.rs"]
 mod docker;
-mod each;
 mod exit;
 mod explore;
 mod files;
@@ -51,8 +51,11 @@ mod images;
 mod kubernetes;
 mod load;
 mod manual;
+mod matrix;
 mod options;
 mod outages;
+mod output;
+mod parallel;
 mod record;
 mod report;
 mod run;
@@ -60,12 +63,11 @@ mod scenarios;
 mod shell;
 mod shrink;
 mod sweep;
-mod table;
-mod twice;
+mod validate;
 #[cfg(feature = "dashboard")]
 mod watch;
 #[cfg(not(feature = "dashboard"))]
-#[path = "watch/left_out.rs"]
+#[path = "watch/disabled.rs"]
 mod watch;
 mod why;
 
@@ -74,33 +76,46 @@ use std::io::Write;
 
 use clap::Parser;
 use squall_host::launch::ProgramLoader;
-use squall_story::{ProgramRegistry, file};
+use squall_scenario::{ProgramRegistry, file};
 
 use crate::args::{CliArgs, CliCommand};
-use crate::exit::{CommandExit, CommandResult, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout};
 
-/// The command line, as a value: whoever has programs of their own adds them.
+/// A builder for the command-line tool, to which a custom binary can add its own programs.
 pub struct Cli {
     programs: ProgramRegistry,
 }
 
-/// The command `squall` with the programs of this build.
+/// Returns the `squall` command-line tool with this build's programs.
 pub fn cli() -> Cli {
-    let mut programs = squall_simulated::programs(squall_node::programs(), squall_node::knows);
-    programs.stand_in = Some("app");
+    let mut programs = squall_platform_simulated::programs(
+        squall_service::programs(),
+        squall_service::validate_command,
+    );
+    programs.default_program = Some("stub");
+    squall_splitdim_invariants::register(&mut programs.invariants);
+    squall_ha_counter_invariants::register(&mut programs.invariants);
+    squall_weather_patroni_invariants::register(&mut programs.invariants);
     Cli { programs }
 }
 
 impl Cli {
-    /// A program that scenarios can name under `programs`. `load` reads arguments, environment and files, as the
-    /// service's own `main` does.
+    /// Registers a program that scenarios can refer to under `programs`. `load` parses the
+    /// arguments, environment and files, like the service's own `main`.
     #[must_use]
     pub fn program(mut self, name: &str, load: impl Into<ProgramLoader>) -> Self {
-        self.programs.add(name, squall_simulated::own_program(load));
+        self.programs.add(name, squall_platform_simulated::user_program(load));
         self
     }
 
-    /// Does what the process was started for, and ends it with the status that says how that went.
+    /// Registers an invariant that scenarios can list under `invariants`.
+    #[must_use]
+    pub fn invariant<T: squall_check::InvariantCheck>(mut self) -> Self {
+        self.programs.invariants.add::<T>();
+        self
+    }
+
+    /// Parses the process's arguments, runs the command and exits with its status.
     pub fn main(self) -> ! {
         let exit = self.run().unwrap_or_else(|exit| exit);
         std::process::exit(exit as i32)
@@ -113,19 +128,20 @@ impl Cli {
             let run = run.chain([outages::file(name)?.into()]);
             args = parse(run.chain(options.iter().map(OsString::from)))?;
         }
-        let builds = !matches!(args.command, CliCommand::Check { .. });
+        let builds = !matches!(args.command, CliCommand::Validate { .. });
         self.programs.images = Some(images::finder(builds));
         if args.command.has_containers() {
-            squall_simulated::become_root();
+            squall_platform_simulated::become_root();
         }
         let programs = &self.programs;
         match args.command {
             CliCommand::Run(args) => run::run(&args, programs),
             CliCommand::Sweep(args) => sweep::sweep(&args, programs),
-            CliCommand::Table(args) => table::table(&args, programs),
+            CliCommand::Matrix(args) => matrix::matrix(&args, programs),
             CliCommand::Compare(args) => compare::compare(&args, programs),
             CliCommand::Merge(args) => sweep::merge(&args),
-            CliCommand::Draw(args) => explore::draw(&args, programs),
+            CliCommand::Generate(args) => explore::generate(&args, programs),
+            CliCommand::Init { file } => explore::init(&file, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
             CliCommand::Watch(args) => watch::watch(&args, programs),
@@ -134,17 +150,17 @@ impl Cli {
             CliCommand::History(args) => history::history(&args),
             CliCommand::Clean { images: true, .. } => images::clean(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
-            CliCommand::List { folder } => scenarios::list(&folder),
+            CliCommand::List { directory } => scenarios::list(&directory),
             CliCommand::Outages { .. } => outages::list(),
-            CliCommand::Check { supported: Some(program), .. } => check::supported(&program),
-            CliCommand::Check { files, .. } => check::check(&files, programs),
+            CliCommand::Validate { supported: Some(program), .. } => validate::supported(&program),
+            CliCommand::Validate { files, .. } => validate::validate(&files, programs),
             CliCommand::Completions { shell } => manual::completions(shell),
-            CliCommand::Man { folder } => manual::pages(&folder),
+            CliCommand::Man { directory } => manual::pages(&directory),
             CliCommand::Schema => {
-                let mut settings = squall_node::settings();
-                settings.insert("run", squall_simulated::settings_of_real_programs());
-                let schema = file::schema(&settings);
-                written(writeln!(std::io::stdout().lock(), "{schema:#}"))?;
+                let mut settings = squall_service::settings();
+                settings.insert("run", squall_platform_simulated::settings_of_real_programs());
+                let schema = file::schema(&settings, &programs.invariants);
+                check_stdout(writeln!(std::io::stdout().lock(), "{schema:#}"))?;
                 Ok(CommandExit::Passed)
             }
         }
@@ -153,7 +169,7 @@ impl Cli {
 
 fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, CommandExit> {
     CliArgs::try_parse_from(args).map_err(|error| {
-        // `--help` and `--version` are answers, not errors. A closed pipe loses either.
+        // clap returns `--help` and `--version` as errors. A failure to print them is ignored.
         drop(error.print());
         if error.use_stderr() { CommandExit::BadInput } else { CommandExit::Passed }
     })

@@ -1,17 +1,17 @@
-//! `squall load`: one request after the other, and a line for each that says who answered and which
-//! database was behind it; against a real stack, or out of the record of a run.
+//! `squall load`: prints one line per request with the backend and database that served it. Sends
+//! the requests to a real deployment, or reads them from a record.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`args`] | what can be asked for |
-//! | [`call`] | one HTTP request, as `curl` makes it |
-//! | [`proxy_log`] | the proxy's own word on which database a request had |
-//! | [`row`] | the line of a request |
-//! | [`recorded`] | the same lines out of a run's record |
-//! | [`tally`] | what it all came to |
+//! | [`args`] | command-line arguments |
+//! | [`call`] | sends one HTTP request |
+//! | [`proxy_log`] | finds a request's database in the proxy's log |
+//! | [`row`] | formats one request |
+//! | [`recorded`] | prints the requests of a record |
+//! | [`tally`] | the final summary |
 //!
-//! Deliberately absent: load that measures. Requests never overlap, so that each log record of the
-//! proxy belongs to one of them; `squall run` has clients with a rate.
+//! Out of scope: load testing. Requests are sequential, so that each proxy log record belongs to
+//! exactly one of them. Use `squall run` for clients with a request rate.
 
 pub(crate) mod args;
 mod call;
@@ -27,7 +27,7 @@ use http::Uri;
 use squall_host::Host;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::exit::{CommandResult, refused, say, unable, unless_closed};
+use crate::exit::{CommandResult, ignore_broken_pipe, print_stderr, reject_input, setup_error};
 use crate::load::args::LoadArgs;
 use crate::load::call::RequestResult;
 use crate::load::proxy_log::{LogSource, ProxyLog};
@@ -35,21 +35,22 @@ use crate::load::row::RequestRow;
 use crate::load::tally::RequestTally;
 use crate::record;
 
-/// After an answer, the record of its connections must be there in this time.
+/// How long to wait for the proxy's log record after a successful response.
 const RECORD_WITHIN: Duration = Duration::from_secs(2);
-/// A request that failed may never have come as far as the proxy: it is waited for less.
+/// How long to wait for the proxy's log record after a failed request, which may never have reached
+/// the proxy.
 const RECORD_OF_FAILED_WITHIN: Duration = Duration::from_millis(250);
 
-/// Does what `squall load` is asked for.
+/// Runs `squall load`.
 pub(crate) fn load(args: &LoadArgs) -> CommandResult {
     if let Some(file) = &args.record {
         let record = record::read_with(file, args.client.as_slice())?;
         return Ok(recorded::print(&record, args.client.as_deref())?.end());
     }
-    let target = call::target(args.url.as_deref().unwrap_or_default()).map_err(refused)?;
+    let target = call::target(args.url.as_deref().unwrap_or_default()).map_err(reject_input)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let done = runtime.and_then(|runtime| runtime.block_on(send_all(args, &target)));
-    done.map(|tally| tally.end()).map_err(unable)
+    done.map(|tally| tally.end()).map_err(setup_error)
 }
 
 async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
@@ -59,7 +60,9 @@ async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
     let mut log = match source {
         Some(source) => Some(ProxyLog::follow(&source, &args.pool).await?),
         None => {
-            say("note: without --proxy-log or --proxy-log-command the database cannot be known");
+            print_stderr(
+                "note: without --proxy-log or --proxy-log-command the database is not shown",
+            );
             None
         }
     };
@@ -69,7 +72,7 @@ async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
         for number in 1..=args.attempts {
             let asked = SystemTime::now();
             if let Some(log) = &mut log {
-                log.forget()?;
+                log.discard_pending()?;
             }
             let answer = call::call(&host, target, args.timeout).await;
             let database = match &mut log {
@@ -83,10 +86,10 @@ async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
                 database: database.as_deref(),
                 body: &answer.body,
             };
-            unless_closed(row.write(&mut io::stdout().lock()))?;
+            ignore_broken_pipe(row.write(&mut io::stdout().lock()))?;
             let status = answer.status.map(|status| status.as_u16().to_string());
             tally.count(
-                status.as_deref().unwrap_or("no answer"),
+                status.as_deref().unwrap_or("no response"),
                 row.backend,
                 row.database,
                 answer.took,
@@ -100,7 +103,7 @@ async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
     };
     tokio::select! {
         done = all => done?,
-        _ = interrupted.recv() => say("interrupted"),
+        _ = interrupted.recv() => print_stderr("interrupted"),
     }
     if let Some(log) = &log {
         tally.stale = log.stale;
@@ -108,7 +111,7 @@ async fn send_all(args: &LoadArgs, target: &Uri) -> io::Result<RequestTally> {
     Ok(tally)
 }
 
-/// What the proxy says of the request that has just been answered.
+/// Returns the database that the proxy logged for the request that just completed.
 async fn database(
     log: &mut ProxyLog,
     answer: &RequestResult,
@@ -119,7 +122,7 @@ async fn database(
     Ok(if !servers.is_empty() {
         Some(servers.join(","))
     } else if answer.is_ok() {
-        // It answered, so it had a database; the proxy has not said which: perhaps it is pooled.
+        // The request succeeded but has no log record, perhaps because the connection is pooled.
         None
     } else {
         Some("none".to_owned())

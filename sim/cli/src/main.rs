@@ -1,6 +1,6 @@
-//! The command `squall`.
+//! The `squall` binary.
 
-/// Many hosts are many small allocations; see docs, "How fast it is".
+/// Simulating many hosts makes many small allocations, for which mimalloc is faster.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,54 +1,59 @@
-//! `squall outages`: outages that others had, with their cures (`examples/outages`). They are part of the program, so that
-//! whoever has installed it can play them at once.
+//! `squall outages`: reproductions of real outages and their fixes (`examples/outages`). They are
+//! embedded in the binary, so they work without a checkout.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use anstyle::Style;
 use include_dir::{Dir, include_dir};
 use squall_host::Diagnostic;
 use squall_image::ImageStore;
-use squall_story::file;
+use squall_report::text::TextTable;
+use squall_scenario::file;
 use squall_yaml::suggestion;
 
-use crate::exit::{CommandExit, CommandResult, bad_input, refused, written};
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, reject_input};
 
-/// `outages` is a symlink to `examples/outages`, so that the published crate contains the files.
+/// The embedded outage scenarios. `outages` is a symlink to `examples/outages`, so that the
+/// published crate contains the files.
 static OUTAGES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/outages");
 
 const SCENARIO: &str = "scenario.yaml";
 
-/// Prints the name of each, and what happened.
+/// Prints each outage's name and the first sentence of its description.
 pub(crate) fn list() -> CommandResult {
     let mut out = anstream::stdout().lock();
-    let width = names().map(str::len).max().unwrap_or(0);
+    let mut table = TextTable::new().unindented().separated_by("  ");
     for name in names() {
         let scenario = OUTAGES.get_file(Path::new(name).join(SCENARIO));
         let text = scenario.and_then(|file| file.contents_utf8()).unwrap_or_default();
-        let title = file::title(&name.into(), text).map_err(refused)?;
-        let about = title.about.unwrap_or_default().replace('\n', " ");
+        let title = file::title(&name.into(), text).map_err(reject_input)?;
+        let about = title.description.unwrap_or_default().replace('\n', " ");
         let first = about.split_inclusive(". ").next().unwrap_or_default().trim_end();
-        written(writeln!(out, "{name:width$}  {first}"))?;
+        table.row(Style::new(), [name, first]);
     }
-    written(writeln!(
+    check_stdout(table.write(&mut out))?;
+    check_stdout(writeln!(
         out,
-        "\nsquall outages NAME plays one, and squall outages NAME --variant cured its cure."
+        "\nRun one with `squall outages NAME`. Add `--variant fixed` to run it with its fix."
     ))?;
     Ok(CommandExit::Passed)
 }
 
-/// Writes the files of one to the user's folder for caches: its scenario.
+/// Extracts the outages to the user's cache directory and returns the path of the named one's
+/// scenario.
 pub(crate) fn file(name: &str) -> Result<PathBuf, CommandExit> {
     if !names().any(|known| known == name) {
         let known: Vec<&str> = names().collect();
         let problem = Diagnostic::new(format!("there is no outage `{name}`"));
-        return Err(refused(problem.help(suggestion(name, &known))));
+        return Err(reject_input(problem.help(suggestion(name, &known))));
     }
-    let folder = ImageStore::default_folder().with_file_name("outages");
-    let written = std::fs::create_dir_all(&folder).and_then(|()| OUTAGES.extract(&folder));
-    written.map_err(|error| bad_input(format_args!("{}: {error}", folder.display())))?;
-    Ok(folder.join(name).join(SCENARIO))
+    let directory = ImageStore::default_directory().with_file_name("outages");
+    let written = std::fs::create_dir_all(&directory).and_then(|()| OUTAGES.extract(&directory));
+    written.map_err(|error| bad_input(format_args!("{}: {error}", directory.display())))?;
+    Ok(directory.join(name).join(SCENARIO))
 }
 
 fn names() -> impl Iterator<Item = &'static str> {
-    OUTAGES.dirs().filter_map(|folder| folder.path().to_str())
+    OUTAGES.dirs().filter_map(|directory| directory.path().to_str())
 }

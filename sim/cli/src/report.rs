@@ -1,28 +1,28 @@
-//! Reports as files: `--html` and its like, of `squall run` and of `squall report`.
+//! `squall report`, and the report options such as `--html` that it shares with `squall run`.
 
 use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 
 use squall_record::RunRecord;
-use squall_report::text::TextReport;
 use squall_report::{junit, markdown, page, perfetto};
 
-use crate::exit::{CommandExit, CommandResult, bad_input, written};
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::files::FileMark;
+use crate::output::OutputArgs;
 use crate::{files, record};
 
-/// Which reports are written, and where.
+/// The report files to write.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Reports")]
 pub(crate) struct ReportOutputs {
-    /// Write a page with charts: one file, for any browser
+    /// Write a self-contained HTML report with charts
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Write what must hold as tests, for CI
+    /// Write the checks as JUnit XML, for CI
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
-    /// Write a summary, for a pull request
+    /// Write a Markdown summary, for a pull request
     #[arg(long, value_name = "FILE")]
     markdown: Option<PathBuf>,
     /// Write all requests and faults as a trace, for <https://ui.perfetto.dev>
@@ -30,32 +30,34 @@ pub(crate) struct ReportOutputs {
     perfetto: Option<PathBuf>,
 }
 
-/// What `squall report` can be asked for.
+/// Arguments of `squall report`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ReportArgs {
-    /// The record of a run, as `squall run --record` writes it
+    /// A record written by `squall run --record`
     #[arg(value_name = "RECORD")]
     record: PathBuf,
+    #[command(flatten)]
+    output: OutputArgs,
     #[command(flatten)]
     reports: ReportOutputs,
 }
 
-/// Does what `squall report` is asked for. Without a file, it prints what `squall run` does.
+/// Runs `squall report`. Without an output option, prints the text report.
 pub(crate) fn report(args: &ReportArgs) -> CommandResult {
     args.reports.check(None)?;
     let record = record::read(&args.record)?;
     if args.reports.all().next().is_none() {
-        written(TextReport::new(anstream::stdout()).record(&record))?;
+        check_stdout(args.output.report().record(&record))?;
     }
     args.reports.write(&record)?;
     Ok(CommandExit::Passed)
 }
 
-type Form = fn(&mut BufWriter<File>, &RunRecord) -> io::Result<()>;
+type WriteReport = fn(&mut BufWriter<File>, &RunRecord) -> io::Result<()>;
 
 impl ReportOutputs {
-    fn all(&self) -> impl Iterator<Item = (&Path, FileMark, Form)> {
-        let all: [(_, _, Form); 4] = [
+    fn all(&self) -> impl Iterator<Item = (&Path, FileMark, WriteReport)> {
+        let all: [(_, _, WriteReport); 4] = [
             (&self.html, page::MARK, page::write),
             (&self.junit, junit::MARK, junit::write),
             (&self.markdown, markdown::MARK, markdown::write),
@@ -65,14 +67,16 @@ impl ReportOutputs {
         all.filter_map(|(file, mark, form)| Some((file.as_deref()?, FileMark(mark), form)))
     }
 
-    /// Says which file cannot be written or must not be, before a run is played for it.
+    /// Checks before the run that all output files can be written. Prints any error.
     pub(crate) fn check(&self, record: Option<&Path>) -> Result<(), CommandExit> {
         let reports = self.all().map(|(file, mark, _)| (file, mark));
         let mut named: Vec<&Path> = Vec::new();
         for (file, mark) in reports.chain(record.map(|file| (file, files::RECORD))) {
             if named.contains(&file) {
                 let file = file.display();
-                return Err(bad_input(format_args!("{file}: two reports cannot be one file")));
+                return Err(bad_input(format_args!(
+                    "{file}: cannot write two reports to the same file"
+                )));
             }
             named.push(file);
             files::check(file, mark)?;
@@ -80,16 +84,16 @@ impl ReportOutputs {
         Ok(())
     }
 
-    /// Whether one of them shows the paths of requests, for which the run is played a second time.
-    pub(crate) fn have_paths(&self) -> bool {
+    /// Returns true if a report includes request traces, which requires a second run.
+    pub(crate) fn need_traces(&self) -> bool {
         self.html.is_some()
     }
 
-    /// Writes all of them, and says what could not be written.
+    /// Writes all requested reports. Prints any errors.
     pub(crate) fn write(&self, record: &RunRecord) -> Result<(), CommandExit> {
         let results = self.all();
         let results = results.map(|(file, _, form)| files::write(file, |out| form(out, record)));
-        // One that fails does not keep the others from being written.
+        // Continue with the other reports if one fails.
         results.fold(Ok(()), Result::and)
     }
 }

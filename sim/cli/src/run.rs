@@ -1,157 +1,189 @@
-//! `squall run`: plays a scenario and prints how it goes.
+//! `squall run`: runs a scenario and prints its report.
 
-use std::collections::BTreeMap;
+mod live;
+mod status;
+
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use squall_host::Mutex;
-use squall_record::{Name, PhaseView, Played, RunRecord, Verdict};
-use squall_report::text::{self, TextReport};
+use squall_record::{PlatformKind, RunRecord, Verdict};
+use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::{json, page};
-use squall_stage::{ProgressListener, RunError, RunOptions};
-use squall_story::{ProgramRegistry, ScenarioPlan};
+use squall_runner::{ProgressListener, RunError, RunOptions};
+use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
 use crate::args::{RunArgs, RunPlatform};
-use crate::exit::{CommandExit, CommandResult, bad_input, complain, refused, say, written};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
+};
 use crate::options::Format;
-use crate::{docker, explore, files, kubernetes, shell, twice, why};
+use crate::{determinism, docker, explore, files, kubernetes, shell, why};
+use live::{Header, LiveReport};
+use status::StatusLine;
 
-/// Does what `squall run` is asked for.
+/// Runs `squall run`.
 pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
+    let (file, output) = (&args.file.path, args.output);
+    if let Some(note) = &args.file.note {
+        output.print_note(note);
+    }
     args.reports.check(args.record.as_deref())?;
     if let Some(trace) = &args.trace {
         files::check(trace, files::TRACE)?;
     }
     shell::check(args)?;
-    let elsewhere = ProgramRegistry::elsewhere();
+    let mut elsewhere = ProgramRegistry::for_real_platform();
+    elsewhere.invariants = programs.invariants.clone();
     let programs = match args.on {
         RunPlatform::Simulation => programs,
-        _ if args.twice || args.trace.is_some() => {
-            let why =
-                "`--twice` and `--trace` are for the simulation; a real run is never the same";
+        _ if args.check_determinism || args.trace.is_some() => {
+            let why = "`--check-determinism` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
         RunPlatform::Docker | RunPlatform::Kubernetes => &elsewhere,
     };
-    let (plan, seed) = explore::open(&args.file, &args.chance, programs)?;
+    let (plan, seed) = explore::open(file, &args.selection, programs)?;
     if let Some(host) = &args.shell {
-        plan.check_machine(host).map_err(refused)?;
+        plan.check_machine(host).map_err(reject_input)?;
     }
     let of_system = match args.on {
         RunPlatform::Simulation => plan.outline.warnings.as_slice(),
-        // They say who plays what.
+        // These warnings are about emulation, which real platforms do not use.
         RunPlatform::Docker | RunPlatform::Kubernetes => &[],
     };
     for warning in of_system.iter().chain(&plan.warnings) {
-        say(format_args!("warning: {warning}"));
+        output.print_note(format_args!("warning: {warning}"));
     }
-    if !args.chance.explore && explore::has_budget(&plan) {
-        say("note: `explore` in this file has no effect without `--explore`");
+    if !args.selection.explore && explore::has_budget(&plan) {
+        output.print_note("note: `explore` in this file has no effect without `--explore`");
     }
-    if plan.scenario.is_made() {
-        let file = args.file.display();
-        say(format_args!(
-            "note: this scenario is made from {file}. To change it, for example the page that the client asks for, \
-             write it to a file: `squall draw {file} > scenario.yaml`"
+    if plan.scenario.is_generated() {
+        let file = file.display();
+        output.print_note(format_args!(
+            "note: this is a generated scenario; to edit it, run `squall init {file} > scenario.yaml`"
         ));
     }
-    if args.twice {
-        return twice::run(args, seed, |trace| play(args, &plan, seed, Some(trace)));
+    if args.check_determinism {
+        return determinism::run(args, seed, |trace| run_once(args, &plan, seed, Some(trace)));
     }
-    let summary = play(args, &plan, seed, args.trace.clone())?.summary;
-    // A file that keeps a failure says so; when it is cured, the file is to say that.
-    let is_as_is = args.chance.seed.is_none() && !args.chance.explore;
+    let summary = run_once(args, &plan, seed, args.trace.clone())?.summary;
+    // Point out an outdated `expected`, for example after the failure has been fixed.
+    let is_as_is = args.selection.seed.is_none() && !args.selection.explore;
     if is_as_is
         && plan.scenario.verdict != Verdict::Passed
-        && let Some(contradiction) = plan.scenario.contradiction(&summary)
+        && let Some(contradiction) = plan.scenario.expected_mismatch(&summary)
     {
-        let file = args.file.display();
-        say(format_args!("note: {file} says {contradiction}"));
+        let file = file.display();
+        output.print_note(format_args!("note: {file}: {contradiction}"));
     }
     Ok(summary.verdict.into())
 }
 
-/// Plays a plan once and prints it.
-fn play(
+/// Runs a plan once and prints its report.
+fn run_once(
     args: &RunArgs,
     plan: &ScenarioPlan,
     seed: u64,
     trace: Option<PathBuf>,
 ) -> Result<RunRecord, CommandExit> {
     let options = RunOptions { seed, trace };
-    let mut replay = explore::replay(&args.file, &args.chance.at(seed));
+    let mut replay = explore::replay(&args.file.path, &args.selection.with_seed(seed));
     if args.on != RunPlatform::Simulation {
         replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
     }
-    replay.arguments += &shell::again(args);
-    let progress = Arc::new(Printer {
-        printed: match args.format {
-            Format::Text => Some(Mutex::new(Printed::new())),
-            Format::Json => None,
-        },
-        plan: plan.clone(),
-        cast: squall_simulated::with_versions(&plan.outline.cast),
-        on: args.on,
-        seed,
+    replay.arguments += &shell::replay_options(args);
+    let (platform, containers) = match args.on {
+        RunPlatform::Simulation => (
+            PlatformKind::Simulation,
+            squall_platform_simulated::with_versions(&plan.outline.containers),
+        ),
+        RunPlatform::Docker => (PlatformKind::Docker, Vec::new()),
+        RunPlatform::Kubernetes => (PlatformKind::Kubernetes, Vec::new()),
+    };
+    let (scenario, shell) = (&plan.scenario, shell::session(args)?);
+    let verbosity = (args.format == Format::Text).then(|| args.output.verbosity());
+    let live = (verbosity == Some(Verbosity::Verbose)).then(|| {
+        let header = Header {
+            title: text::title(&scenario.name, platform),
+            description: scenario.description.clone(),
+            seed,
+            containers: containers.clone(),
+        };
+        Arc::new(LiveReport::new(args.output.report(), header))
     });
+    let status = (verbosity == Some(Verbosity::Normal) && shell.is_none()).then(|| {
+        let phases = scenario.phases.iter().map(|phase| phase.name.to_string());
+        Arc::new(StatusLine::start(phases.collect(), platform))
+    });
+    let progress: Arc<dyn ProgressListener> = match (&live, &status) {
+        (Some(live), _) => live.clone(),
+        (_, Some(status)) => status.clone(),
+        (None, None) => Arc::new(()),
+    };
+    let finish_status = || status.iter().for_each(|status| status.finish());
     let stopped = |error: RunError| {
-        complain(&error);
+        finish_status();
+        print_error(&error);
         match error {
-            RunError::Broken { .. } => {
-                say(format_args!("  replay: {}", replay.command("run")));
-                CommandExit::BrokenTestbed
+            RunError::Simulator { .. } => {
+                print_stderr(format_args!("  replay: {}", replay.command("run")));
+                CommandExit::SimulatorError
             }
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
-    let exec = squall_node::exec;
-    // What somebody typed into a shell is not there a second time.
+    let exec = squall_service::exec;
+    // Shell input cannot be replayed.
     let is_repeatable = args.on == RunPlatform::Simulation && args.shell.is_none();
-    let mut record = match (args.on, shell::of(args)?) {
-        (RunPlatform::Docker, _) => docker::run(plan, &options, progress.clone())?,
+    let mut record = match (args.on, shell) {
+        (RunPlatform::Docker, _) => docker::run(plan, &options, progress)?,
         (RunPlatform::Kubernetes, _) => {
-            kubernetes::run(plan, args.context.as_deref(), &options, progress.clone())?
+            kubernetes::run(plan, args.context.as_deref(), &options, progress)?
         }
         (RunPlatform::Simulation, Some(shell)) => {
-            squall_simulated::run_with_shell(plan, exec, &options, progress.clone(), shell)
+            squall_platform_simulated::run_with_shell(plan, exec, &options, progress, shell)
                 .map_err(stopped)?
         }
         (RunPlatform::Simulation, None) => {
-            squall_simulated::run(plan, exec, &options, progress.clone()).map_err(stopped)?
+            squall_platform_simulated::run(plan, exec, &options, progress).map_err(stopped)?
         }
     };
+    finish_status();
     record.origin.replay = Some(replay.clone());
     if args.on == RunPlatform::Simulation {
-        record.origin.cast = progress.cast.clone();
+        record.origin.containers = containers;
     }
-    let made = explore::made();
-    record.origin.made = Some(made.clone());
-    progress.print(|text| {
-        text.summary(&record)?;
-        text.made(&made)?;
-        text.note("replay", &replay.command("run"))?;
-        match why::first(&record).filter(|_| is_repeatable) {
-            Some(request) => {
-                let why = replay.command("why");
-                text.note("why", &format!("{why} --request {request}"))
-            }
-            None => Ok(()),
+    record.origin.build = Some(explore::build_info());
+    let request = why::suggested_request(&record);
+    let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
+    let suggest_why = |text: &mut TextReport<anstream::Stdout>| match request {
+        Some(request) => {
+            text.note("why", &format!("{} --request {request}", replay.command("why")))
+        }
+        None => Ok(()),
+    };
+    let printed = check_stdout(match (args.format, &live) {
+        (Format::Json, _) => json::write(&mut io::stdout().lock(), &record),
+        (Format::Text, Some(live)) => live.finish(|text| {
+            text.summary(&record)?;
+            text.footer(&record)?;
+            suggest_why(text)
+        }),
+        (Format::Text, None) => {
+            let mut text = args.output.report();
+            text.record(&record).and_then(|()| suggest_why(&mut text))
         }
     });
-    let printed = written(match args.format {
-        Format::Text => progress.end(),
-        Format::Json => json::write(&mut io::stdout().lock(), &record),
-    });
     if args.logs {
-        // Nobody is left to be told that standard error is closed.
+        // A failure to write to stderr cannot be reported.
         drop(io::stderr().write_all(text::log(&record.log).as_bytes()));
     }
-    if is_repeatable && args.reports.have_paths() {
+    if is_repeatable && args.reports.need_traces() {
         let requests = page::notable(&record);
-        record.journeys =
-            squall_simulated::follow(plan, exec, &record, requests).map_err(stopped)?;
+        record.request_traces =
+            squall_platform_simulated::trace_requests(plan, exec, &record, requests)
+                .map_err(stopped)?;
     }
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
@@ -159,79 +191,4 @@ fn play(
     args.reports.write(&record)?;
     printed?;
     Ok(record)
-}
-
-struct Printer {
-    /// `None` when nothing is printed before the end.
-    printed: Option<Mutex<Printed>>,
-    plan: ScenarioPlan,
-    cast: Vec<Played>,
-    on: RunPlatform,
-    seed: u64,
-}
-
-/// What is on standard output so far. Nothing more comes after an error, which is told at the end.
-struct Printed {
-    text: TextReport<anstream::Stdout>,
-    head_is_out: bool,
-    result: io::Result<()>,
-}
-
-impl Printed {
-    fn new() -> Self {
-        Self { text: TextReport::new(anstream::stdout()), head_is_out: false, result: Ok(()) }
-    }
-}
-
-impl Printer {
-    /// Prints something, below the head. That is not written before something has run.
-    fn print(&self, what: impl FnOnce(&mut TextReport<anstream::Stdout>) -> io::Result<()>) {
-        let Some(printed) = &self.printed else { return };
-        let printed = &mut *printed.lock();
-        if printed.result.is_err() {
-            return;
-        }
-        let text = &mut printed.text;
-        let head_is_out = std::mem::replace(&mut printed.head_is_out, true);
-        let head = if head_is_out { Ok(()) } else { self.head(text) };
-        printed.result = head.and_then(|()| what(text));
-    }
-
-    fn head(&self, text: &mut TextReport<anstream::Stdout>) -> io::Result<()> {
-        let scenario = &self.plan.scenario;
-        let (name, about) = (&scenario.name, scenario.about.as_deref());
-        match self.on {
-            RunPlatform::Simulation => {
-                text.head(name, about, self.seed)?;
-                text.cast(&self.cast)
-            }
-            RunPlatform::Docker => text.head(&format!("{name} on Docker"), about, self.seed),
-            RunPlatform::Kubernetes => {
-                text.head(&format!("{name} on Kubernetes"), about, self.seed)
-            }
-        }
-    }
-
-    /// Whether all of it could be printed.
-    fn end(&self) -> io::Result<()> {
-        match &self.printed {
-            Some(printed) => std::mem::replace(&mut printed.lock().result, Ok(())),
-            None => Ok(()),
-        }
-    }
-}
-
-impl ProgressListener for Printer {
-    fn system_is_up(&self, at: Duration) {
-        let at_ms = u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
-        self.print(|text| text.up(at_ms));
-    }
-
-    fn pods_are_on(&self, nodes: &BTreeMap<Name, Vec<Name>>) {
-        self.print(|text| text.nodes(nodes));
-    }
-
-    fn phase_ended(&self, view: PhaseView<'_>) {
-        self.print(|text| text.phase(&view));
-    }
 }

@@ -1,56 +1,74 @@
-//! The scenario files of a folder, which several commands need, and `squall list`, which shows them.
+//! Finds scenario files in directories, and implements `squall list`.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anstyle::Style;
-use squall_cluster::compose::USUAL;
+use squall_compose::DEFAULT_FILE_NAMES;
 use squall_host::diagnostic::nearest;
 use squall_host::{Diagnostic, Origin};
-use squall_story::file;
+use squall_report::text::TextTable;
+use squall_scenario::file;
 
-use crate::exit::{CommandExit, CommandResult, refused, say, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 
-/// How deep scenarios are looked for.
+/// Maximum directory depth searched.
 const DEPTH_MAX: usize = 8;
 
-/// No scenario is bigger than this; what is bigger is not opened.
+/// Maximum size of a scenario file. Larger files are skipped when searching a directory.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// The scenario files below a folder with what is in them, in the order of their names.
-pub(crate) fn below(folder: &Path) -> Result<Vec<(PathBuf, String)>, Diagnostic> {
+/// Returns the paths and contents of the scenario files under a directory, sorted by name.
+pub(crate) fn find_in(directory: &Path) -> Result<Vec<(PathBuf, String)>, Diagnostic> {
     let mut paths = Vec::new();
-    if let Err(error) = collect(folder, DEPTH_MAX, &mut paths) {
-        let origin = Origin::new(folder.display().to_string(), 0);
-        return Err(Diagnostic::at(origin, format!("cannot be listed: {error}")));
+    if let Err(error) = collect(directory, DEPTH_MAX, &mut paths) {
+        let origin = Origin::new(directory.display().to_string(), 0);
+        return Err(Diagnostic::at(origin, format!("cannot list the directory: {error}")));
     }
-    // What is not text is not a scenario.
+    // Skip files that are unreadable or not UTF-8.
     let read = |path: PathBuf| std::fs::read_to_string(&path).ok().map(|text| (path, text));
     let files = paths.into_iter().filter_map(read);
     Ok(files.filter(|(_, text)| file::is_scenario(text)).collect())
 }
 
-/// The file that a command plays: this one, or that of a folder. That is its only scenario, or else its Compose file.
+/// The file that a FILE argument selects.
+#[derive(Clone, Debug)]
+pub(crate) struct ResolvedFile {
+    pub(crate) path: PathBuf,
+    /// A note that names the file, if the argument was a directory.
+    pub(crate) note: Option<String>,
+}
+
+/// Like [`resolve`], but prints the note.
 pub(crate) fn file(named: &str) -> Result<PathBuf, String> {
+    let ResolvedFile { path, note } = resolve(named)?;
+    note.into_iter().for_each(print_stderr);
+    Ok(path)
+}
+
+/// Resolves a FILE argument. A directory resolves to its only scenario, or to its Compose file if
+/// it has no scenario.
+pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
     let named = PathBuf::from(named);
     if !named.exists()
-        && let Some(near) = beside(&named)
+        && let Some(near) = similar_file(&named)
     {
         return Err(format!("there is no such file; did you mean `{}`?", near.display()));
     }
     if !named.is_dir() {
-        return Ok(named);
+        return Ok(ResolvedFile { path: named, note: None });
     }
     let mut paths = Vec::new();
     collect(&named, 0, &mut paths).map_err(|error| error.to_string())?;
     let is_scenario =
         |path: &&PathBuf| std::fs::read_to_string(path).is_ok_and(|text| file::is_scenario(&text));
     let scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
-    let compose = || USUAL.iter().map(|name| named.join(name)).find(|path| path.is_file());
+    let compose =
+        || DEFAULT_FILE_NAMES.iter().map(|name| named.join(name)).find(|path| path.is_file());
     let found = match &scenarios[..] {
         [one] => PathBuf::clone(one),
-        [] => compose().ok_or("this folder has no Compose file and no scenario")?,
+        [] => compose().ok_or("this directory has no Compose file and no scenario")?,
         several => {
             let names = several.iter().filter_map(|path| path.file_name());
             let names: Vec<_> = names.map(|name| name.to_string_lossy()).collect();
@@ -59,16 +77,16 @@ pub(crate) fn file(named: &str) -> Result<PathBuf, String> {
     };
     let other = compose().filter(|other| *other != found);
     let other =
-        other.map(|other| format!("; name {} to have each service killed", other.display()));
-    say(format_args!("note: this is {}{}", found.display(), other.unwrap_or_default()));
-    Ok(found)
+        other.map(|other| format!("; pass {} to kill each service in turn", other.display()));
+    let note = format!("note: using {}{}", found.display(), other.unwrap_or_default());
+    Ok(ResolvedFile { path: found, note: Some(note) })
 }
 
-/// The file in the same folder whose name is nearest to that of one that is not there.
-fn beside(missing: &Path) -> Option<PathBuf> {
-    let folder =
-        missing.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
-    let names = std::fs::read_dir(folder).ok()?.flatten();
+/// Returns the file in the same directory whose name is most similar to the missing one.
+fn similar_file(missing: &Path) -> Option<PathBuf> {
+    let directory =
+        missing.parent().filter(|directory| *directory != Path::new("")).unwrap_or(Path::new("."));
+    let names = std::fs::read_dir(directory).ok()?.flatten();
     let mut names: Vec<String> =
         names.map(|file| file.file_name().to_string_lossy().into()).collect();
     names.sort();
@@ -76,10 +94,10 @@ fn beside(missing: &Path) -> Option<PathBuf> {
     Some(missing.with_file_name(near))
 }
 
-/// All YAML files below a folder, in the order of their names; hidden ones and links to folders
-/// are left out.
-fn collect(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<()> {
-    let mut entries: Vec<_> = std::fs::read_dir(folder)?.collect::<io::Result<_>>()?;
+/// Collects the YAML files under a directory, sorted by name. Skips hidden entries and symlinks to
+/// directories.
+fn collect(directory: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<()> {
+    let mut entries: Vec<_> = std::fs::read_dir(directory)?.collect::<io::Result<_>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     for entry in entries {
         let (name, path) = (entry.file_name(), entry.path());
@@ -88,7 +106,7 @@ fn collect(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<(
         }
         let kind = entry.file_type()?;
         if kind.is_dir() && depth > 0 {
-            // A folder that may not be read holds nothing that could be run.
+            // Skip unreadable subdirectories.
             drop(collect(&path, depth - 1, into));
         } else if path.extension().is_some_and(|e| e == "yaml" || e == "yml")
             && std::fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= BYTES_MAX)
@@ -99,46 +117,42 @@ fn collect(folder: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<(
     Ok(())
 }
 
-/// Does what `squall list` is asked for.
-pub(crate) fn list(folder: &Path) -> CommandResult {
-    let help = "name the folder of your scenarios: `squall list DIR`";
-    let files = below(folder).map_err(|error| refused(error.help(help)))?;
+/// Runs `squall list`.
+pub(crate) fn list(directory: &Path) -> CommandResult {
+    let help = "name the directory of your scenarios: `squall list DIR`";
+    let files = find_in(directory).map_err(|error| reject_input(error.help(help)))?;
     let mut exit = CommandExit::Passed;
     let mut rows = Vec::new();
     for (path, text) in files {
         let shown: Arc<str> = path.display().to_string().into();
         match file::title(&shown, &text) {
             Ok(title) => {
-                let mut line = first_sentence(&title.about.unwrap_or_default()).to_owned();
+                let mut line = first_sentence(&title.description.unwrap_or_default()).to_owned();
                 if !title.variants.is_empty() {
                     line += &format!(" [{}]", title.variants.join(", "));
                 }
                 rows.push([title.name, shown.to_string(), line]);
             }
-            Err(problems) => exit = refused(problems),
+            Err(problems) => exit = reject_input(problems),
         }
     }
-    written(print(&rows))?;
+    check_stdout(print(&rows))?;
     Ok(exit)
 }
 
-/// Names, files, and what they are about.
+/// Prints each scenario's name, path and description.
 fn print(rows: &[[String; 3]]) -> io::Result<()> {
     const STRONG: Style = Style::new().bold();
-    let width = |column: usize| {
-        let widths = rows.iter().map(|row| row[column].chars().count());
-        widths.max().unwrap_or(0)
-    };
-    let (name_width, path_width) = (width(0), width(1));
-    let mut out = anstream::stdout().lock();
+    let mut table = TextTable::new().unindented().separated_by("  ");
     for [name, path, about] in rows {
-        let line = format!("{STRONG}{name:name_width$}{STRONG:#}  {path:path_width$}  {about}");
-        writeln!(out, "{}", line.trim_end())?;
+        table.row(Style::new(), [&format!("{STRONG}{name}{STRONG:#}"), path, about]);
     }
+    let mut out = anstream::stdout().lock();
+    table.write(&mut out)?;
     out.flush()
 }
 
-/// One line for each scenario is enough.
+/// Returns the first sentence of a description, limited to its first line.
 fn first_sentence(about: &str) -> &str {
     let line = about.lines().next().unwrap_or_default();
     line.find(". ").map_or(line, |end| &line[..=end])

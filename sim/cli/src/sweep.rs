@@ -1,15 +1,16 @@
-//! `squall sweep`: scenarios by seeds, each run in a process of its own, and what came of them.
+//! `squall sweep`: runs scenarios with many seeds, each run in its own process, and reports the
+//! results.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`args`] | what can be asked for |
-//! | `progress` | how far it is |
-//! | `page` | what failed, for a browser |
-//! | `print` | results for programs and for people |
-//! | `interrupt` | Ctrl-C |
-//! | `merge` | `squall merge`: the outputs of several machines |
+//! | [`args`] | command-line arguments |
+//! | `progress` | progress output |
+//! | `page` | the HTML report |
+//! | `print` | text and JSON output |
+//! | `interrupt` | signal handling |
+//! | `merge` | `squall merge`: combines the outputs of shards |
 //!
-//! Deliberately absent: how processes are made and watched (`squall_explore::isolated`).
+//! Out of scope: managing the child processes (`squall_explore::isolated`).
 
 pub(crate) mod args;
 pub(crate) mod interrupt;
@@ -27,35 +28,38 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::isolated::ChildLimits;
 use squall_explore::sweep::{
-    self, FailureAllowance, PlayedRun, SweepGrid, SweepOutcome, SweepSettings, SweepSummary,
+    self, ChildRunResult, FailureAllowance, SweepGrid, SweepOutcome, SweepSettings, SweepSummary,
     SweepTally, SweepUpdate, SweepVerdict,
 };
 use squall_host::Diagnostics;
-use squall_record::Player;
-use squall_story::file::{SystemBeginning, SystemManifests};
-use squall_story::{ProgramRegistry, ScenarioPlan, file};
+use squall_record::Implementation;
+use squall_scenario::file::{StartMode, SystemManifests};
+use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
-use crate::exit::{CommandExit, CommandResult, bad_input, broken, refused, say, unless_closed};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
+    simulator_error,
+};
 use crate::files::FileMark;
-use crate::options::{Chance, Format};
-use crate::{each, explore, files, scenarios, shrink};
+use crate::options::{Format, RunSelection};
+use crate::{explore, files, parallel, scenarios, shrink};
 use args::SweepArgs;
 use interrupt::InterruptSignal;
 use progress::SweepProgress;
 
 pub(crate) use merge::merge;
 
-/// The most runs that did not pass that are told as they come; all are in the summary.
-const TOLD_MAX: u64 = 20;
+/// Maximum number of non-passing runs printed as they arrive. The summary counts all of them.
+const PRINTED_MAX: u64 = 20;
 
-/// Does what `squall sweep` is asked for.
+/// Runs `squall sweep`.
 pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(page) = &args.html {
         files::check(page, FileMark(squall_report::page::MARK))?;
     }
     let scenarios = open(args, programs)?;
-    // Written line by line, so that what is there survives a sweep that does not end.
+    // Write results line by line, so that they survive if the sweep is killed.
     let create = |path: &PathBuf| {
         files::check(path, files::RESULTS)?;
         File::create(path).map_err(|error| {
@@ -67,32 +71,32 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
     let seeds = args.seeds.range();
     if args.seeds.count() == 1 && *seeds.end() > 1 {
         let seed = seeds.end();
-        say(format_args!(
-            "note: only seed {seed} is played; `--seeds 0..{seed}` plays {seed} seeds"
+        print_stderr(format_args!(
+            "note: running only seed {seed}; use `--seeds 0..{seed}` for {seed} seeds"
         ));
     }
-    play_all(args, &scenarios, output, programs).map_err(broken)
+    run_all(args, &scenarios, output, programs).map_err(simulator_error)
 }
 
-/// A scenario that can be played, and its file as it was named.
+/// A planned scenario and its path as given on the command line.
 struct Scenario {
     file: String,
     plan: ScenarioPlan,
 }
 
 impl Scenario {
-    /// Plays it with a seed, in a process that is used for nothing else.
-    fn play(&self, seed: u64, explore: bool, programs: &ProgramRegistry) -> PlayedRun {
+    /// Runs the scenario with one seed. Must be called in a dedicated child process.
+    fn run(&self, seed: u64, explore: bool, programs: &ProgramRegistry) -> ChildRunResult {
         match self.plan(seed, explore, programs) {
-            Ok(plan) => explore::play(&plan, seed).map(|record| record.summary).into(),
-            Err(diagnostics) => PlayedRun::Broken {
-                what: "the faults that were drawn cannot be planned".to_owned(),
+            Ok(plan) => explore::simulate(&plan, seed).map(|record| record.summary).into(),
+            Err(diagnostics) => ChildRunResult::SimulatorError {
+                what: "cannot plan the generated faults".to_owned(),
                 text: diagnostics.to_string(),
             },
         }
     }
 
-    /// Its plan, with the faults that the seed draws when it explores.
+    /// Returns the plan, with faults generated from the seed if `explore` is set.
     fn plan(
         &self,
         seed: u64,
@@ -100,26 +104,27 @@ impl Scenario {
         programs: &ProgramRegistry,
     ) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
         if explore {
-            explore::drawn(&self.plan, Path::new(&self.file), seed, programs).map(Cow::Owned)
+            explore::with_generated_faults(&self.plan, Path::new(&self.file), seed, programs)
+                .map(Cow::Owned)
         } else {
             Ok(Cow::Borrowed(&self.plan))
         }
     }
 }
 
-/// Reads all scenarios, and complains of all that is wrong with them.
+/// Opens all scenarios and prints all their errors.
 fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, CommandExit> {
-    // Files, and whether they were named: what is found in a folder may be left out.
+    // Each file, and whether it was named explicitly. Files found in a directory may be skipped.
     let mut files: Vec<(PathBuf, bool)> = Vec::new();
     for path in &args.paths {
         if !path.is_dir() {
             files.push((path.clone(), true));
             continue;
         }
-        let found = scenarios::below(path).map_err(refused)?;
+        let found = scenarios::find_in(path).map_err(reject_input)?;
         if found.is_empty() {
             return Err(bad_input(format_args!(
-                "{}: no scenario in this folder or below\n    help: `squall list DIR` shows what is found",
+                "{}: no scenario in this directory or below\n    help: `squall list DIR` shows what is found",
                 path.display()
             )));
         }
@@ -137,28 +142,28 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         let plan = match ScenarioPlan::open_as(&path, args.variant.as_deref(), programs) {
             Ok(plan) => plan,
             Err(problems) => {
-                refused(problems);
+                reject_input(problems);
                 is_good = false;
                 continue;
             }
         };
-        if let Some(why) = why_not(args, &plan, is_named) {
-            let word = if is_named { "error" } else { "left out" };
-            say(format_args!("{word}: {file}: {why}"));
+        if let Some(why) = exclusion_reason(args, &plan, is_named) {
+            let word = if is_named { "error" } else { "skipped" };
+            print_stderr(format_args!("{word}: {file}: {why}"));
             is_good &= !is_named;
             continue;
         }
         for warning in &plan.outline.warnings {
-            // Scenarios share their Compose file.
+            // Scenarios often share a Compose file, so print each warning once.
             if !warned.contains(warning) {
-                say(format_args!("warning: {warning}"));
+                print_stderr(format_args!("warning: {warning}"));
                 warned.push(warning.clone());
             }
         }
-        if begins_anew(&plan) {
-            say(format_args!(
-                "note: each run starts the real programs of {file} for the first time. With `begin: warm` in its `system`, \
-                 that is done once, and runs take less time"
+        if has_cold_start(&plan) {
+            print_stderr(format_args!(
+                "note: every run of {file} starts its guests from scratch. Set `start: warm` under `system` to do \
+                 that once and speed up the runs"
             ));
         }
         scenarios.push(Scenario { file, plan });
@@ -170,57 +175,59 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
     }
 }
 
-/// Whether its runs begin with a first start of real programs, which is much the same each time.
-fn begins_anew(plan: &ScenarioPlan) -> bool {
+/// Returns true if every run starts its guests from scratch, which `start: warm` would avoid.
+fn has_cold_start(plan: &ScenarioPlan) -> bool {
     let system = &plan.scenario.system;
-    let mut players = plan.outline.cast.iter().map(|played| played.by);
-    system.begin == SystemBeginning::Cold
+    let mut implementations =
+        plan.outline.containers.iter().map(|resolved| resolved.implementation);
+    system.start == StartMode::Cold
         && matches!(system.manifests, SystemManifests::Compose(_))
-        && players.any(|by| matches!(by, Player::Image | Player::RealProgram))
+        && implementations
+            .any(|by| matches!(by, Implementation::Image | Implementation::RealProgram))
 }
 
-/// Whether a file has the variant that is asked for, if one is.
+/// Returns true if the file has the requested variant, or if no variant was requested.
 fn has_variant(args: &SweepArgs, path: &Path, text: &str) -> bool {
     args.variant.as_ref().is_none_or(|wanted| {
-        // What cannot be read is told when it is opened.
+        // A file that cannot be parsed counts as not having the variant.
         let title = file::title(&path.display().to_string().into(), text);
         title.is_ok_and(|title| title.variants.contains(wanted))
     })
 }
 
-/// Why a scenario is not for this sweep.
-fn why_not(args: &SweepArgs, plan: &ScenarioPlan, is_named: bool) -> Option<&'static str> {
+/// Returns the reason to exclude a scenario from this sweep, if any.
+fn exclusion_reason(args: &SweepArgs, plan: &ScenarioPlan, is_named: bool) -> Option<&'static str> {
     if args.explore && !explore::has_budget(plan) {
-        return Some("no phase has an `explore`, so there is nothing to draw");
+        return Some("no phase has an `explore`, so there are no faults to generate");
     }
     let keeps_failure = plan.scenario.verdict != squall_record::Verdict::Passed;
     (keeps_failure && !is_named)
-        .then_some("it keeps a failure of one seed; `squall run` replays it")
+        .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
 
-fn play_all(
+fn run_all(
     args: &SweepArgs,
     scenarios: &[Scenario],
     output: Option<File>,
     programs: &ProgramRegistry,
 ) -> Result<CommandExit, Box<dyn std::error::Error>> {
     let settings = SweepSettings {
-        jobs: each::jobs(args.jobs),
-        limits: ChildLimits { real_time: args.run_time, memory_bytes: args.run_memory << 20 },
-        time: args.time,
+        jobs: parallel::jobs(args.jobs),
+        limits: ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 },
+        time: args.max_time,
         until_failure: args.until_failure,
     };
     let grid = SweepGrid { scenarios: u32::try_from(scenarios.len())?, seeds: args.seeds };
-    let range = args.shard.of(&grid);
+    let range = args.shard.run_range(&grid);
     let planned = u64::try_from(range.end - range.start).unwrap_or(u64::MAX);
     let interrupt = InterruptSignal::new()?;
     let files = scenarios.iter().map(|scenario| &scenario.file);
     let labels = files.map(|file| sweep::label(file, args.variant.as_deref()));
-    let mut teller = Teller {
+    let mut teller = Reporter {
         args,
         output,
         tally: SweepTally::new(labels),
-        progress: SweepProgress::new(planned, args.time),
+        progress: SweepProgress::new(planned, args.max_time),
         not_passed: Vec::new(),
         error: None,
     };
@@ -229,17 +236,18 @@ fn play_all(
         range,
         &settings,
         Some(interrupt.as_fd()),
-        |item| scenarios[item.scenario].play(item.seed, args.explore, programs),
+        |item| scenarios[item.scenario].run(item.seed, args.explore, programs),
         |update| match update {
             SweepUpdate::Outcome(item, ended, wall) => {
                 let Scenario { file, plan } = &scenarios[item.scenario];
                 let mut outcome =
-                    SweepOutcome::of(&plan.scenario.name, file, item.seed, ended, wall);
+                    SweepOutcome::new(&plan.scenario.name, file, item.seed, ended, wall);
                 outcome.variant.clone_from(&args.variant);
                 outcome.explored = args.explore;
-                let known = plan.scenario.may_fail.as_ref();
-                outcome.may_fail = known.and_then(|known| FailureAllowance::of(known, ended));
-                teller.tell(&outcome)
+                let known = plan.scenario.allow_failure.as_ref();
+                outcome.allow_failure =
+                    known.and_then(|known| FailureAllowance::for_run(known, ended));
+                teller.report(&outcome)
             }
             SweepUpdate::Tick => {
                 teller.progress.show(teller.tally.counts());
@@ -250,7 +258,7 @@ fn play_all(
     teller.end(planned, ended, scenarios, programs)
 }
 
-/// Reduces the first run that showed each failure, beside its file.
+/// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
 fn shrink_all(summary: &SweepSummary, programs: &ProgramRegistry) {
     for failure in &summary.failures {
         let file = PathBuf::from(&failure.file);
@@ -258,26 +266,32 @@ fn shrink_all(summary: &SweepSummary, programs: &ProgramRegistry) {
         let name = explore::file_stem(&failure.scenario, failure.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
-        let chance = Chance::new(&failure.variant, seed, failure.explored);
-        let args = ShrinkArgs { file, chance, output, budget: SHRINK_RUNS, time: SHRINK_TIME };
-        say(format_args!("shrinking: {}", failure.name));
-        let _ = shrink::shrink(&args, programs); // it says what came of it
+        let chance = RunSelection::new(&failure.variant, seed, failure.explored);
+        let args = ShrinkArgs {
+            file,
+            selection: chance,
+            output,
+            max_runs: SHRINK_RUNS,
+            max_time: SHRINK_TIME,
+        };
+        print_stderr(format_args!("shrinking: {}", failure.name));
+        let _ = shrink::shrink(&args, programs); // prints its own result
     }
 }
 
-/// Passes results on as they come.
-struct Teller<'a> {
+/// Aggregates and prints outcomes as they arrive.
+struct Reporter<'a> {
     args: &'a SweepArgs,
     output: Option<File>,
     tally: SweepTally,
     progress: SweepProgress,
-    /// For the page.
+    /// The outcomes that did not pass, for the HTML report.
     not_passed: Vec<SweepOutcome>,
     error: Option<io::Error>,
 }
 
-impl Teller<'_> {
-    fn tell(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
+impl Reporter<'_> {
+    fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
         self.tally.add(outcome);
         if self.args.html.is_some() && outcome.verdict != SweepVerdict::Passed {
             self.not_passed.push(outcome.clone());
@@ -285,11 +299,11 @@ impl Teller<'_> {
         let counts = *self.tally.counts();
         let is_shown = self.args.format == Format::Text
             && outcome.verdict != SweepVerdict::Passed
-            && counts.runs - counts.passed <= TOLD_MAX;
+            && counts.runs - counts.passed <= PRINTED_MAX;
         let result = self.line(&print::line(outcome)).and_then(|()| {
             if is_shown {
                 let out = &mut anstream::stdout().lock();
-                self.progress.aside(|| print::not_passed(out, outcome))
+                self.progress.suspend(|| print::not_passed(out, outcome))
             } else {
                 Ok(())
             }
@@ -298,21 +312,21 @@ impl Teller<'_> {
         match result {
             Ok(()) => ControlFlow::Continue(()),
             Err(error) => {
-                // Nobody reads any more, or nothing more can be kept.
+                // Stop the sweep, because its output is closed or cannot be written.
                 self.error = Some(error);
                 ControlFlow::Break(())
             }
         }
     }
 
-    /// Writes a line of JSON to wherever it is wanted.
+    /// Writes a line of JSON to `--output`, and to stdout with `--format json`.
     fn line(&mut self, line: &str) -> io::Result<()> {
         if let Some(file) = &mut self.output {
             file.write_all(line.as_bytes())?;
         }
         if self.args.format == Format::Json {
             let mut out = io::stdout().lock();
-            self.progress.aside(|| out.write_all(line.as_bytes()).and_then(|()| out.flush()))?;
+            self.progress.suspend(|| out.write_all(line.as_bytes()).and_then(|()| out.flush()))?;
         }
         Ok(())
     }
@@ -334,7 +348,7 @@ impl Teller<'_> {
             None => self.line(&print::summary_line(&summary)),
         };
         match result {
-            // A reader that has seen enough (`squall … | head`).
+            // The reader closed the pipe, as in `squall … | head`.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
                 return Ok(print::exit(&summary));
             }
@@ -343,9 +357,9 @@ impl Teller<'_> {
         if self.args.format == Format::Text {
             let out = &mut anstream::stdout().lock();
             let summary_is_out = print::summary(out, &summary, Some(wall));
-            unless_closed(
+            ignore_broken_pipe(
                 summary_is_out
-                    .and_then(|()| print::distributions(out, &summary, &self.args.figure)),
+                    .and_then(|()| print::distributions(out, &summary, &self.args.metric)),
             )?;
         }
         if let Some(page) = &self.args.html {

@@ -1,19 +1,19 @@
-//! `squall watch`: a run as a dashboard, played at any speed, forwards and backwards.
+//! `squall watch`: replays a run in a terminal dashboard, with variable speed and seeking.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`args`] | what can be asked for |
-//! | [`player`] | the instant that is shown, and the keys that move it |
-//! | [`screen`] | the terminal: taken, drawn on, and given back on every way out |
-//! | [`draw`] | a frame on a buffer |
-//! | [`plain`] | the same as text, where there is no terminal |
+//! | [`args`] | command-line arguments |
+//! | [`playback`] | the playback position and key handling |
+//! | [`screen`] | terminal setup, event loop and restoration |
+//! | [`render`] | renders a frame to a buffer |
+//! | [`plain`] | text output when stdout is not a terminal |
 //!
-//! What can be seen is `squall_report::watch`; nothing here knows a run from its record.
+//! All displayed data comes from `squall_report::watch`.
 
 pub(crate) mod args;
-mod draw;
 mod plain;
-mod player;
+mod playback;
+mod render;
 mod screen;
 
 use std::io::{IsTerminal, stdout};
@@ -24,54 +24,60 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use squall_record::{PhaseView, RunRecord};
 use squall_report::watch::Watch;
-use squall_stage::{ProgressListener, RunError, RunOptions};
-use squall_story::ProgramRegistry;
+use squall_runner::{ProgressListener, RunError, RunOptions};
+use squall_scenario::ProgramRegistry;
 
-use crate::exit::{CommandExit, CommandResult, broken, say, unable, written};
-use crate::options::Chance;
+use crate::exit::{
+    CommandExit, CommandResult, check_stdout, print_stderr, setup_error, simulator_error,
+};
+use crate::options::RunSelection;
 use crate::sweep::progress::bar;
 use crate::watch::args::WatchArgs;
-use crate::watch::player::ReplayPlayer;
+use crate::watch::playback::Playback;
 use crate::{explore, record};
 
-/// Does what `squall watch` is asked for; ends with the verdict of the run.
+/// Runs `squall watch`. The exit status is the run's verdict.
 pub(crate) fn watch(args: &WatchArgs, programs: &ProgramRegistry) -> CommandResult {
     let record = match (&args.record, &args.file) {
         (Some(file), _) => record::read(file)?,
-        (None, Some(file)) => play(file, &args.chance, programs)?,
-        // The command line asks for one of them.
+        (None, Some(file)) => simulate(file, &args.selection, programs)?,
+        // Unreachable: clap requires one of the two.
         (None, None) => return Err(CommandExit::BadInput),
     };
     let watch = Watch::new(&record);
     if stdout().is_terminal() {
-        screen::show(&watch, ReplayPlayer::new(&watch, args.speed)).map_err(unable)?
+        screen::show(&watch, Playback::new(&watch, args.speed)).map_err(setup_error)?
     } else {
-        written(plain::print(&mut stdout().lock(), &watch))?
+        check_stdout(plain::print(&mut stdout().lock(), &watch))?
     }
     Ok(record.summary.verdict.into())
 }
 
-/// Plays a scenario, to be watched afterwards.
-fn play(
+/// Runs a scenario and returns its record.
+fn simulate(
     file: &Path,
-    chance: &Chance,
+    chance: &RunSelection,
     programs: &ProgramRegistry,
 ) -> Result<RunRecord, CommandExit> {
     let (plan, seed) = explore::open(file, chance, programs)?;
-    // How far the run is, on a terminal; drawn when a phase is over.
+    // A progress bar on terminals, updated after each phase.
     let bar = bar(plan.scenario.phases.len() as u64, "{bar:30} {pos} of {len} phases, {msg}");
-    bar.set_message("the system starts");
+    bar.set_message("starting the system");
     bar.tick();
     let options = RunOptions { seed, trace: None };
-    let record =
-        squall_simulated::run(&plan, squall_node::exec, &options, Arc::new(Bar(bar.clone())));
+    let record = squall_platform_simulated::run(
+        &plan,
+        squall_service::exec,
+        &options,
+        Arc::new(Bar(bar.clone())),
+    );
     bar.finish_and_clear();
     record.map_err(|error| {
-        let is_broken = matches!(error, RunError::Broken { .. });
-        let exit = broken(error);
+        let is_broken = matches!(error, RunError::Simulator { .. });
+        let exit = simulator_error(error);
         if is_broken {
-            let replay = explore::command("run", file, &chance.at(seed));
-            say(format_args!("  replay: {replay}"));
+            let replay = explore::command("run", file, &chance.with_seed(seed));
+            print_stderr(format_args!("  replay: {replay}"));
         }
         exit
     })
@@ -86,7 +92,7 @@ impl ProgressListener for Bar {
     }
 
     fn phase_ended(&self, view: PhaseView<'_>) {
-        let message = format!("\"{}\" is over", view.phase.name);
+        let message = format!("\"{}\" finished", view.phase.name);
         self.0.set_message(message);
         self.0.inc(1);
     }

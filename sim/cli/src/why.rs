@@ -1,37 +1,37 @@
-//! `squall why`: follows one request through the system, back to the fault that hit it.
+//! `squall why`: traces one request through the system, back to the fault that affected it.
 //!
-//! The run is played to know its requests, and again to follow the one that is asked for.
+//! The scenario runs twice: once to select the request, and once to trace it.
 
 use std::io::Write;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use squall_record::{Journey, PhaseView, RunRecord, Summary, Verdict, World};
-use squall_report::journey;
-use squall_story::ProgramRegistry;
+use squall_record::{PhaseView, PlatformKind, RequestTrace, RunRecord, Summary, Verdict};
+use squall_report::request_trace;
+use squall_scenario::ProgramRegistry;
 
-use crate::exit::{CommandExit, CommandResult, broken, say, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::files::FileMark;
-use crate::options::{Chance, Format};
+use crate::options::{Format, RunSelection};
 use crate::{explore, files, scenarios};
 
-/// What `squall why` can be asked for.
+/// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct WhyArgs {
-    /// The scenario file: YAML whose first key is `scenario`
+    /// The scenario file
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     file: PathBuf,
     #[command(flatten)]
-    chance: Chance,
-    /// Which request: its number, counted from 0 in the order of sending, `first-failed` or `slowest` [default: the
-    /// one that an expectation or an invariant blames, else the first that failed or the slowest]
+    selection: RunSelection,
+    /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
+    /// [default: a request involved in a failed check, otherwise the first failed or the slowest]
     #[arg(long, value_name = "WHICH")]
-    request: Option<Which>,
-    /// What is written to standard output
+    request: Option<RequestSelector>,
+    /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// Draw its way into this file: a lane for each host, arrows for messages, crosses for losses
+    /// Write the trace to this file as a space-time diagram
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
 }
@@ -42,115 +42,119 @@ Examples:
   squall why FILE --seed 7 --request 812
   squall why FILE --request slowest --svg why.svg
 
-`squall run` prints the command for the request that shows best what went wrong.
+`squall run` prints this command with the most relevant request after a failure.
 
-Exit status: 0, or 2 when there was no such request";
+Exit status: 0, or 2 if there is no such request";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Which {
+enum RequestSelector {
     Number(usize),
     FirstFailed,
     Slowest,
 }
 
-impl std::str::FromStr for Which {
+impl std::str::FromStr for RequestSelector {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
             "first-failed" => Ok(Self::FirstFailed),
             "slowest" => Ok(Self::Slowest),
-            _ => text.parse().map(Self::Number).map_err(|_| {
-                "write the number of a request, `first-failed` or `slowest`".to_owned()
-            }),
+            _ => text
+                .parse()
+                .map(Self::Number)
+                .map_err(|_| "expected a request number, `first-failed` or `slowest`".to_owned()),
         }
     }
 }
 
-/// Does what `squall why` is asked for.
+/// Runs `squall why`.
 pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(file) = &args.svg {
-        files::check(file, FileMark(journey::MARK))?;
+        files::check(file, FileMark(request_trace::MARK))?;
     }
-    let (plan, seed) = explore::open(&args.file, &args.chance, programs)?;
-    let record = explore::play(&plan, seed).map_err(broken)?;
+    let (plan, seed) = explore::open(&args.file, &args.selection, programs)?;
+    let record = explore::simulate(&plan, seed).map_err(simulator_error)?;
     let request = args.choose(&record)?;
-    let journeys = squall_simulated::follow(&plan, squall_node::exec, &record, [request]);
-    let journeys = journeys.map_err(broken)?;
-    let Some(journey) = journeys.get(&request) else {
-        let sent = record.samples.len();
-        say(format_args!(
+    let request_traces =
+        squall_platform_simulated::trace_requests(&plan, squall_service::exec, &record, [request]);
+    let request_traces = request_traces.map_err(simulator_error)?;
+    let Some(trace) = request_traces.get(&request) else {
+        let sent = record.requests.len();
+        print_stderr(format_args!(
             "error: there is no request {request}: {sent} were sent, and the first is request 0"
         ));
-        return Err(CommandExit::Unknown);
+        return Err(CommandExit::Inconclusive);
     };
     if let Some(file) = &args.svg {
-        files::write(file, |out| out.write_all(journey::svg(journey).as_bytes()))?;
+        files::write(file, |out| out.write_all(request_trace::svg(trace).as_bytes()))?;
     }
-    print(args.format, request, journey)?;
+    print(args.format, request, trace)?;
     Ok(CommandExit::Passed)
 }
 
-/// The request to ask about after a run that failed. What happened on a real stack cannot be played again.
-pub(crate) fn first(record: &RunRecord) -> Option<usize> {
-    let Summary { verdict, world, .. } = record.summary;
-    let can_be_asked = verdict == Verdict::Failed && world == World::Simulation;
+/// Returns the request to suggest after a failed run. Runs on real platforms cannot be replayed, so
+/// they have none.
+pub(crate) fn suggested_request(record: &RunRecord) -> Option<usize> {
+    let Summary { verdict, platform: harness, .. } = record.summary;
+    let can_be_asked = verdict == Verdict::Failed && harness == PlatformKind::Simulation;
     blamed(record).filter(|_| can_be_asked)
 }
 
-/// What a judgement blames, or the first request that failed.
+/// Returns a request involved in a failed check, or else the first failed request.
 fn blamed(record: &RunRecord) -> Option<usize> {
-    let mut broken = record.summary.invariants.iter().filter(|one| one.holds == Some(false));
+    let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
     let by_invariant = || broken.find_map(|one| one.blames.first().copied());
-    in_broken_phase(record).or_else(by_invariant).or_else(|| first_failed(record))
+    in_failed_phase(record).or_else(by_invariant).or_else(|| first_failed(record))
 }
 
-/// Of the first phase that did not go as expected: the first request that failed, or the slowest if none did.
-fn in_broken_phase(record: &RunRecord) -> Option<usize> {
+/// Finds the first phase with a failed expectation, and returns its first failed request, or its
+/// slowest request if none failed.
+fn in_failed_phase(record: &RunRecord) -> Option<usize> {
     let mut phases = record.summary.phases.iter();
     let phase =
-        phases.find(|phase| phase.expectations.iter().any(|one| one.holds == Some(false)))?;
-    let view = PhaseView::cut(phase, &record.samples, &[], &[]);
-    let failed = view.samples.iter().position(|sample| !sample.is_ok());
-    let slowest = || (0..view.samples.len()).max_by_key(|place| view.samples[*place].latency_us);
+        phases.find(|phase| phase.expectations.iter().any(|one| one.passed == Some(false)))?;
+    let view = PhaseView::new(phase, &record.requests, &[], &[]);
+    let failed = view.requests.iter().position(|sample| !sample.is_ok());
+    let slowest = || (0..view.requests.len()).max_by_key(|place| view.requests[*place].latency_us);
     failed.or_else(slowest).map(|place| view.first + place)
 }
 
 fn first_failed(record: &RunRecord) -> Option<usize> {
-    record.samples.iter().position(|sample| !sample.is_ok())
+    record.requests.iter().position(|sample| !sample.is_ok())
 }
 
 impl WhyArgs {
     fn choose(&self, record: &RunRecord) -> Result<usize, CommandExit> {
         let slowest = || {
-            let samples = record.samples.iter().enumerate();
+            let samples = record.requests.iter().enumerate();
             let slowest = samples.max_by_key(|(_, sample)| sample.latency_us);
             slowest.map(|(index, _)| index)
         };
         let (request, none) = match self.request {
-            Some(Which::Number(number)) => (Some(number), ""),
-            Some(Which::FirstFailed) => (first_failed(record), "no request failed"),
-            Some(Which::Slowest) => (slowest(), "no request was sent"),
+            Some(RequestSelector::Number(number)) => (Some(number), ""),
+            Some(RequestSelector::FirstFailed) => (first_failed(record), "no request failed"),
+            Some(RequestSelector::Slowest) => (slowest(), "no request was sent"),
             None => (blamed(record).or_else(slowest), "no request was sent"),
         };
         request.ok_or_else(|| {
-            say(none);
-            CommandExit::Unknown
+            print_stderr(none);
+            CommandExit::Inconclusive
         })
     }
 }
 
-fn print(format: Format, request: usize, journey: &Journey) -> Result<(), CommandExit> {
+fn print(format: Format, request: usize, trace: &RequestTrace) -> Result<(), CommandExit> {
     #[derive(Serialize)]
     struct Numbered<'a> {
         request: usize,
         #[serde(flatten)]
-        journey: &'a Journey,
+        trace: &'a RequestTrace,
     }
     let mut out = std::io::stdout().lock();
-    written(match format {
-        Format::Text => out.write_all(journey::text(journey).as_bytes()),
-        Format::Json => serde_json::to_writer_pretty(&mut out, &Numbered { request, journey })
+    check_stdout(match format {
+        Format::Text => out.write_all(request_trace::text(trace).as_bytes()),
+        Format::Json => serde_json::to_writer_pretty(&mut out, &Numbered { request, trace })
             .map_err(Into::into)
             .and_then(|()| writeln!(out)),
     })

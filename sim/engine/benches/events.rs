@@ -1,11 +1,11 @@
-//! Events a second, with real axum, hyper and tokio-postgres on top; and the same work on turmoil's
-//! own `Sim`.
+//! Benchmarks event throughput with real axum, hyper and tokio-postgres, and runs the same workload
+//! on turmoil's `Sim`.
 //!
 //!     cargo bench -p squall-engine
 //!
-//! The hosts come in threes: a client asks a backend twenty times a second, which opens a connection
-//! to its database for each answer. `items/s` is events a second, its inverse the time for an event.
-//! `idle` has no traffic at all.
+//! Hosts come in groups of three: a client sends 20 requests per second to a backend, which opens a
+//! database connection for each request. `items/s` is events per second. The `idle` benchmarks have
+//! no traffic.
 #![allow(clippy::unwrap_used)]
 
 mod workload;
@@ -20,7 +20,7 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 use squall_fault::cpu::CpuModel;
 use tokio::time::sleep;
-use workload::{LATENCY, PAUSE, Work, ask, on_squall, postgres, query};
+use workload::{LATENCY, PAUSE, Work, on_squall, postgres, query, send_request};
 
 const REQUESTS: u32 = 1_000;
 
@@ -74,7 +74,7 @@ mod on_turmoil {
             sim.client(format!("client{group}"), async move {
                 sleep(Duration::from_millis(u64::from(group))).await;
                 for _ in 0..requests / u32::from(groups) {
-                    ask(TcpStream::connect(&backend).await?).await;
+                    send_request(TcpStream::connect(&backend).await?).await;
                     sleep(PAUSE).await;
                 }
                 sleep(idle).await;
@@ -85,7 +85,7 @@ mod on_turmoil {
     }
 }
 
-/// The same traffic on more hosts.
+/// Runs the same total traffic on an increasing number of hosts.
 #[divan::bench(args = [9, 51, 201], sample_count = 5, sample_size = 1)]
 fn squall(bencher: Bencher, hosts: u16) {
     count_events(bencher, Work::new(hosts, REQUESTS));
@@ -97,8 +97,8 @@ fn count_events(bencher: Bencher, work: Work) {
     bencher.bench_local(|| on_squall::simulate(work));
 }
 
-/// The same with a processor under each server, as containers have it: more events, one at least for
-/// each poll of a task.
+/// Like `squall`, but each server has a CPU model, as containers do. This adds at least one event
+/// per task poll.
 #[divan::bench(args = [9, 51, 201], sample_count = 5, sample_size = 1)]
 fn squall_cpu(bencher: Bencher, hosts: u16) {
     let work = Work {

@@ -1,10 +1,10 @@
-//! What an event costs as the world grows: the same traffic on 9 to 999 hosts; and what a host costs
-//! in memory.
+//! Measures the cost per event for the same traffic on 9 to 999 hosts, and the memory used per
+//! host.
 //!
 //!     cargo bench -p squall-engine --bench scale [-- HOSTS...]
 //!
-//! Each size is run with one and with two loads of requests; the difference is the traffic alone,
-//! without what it takes to make the hosts and to take them down.
+//! Each size runs with N and with 2N requests. The difference excludes the cost of host setup and
+//! teardown.
 #![allow(clippy::unwrap_used)]
 
 mod workload;
@@ -14,14 +14,14 @@ use std::time::{Duration, Instant};
 use workload::on_squall::simulate;
 use workload::{PAUSE, Work};
 
-/// Requests of the first load; the second is twice as many.
+/// Number of requests in the first run. The second run sends twice as many.
 const REQUESTS: u32 = 19_980;
-/// The best of so many runs counts; what else the machine does only adds.
+/// Runs per measurement. The fastest counts, because other load on the machine only adds time.
 const RUNS: u32 = 3;
 
 fn main() {
     let mut first_us = None;
-    println!("hosts  set-up ms  events     us/event  against the first");
+    println!("hosts  set-up ms  events     us/event  relative to first");
     let mut peaks_kib = Vec::new();
     for hosts in sizes() {
         let one = best(hosts, REQUESTS);
@@ -35,17 +35,17 @@ fn main() {
     }
     if let [few, .., many] = peaks_kib.as_slice() {
         let each = (many.1 - few.1) / (many.0 - few.0);
-        println!("memory for each host, with what runs on it: {each} KiB");
+        println!("memory per host, including its process: {each} KiB");
     }
 }
 
-/// As asked for, else from few to many.
+/// Returns the host counts from the command line, or a default list.
 fn sizes() -> Vec<u16> {
     let asked: Vec<u16> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
     if asked.is_empty() { vec![9, 99, 333, 999] } else { asked }
 }
 
-/// The most memory that this process has had.
+/// Returns the peak resident set size of this process, in KiB.
 fn peak_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -58,7 +58,7 @@ fn best(hosts: u16, requests: u32) -> (u64, Duration) {
         .map(|_| {
             let began = Instant::now();
             let events = simulate(Work {
-                // As many requests a second, whoever sends them.
+                // Keep the total request rate independent of the number of clients.
                 pause: PAUSE * u32::from(hosts) / 9,
                 ..Work::new(hosts, requests)
             });

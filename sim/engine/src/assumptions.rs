@@ -11,11 +11,12 @@ use std::time::{Duration, Instant, SystemTime};
 
 use tokio::sync::oneshot;
 
-use crate::boundary;
 use crate::host::{PollLimit, RuntimeStatus, SimulatedProcess};
+use crate::interpose;
 use crate::time::{MS, S};
 
-/// Later assumptions depend on earlier ones, so the first failure identifies the dependency.
+/// The behaviour of third-party crates and the toolchain that the simulator relies on. Each check
+/// may rely on earlier ones, so the first failure identifies the incompatible dependency.
 const ASSUMPTIONS: [Assumption; 8] = [
     Assumption {
         dependency: STD,
@@ -73,7 +74,7 @@ const EPOCH_NS: u64 = 1_000 * S;
 struct Assumption {
     dependency: Dependency,
     text: &'static str,
-    /// Runs on a new simulation thread.
+    /// Returns true if the assumption holds. Called on a new simulation thread.
     holds: fn() -> bool,
 }
 
@@ -131,9 +132,9 @@ fn find_version<'a>(text: &'a str, marker: &str) -> Option<&'a str> {
 fn on_simulation_thread<T: Send + 'static>(work: fn() -> T) -> std::io::Result<Option<T>> {
     let (sender, receiver) = mpsc::sync_channel(1);
     let thread = std::thread::Builder::new().spawn(move || {
-        boundary::enter(SEED, EPOCH_NS);
+        interpose::enter(SEED, EPOCH_NS);
         let value = work();
-        boundary::leave();
+        interpose::leave();
         let _ = sender.send(value); // the receiver may have timed out
     })?;
     let value = receiver.recv_timeout(CHECK_TIMEOUT).ok();
@@ -142,7 +143,7 @@ fn on_simulation_thread<T: Send + 'static>(work: fn() -> T) -> std::io::Result<O
 
 fn clocks_are_virtual() -> bool {
     let start = Instant::now();
-    boundary::set_now_ns(EPOCH_NS + S);
+    interpose::set_now_ns(EPOCH_NS + S);
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok();
     start.elapsed() == Duration::from_secs(1) && wall == Some(Duration::from_nanos(EPOCH_NS + S))
 }
@@ -150,7 +151,7 @@ fn clocks_are_virtual() -> bool {
 fn hash_keys_come_from_the_seed() -> bool {
     let hash = || RandomState::new().hash_one(0);
     let first = hash();
-    boundary::leave(); // a simulation thread cannot spawn threads
+    interpose::leave(); // a simulation thread cannot spawn threads
     on_simulation_thread(hash).is_ok_and(|second| second == Some(first))
 }
 
@@ -164,7 +165,7 @@ fn blocking_calls_are_rejected() -> bool {
     ];
     calls.into_iter().all(|call| {
         call();
-        boundary::take_violation().is_some()
+        interpose::take_violation().is_some()
     })
 }
 
@@ -176,7 +177,7 @@ fn timers_fire_in_virtual_time() -> bool {
     let process = new_process(SEED, false);
     let mut done = spawn(&process, async { tokio::time::sleep(Duration::from_millis(5)).await });
     let timeouts = [0, MS + MS / 2, 5 * MS].map(|elapsed_ns| {
-        boundary::set_now_ns(EPOCH_NS + elapsed_ns);
+        interpose::set_now_ns(EPOCH_NS + elapsed_ns);
         run_until_idle(&process)
     });
     timeouts == [Some(5), Some(4), None] && done.try_recv().is_ok()
@@ -257,12 +258,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_assumptions_hold() {
+    fn assumptions_about_dependency_behaviour_hold() {
         assert_eq!(verify(), Ok(()));
     }
 
     #[test]
-    fn violation_names_the_linked_version_and_a_working_one() {
+    fn incompatible_dependency_error_names_linked_and_supported_versions() {
         let lock = include_str!("../../../Cargo.lock");
         for dependency in [TOKIO, MIO] {
             let Dependency { name, working, .. } = dependency;
@@ -276,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn panicking_check_is_a_violation() {
+    fn panic_in_dependency_check_is_reported_as_incompatibility() {
         let assumption = Assumption { dependency: STD, text: "it works", holds: || panic!() };
         let error = assumption.verify().expect_err("a violation");
         assert!(error.contains("does not work with std 1."), "{error}");

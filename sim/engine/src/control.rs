@@ -1,7 +1,7 @@
-//! What a story does to the world: a handle that any simulated task may hold.
+//! The handle through which simulated tasks control hosts, processes, links and disks.
 //!
-//! Calls return at once; they take effect in order, at the present instant, as soon as the task
-//! that made them has come to rest.
+//! Methods return immediately. Their commands are executed in order, at the current virtual time,
+//! once the calling task has yielded.
 
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
@@ -15,9 +15,9 @@ use squall_host::launch::{BoxError, chain};
 use squall_host::{Host, Mutex, Shutdown};
 use tokio::sync::oneshot;
 
-use crate::boundary;
-use crate::broken::TestbedFailure;
-use crate::engine::{Engine, STORY};
+use crate::engine::{Engine, ROOT_HOST};
+use crate::failure::SimulatorError;
+use crate::interpose;
 use crate::network::LinkTraffic;
 use crate::uses::{AllUses, HostUse};
 use squall_fault::Link;
@@ -25,72 +25,73 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::{CpuLoad, CpuModel};
 use squall_fault::disk::{DiskRule, DiskSpeed};
 
-/// One host of the world; 0 is the story's own.
+/// Identifies a simulated host. Host 0 runs the root task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(pub u32);
 
 #[derive(Clone, Debug, Default)]
 pub struct HostSpec {
-    /// Its name, in traces and for `gethostname`.
+    /// The hostname, used in traces and returned by `gethostname`.
     pub name: String,
-    /// Its addresses; loopback is implied.
+    /// The host's IP addresses, excluding loopback.
     pub addresses: Vec<IpAddr>,
-    /// Whom it asks for names, as in `/etc/resolv.conf`.
+    /// The host's DNS servers, as in `/etc/resolv.conf`.
     pub nameservers: Vec<SocketAddr>,
-    /// Domains that are tried behind a name that is not known as it is (`search` in resolv.conf(5)).
+    /// Domains appended to a name that does not resolve as given (`search` in resolv.conf(5)).
     pub search: Vec<String>,
     /// A name with fewer dots is tried with `search` first (`ndots` in resolv.conf(5)).
     pub ndots: u8,
-    /// Its processor; `None` for one that takes no time.
+    /// The host's CPU model. With `None`, computation takes no virtual time.
     pub cpu: Option<CpuModel>,
-    /// Its disk; `None` for one that takes no time.
+    /// The host's disk speed. With `None`, disk operations take no virtual time.
     pub disk: Option<DiskSpeed>,
-    /// The host whose disk it takes over, and the folders of it that it keeps. The other's is empty
-    /// from then on.
+    /// Another host whose disk this host takes over, and the directories to retain. The other
+    /// host's disk becomes empty.
     pub disk_of: Option<(HostId, Vec<String>)>,
 }
 
-/// What a host without a network of its own is made with.
+/// Configuration of a host that shares another host's network namespace.
 #[derive(Clone, Debug, Default)]
 pub struct JoinSpec {
     pub name: String,
-    /// Its processor; `None` for one that takes no time.
+    /// The host's CPU model. With `None`, computation takes no virtual time.
     pub cpu: Option<CpuModel>,
-    /// Its disk; `None` for one that takes no time.
+    /// The host's disk speed. With `None`, disk operations take no virtual time.
     pub disk: Option<DiskSpeed>,
 }
 
-/// A folder of a host that leads to a volume.
+/// A volume mounted on a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostMount {
-    /// The folder, as an absolute path.
-    pub folder: String,
-    /// The volume's name. It is made when the first host mounts it, and is there until the run ends,
-    /// whatever happens to hosts: its server always has power.
+    /// The mount point, as an absolute path.
+    pub directory: String,
+    /// The volume's name. A volume is created by its first mount and exists until the run ends.
+    /// Power loss on a host does not affect it.
     pub volume: String,
-    /// The folder of the volume that is shown; `/` for all of it.
+    /// The directory within the volume to mount; `/` for the whole volume.
     pub inside: String,
-    /// How long it takes from here; `None` for no time. The volume holds what the first one says.
+    /// The volume's speed from this host. With `None`, operations take no virtual time. The first
+    /// mount sets the volume's capacity.
     pub speed: Option<DiskSpeed>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessExit {
-    /// Its main task returned; the text is its error with all causes.
+    /// The process's main task returned. The string is its error, with the chain of causes.
     Returned(Result<(), String>),
-    /// It was killed, or its host lost power.
+    /// The process was killed, or its host lost power.
     Killed,
 }
 
-/// What a story asks for, carried out between events.
+/// A command queued through [`Control`] and executed between events.
 pub(crate) struct Command {
-    /// The host that it is about; the story's for those about the whole world.
+    /// The affected host, or the root task's host if the command is not specific to one.
     pub(crate) host: HostId,
     pub(crate) text: String,
-    pub(crate) carry_out: Box<CarryOut>,
+    pub(crate) execute: Box<CommandFn>,
 }
 
-type CarryOut = dyn FnOnce(&mut Engine) -> Result<(), TestbedFailure> + Send;
+type CommandFn = dyn FnOnce(&mut Engine) -> Result<(), SimulatorError> + Send;
 
 #[derive(Default)]
 struct Queue {
@@ -98,7 +99,7 @@ struct Queue {
     hosts: u32,
 }
 
-/// The handle. Clones act on the same world.
+/// A handle that controls the simulation. Clones refer to the same simulation.
 #[derive(Clone, Default)]
 pub struct Control {
     queue: Arc<Mutex<Queue>>,
@@ -119,24 +120,24 @@ impl Control {
 
     /// Virtual time since the start of the run.
     pub fn now(&self) -> Duration {
-        Duration::from_nanos(boundary::now_ns().saturating_sub(self.start_ns))
+        Duration::from_nanos(interpose::now_ns().saturating_sub(self.start_ns))
     }
 
-    /// A new host: powered, plugged in, without a process.
+    /// Adds a host that is powered on and connected to the network, with no process.
     pub fn add_host(&self, spec: HostSpec) -> HostId {
         let id = self.new_id();
         let text = format!("add host {} {:?}", spec.name, spec.addresses);
-        self.try_to(id, text, move |engine| engine.add_host(id, spec));
+        self.enqueue_fallible(id, text, move |engine| engine.add_host(id, spec));
         id
     }
 
-    /// A host without a network of its own: its processes have the addresses, ports and wires of
-    /// `host`, as the containers of a pod do, and live and die by themselves. Losing power is common
-    /// to both, and so is losing the network (see [`Control::unplug`]).
+    /// Adds a host that shares the addresses, ports and links of `host`, like a container in a pod.
+    /// Its processes start and exit independently. Power loss and network disconnection (see
+    /// [`Control::unplug`]) affect both hosts.
     pub fn join(&self, host: HostId, spec: JoinSpec) -> HostId {
         let id = self.new_id();
         let text = format!("{} joins {}", spec.name, host.0);
-        self.ask(id, text, move |engine| engine.join(id, host, spec));
+        self.enqueue(id, text, move |engine| engine.join(id, host, spec));
         id
     }
 
@@ -146,7 +147,7 @@ impl Control {
         host: HostId,
         main: impl FnOnce(Host, Shutdown) -> BoxFuture<'static, Result<(), BoxError>> + Send + 'static,
     ) {
-        self.try_to(host, "start", move |engine| {
+        self.enqueue_fallible(host, "start", move |engine| {
             let control = engine.control.clone();
             let handle = engine.hosts[host].handle.clone();
             let incarnation = engine.hosts[host].incarnation + 1;
@@ -154,36 +155,36 @@ impl Control {
                 let shutdown = process.shutdown.clone();
                 process.spawn(async move {
                     let result = main(handle, shutdown).await.map_err(|error| chain(&*error));
-                    control.ended(host, incarnation, result);
+                    control.report_exit(host, incarnation, result);
                 });
             })
         });
     }
 
-    /// The main task of a process has returned.
-    fn ended(&self, host: HostId, incarnation: u64, result: Result<(), String>) {
+    /// Records that the main task of a process has returned.
+    fn report_exit(&self, host: HostId, incarnation: u64, result: Result<(), String>) {
         let text = match &result {
             Ok(()) => "process ended".to_owned(),
             Err(error) => format!("process failed: {error}"),
         };
-        self.try_to(host, text, move |engine| {
+        self.enqueue_fallible(host, text, move |engine| {
             if engine.hosts[host].incarnation == incarnation {
-                engine.end(host, &ProcessExit::Returned(result))
+                engine.end_process(host, &ProcessExit::Returned(result))
             } else {
                 Ok(())
             }
         });
     }
 
-    /// Runs something beside a host's process, as `docker exec` does; `None` if the host has no
-    /// process or loses it meanwhile. It ends when nobody waits for it any more.
-    pub fn run_beside<T: Send + 'static>(
+    /// Runs `task` alongside a host's process, like `docker exec`. Resolves to `None` if the host
+    /// has no process or the process exits first. Dropping the returned future cancels the task.
+    pub fn exec<T: Send + 'static>(
         &self,
         host: HostId,
         task: impl FnOnce(Host) -> BoxFuture<'static, T> + Send + 'static,
     ) -> BoxFuture<'static, Option<T>> {
         let (mut sender, receiver) = oneshot::channel();
-        self.ask(host, "run beside", move |engine| {
+        self.enqueue(host, "exec", move |engine| {
             let machine = &engine.hosts[host];
             if let Some(process) = &machine.process {
                 let handle = machine.handle.clone();
@@ -191,184 +192,193 @@ impl Control {
                     let done = tokio::select! {
                         biased;
                         done = task(handle) => done,
-                        () = sender.closed() => return, // whoever asked has stopped waiting
+                        () = sender.closed() => return, // the caller dropped the future
                     };
-                    let _ = sender.send(done); // as above
+                    let _ = sender.send(done); // the caller may have dropped the future
                 });
             }
         });
         Box::pin(async move { receiver.await.ok() })
     }
 
-    /// SIGTERM: asks the process to stop.
+    /// Requests a graceful shutdown of the host's process, like SIGTERM.
     pub fn terminate(&self, host: HostId) {
-        self.ask(host, "terminate", move |engine| {
+        self.enqueue(host, "terminate", move |engine| {
             if let Some(process) = &engine.hosts[host].process {
                 process.trigger.request();
             }
         });
     }
 
-    /// SIGKILL: the process is gone; its kernel closes what it had open, with FIN or RST.
+    /// Kills the host's process, like SIGKILL. The kernel closes its connections with FIN or RST.
     pub fn kill(&self, host: HostId) {
-        self.try_to(host, "kill", move |engine| engine.end(host, &ProcessExit::Killed));
+        self.enqueue_fallible(host, "kill", move |engine| {
+            engine.end_process(host, &ProcessExit::Killed)
+        });
     }
 
-    /// SIGSTOP: the process does nothing; its kernel still answers.
+    /// Suspends the host's process, like SIGSTOP. The kernel still responds to packets.
     pub fn pause(&self, host: HostId) {
-        self.ask(host, "pause", move |engine| engine.set_paused(host, true));
+        self.enqueue(host, "pause", move |engine| engine.set_paused(host, true));
     }
 
     pub fn resume(&self, host: HostId) {
-        self.ask(host, "resume", move |engine| engine.set_paused(host, false));
+        self.enqueue(host, "resume", move |engine| engine.set_paused(host, false));
     }
 
-    /// The machine dies: silence, and what was not synced is lost.
+    /// Cuts the host's power. It stops sending packets and loses unsynced data.
     pub fn power_off(&self, host: HostId) {
-        self.try_to(host, "power off", move |engine| engine.power_off(host));
+        self.enqueue_fallible(host, "power off", move |engine| engine.power_off(host));
     }
 
-    /// The machine is back, without a process and without memory of its connections.
+    /// Restores the host's power. It has no process and no connection state.
     pub fn power_on(&self, host: HostId) {
-        self.ask(host, "power on", move |engine| {
+        self.enqueue(host, "power on", move |engine| {
             engine.hosts[host].is_powered = true;
         });
     }
 
-    /// Takes the network cable out: silence. A host without a process forgets its connections as
-    /// well, as a container's network namespace goes with it.
+    /// Disconnects the host from the network, so its packets are dropped. A host without a process
+    /// also loses its connection state, as a stopped container loses its network namespace.
     pub fn unplug(&self, host: HostId) {
-        self.try_to(host, "unplug", move |engine| engine.unplug(host));
+        self.enqueue_fallible(host, "unplug", move |engine| engine.unplug(host));
     }
 
-    /// Puts the network cable back in.
+    /// Reconnects the host to the network.
     pub fn plug(&self, host: HostId) {
-        self.ask(host, "plug", move |engine| {
+        self.enqueue(host, "plug", move |engine| {
             engine.hosts[host].is_plugged = true;
         });
     }
 
-    /// Makes `from`, as processes on `host` ask for it, lead to one of `to`, drawn for each connection
-    /// and each datagram; with nobody in it, asking is refused. `None` takes the route away.
+    /// Translates the destination address `from` to one of the addresses in `to`, for traffic sent
+    /// by processes on `host`. The address is chosen at random per connection or datagram. An empty
+    /// list refuses the traffic. `None` removes the route.
     pub fn route(&self, host: HostId, from: SocketAddr, to: Option<Vec<SocketAddr>>) {
         let text = match &to {
             Some(to) => format!("route {from} to {to:?}"),
             None => format!("unroute {from}"),
         };
-        self.ask(host, text, move |engine| {
+        self.enqueue(host, text, move |engine| {
             engine.hosts[host].kernel.lock().set_route(from, to);
         });
     }
 
-    /// Sets how packets travel from one host to another, in this direction, from now on. What is
-    /// under way stays as it was sent.
+    /// Configures the one-way link from `from` to `to`. Packets already in flight are not affected.
     pub fn set_link(&self, from: HostId, to: HostId, link: Link) {
         let text = format!("link {} > {} {link:?}", from.0, to.0);
-        self.ask(STORY, text, move |engine| engine.network.set(from, to, link));
+        self.enqueue(ROOT_HOST, text, move |engine| engine.network.set(from, to, link));
     }
 
-    /// How many packets have gone from one host to another while their link was set apart.
-    pub fn met(&self, from: HostId, to: HostId) -> u64 {
+    /// Returns the number of packets sent from `from` to `to` while their link had a non-default
+    /// configuration.
+    pub fn faulted_packets(&self, from: HostId, to: HostId) -> u64 {
         self.traffic.packets(from, to).load(Ordering::Relaxed)
     }
 
-    /// When others last had something to say to a host, or to those that share its network.
-    pub fn used(&self, host: HostId) -> HostUse {
-        self.uses.of(host).last()
+    /// Returns when other hosts last sent traffic to `host`, or to hosts that share its network
+    /// namespace.
+    pub fn last_use(&self, host: HostId) -> HostUse {
+        self.uses.for_host(host).last()
     }
 
-    /// Makes connections that come to `port` of a host from elsewhere lead to another of its ports,
-    /// as iptables' REDIRECT does; `None` ends that. Open connections stay where they are.
+    /// Redirects incoming connections for `port` to the port `to` on the same host, like the
+    /// iptables REDIRECT target. `None` removes the redirect. Open connections are not affected.
     pub fn redirect(&self, host: HostId, port: u16, to: Option<u16>) {
-        self.ask(host, format!("redirect {port} to {to:?}"), move |engine| {
+        self.enqueue(host, format!("redirect {port} to {to:?}"), move |engine| {
             engine.hosts[host].kernel.lock().set_redirect(port, to);
         });
     }
 
-    /// Sets all that works beside a host's process, from its next poll on. On a host without a
-    /// processor there is nothing to share, and nothing happens.
+    /// Replaces the background CPU load on a host, starting with its process's next poll. Has no
+    /// effect on a host without a CPU model.
     pub fn set_stress(&self, host: HostId, stressors: Vec<CpuLoad>) {
-        self.ask(host, format!("stress {stressors:?}"), move |engine| {
+        self.enqueue(host, format!("stress {stressors:?}"), move |engine| {
             if let Some(cpu) = &mut engine.hosts[host].cpu {
                 cpu.set_stress(engine.now_ns, &stressors);
             }
         });
     }
 
-    /// Sets all that is wrong with a host's disk; the first rule that concerns an operation and is
-    /// drawn decides.
+    /// Replaces the host's disk fault rules. For each operation, the first rule that matches and
+    /// fires applies.
     pub fn set_disk(&self, host: HostId, rules: Vec<DiskRule>) {
-        self.ask(host, format!("disk {rules:?}"), move |engine| {
+        self.enqueue(host, format!("disk {rules:?}"), move |engine| {
             engine.hosts[host].disk.set_rules(&rules);
         });
     }
 
-    /// Mounts a volume, over what is there.
+    /// Mounts a volume, hiding any files under the mount point.
     pub fn mount(&self, host: HostId, mount: HostMount) {
-        let HostMount { folder, volume, inside, .. } = &mount;
-        let text = format!("mount {volume}{inside} at {folder}");
-        self.ask(host, text, move |engine| engine.mount(host, mount));
+        let HostMount { directory, volume, inside, .. } = &mount;
+        let text = format!("mount {volume}{inside} at {directory}");
+        self.enqueue(host, text, move |engine| engine.mount(host, mount));
     }
 
-    /// Makes a folder of a host lead to a folder on the disk of a host, its own or another's, over what is
-    /// there: as the containers of a pod share a volume. It loses its power with that disk.
-    pub fn bind(&self, host: HostId, folder: &str, of: HostId, inside: &str) {
-        let text = format!("bind {folder} to {inside} of {}", of.0);
-        let (folder, inside) = (folder.to_owned(), inside.to_owned());
-        self.ask(host, text, move |engine| {
-            engine.bind(host, &folder, of, &inside);
+    /// Bind-mounts the directory `inside` from the disk of the host `of` at `directory` on `host`,
+    /// in the way that a pod's containers share a volume. `of` may equal `host`. Power loss on `of`
+    /// affects the mounted files.
+    pub fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
+        let text = format!("bind {directory} to {inside} of {}", of.0);
+        let (directory, inside) = (directory.to_owned(), inside.to_owned());
+        self.enqueue(host, text, move |engine| {
+            engine.bind(host, &directory, of, &inside);
         });
     }
 
-    /// Empties a host's disk but for these folders and what is in them. Volumes stay as they are.
-    pub fn keep_on_disk(&self, host: HostId, folders: Vec<String>) {
-        self.ask(host, format!("keep on disk {folders:?}"), move |engine| {
-            engine.hosts[host].disk.keep(&folders);
+    /// Deletes everything on a host's disk except `directories` and their contents. Volumes are not
+    /// affected.
+    pub fn retain_on_disk(&self, host: HostId, directories: Vec<String>) {
+        self.enqueue(host, format!("keep on disk {directories:?}"), move |engine| {
+            engine.hosts[host].disk.retain_directories(&directories);
         });
     }
 
-    /// Files that a host's image and mounts bring, by their paths: durable, and as they are where they are already.
-    pub fn bring(&self, host: HostId, files: Vec<(String, Bytes)>) {
-        self.ask(host, format!("bring {} files", files.len()), move |engine| {
-            engine.hosts[host].disk.bring(&files);
+    /// Writes files from a host's image and mounts to its disk, by path. They are durable
+    /// immediately. Existing files are not overwritten.
+    pub fn install_files(&self, host: HostId, files: Vec<(String, Bytes)>) {
+        self.enqueue(host, format!("bring {} files", files.len()), move |engine| {
+            engine.hosts[host].disk.install_files(&files);
         });
     }
 
-    /// Gives a host this address instead of those that it had. Whoever had it before has to be off the wire.
-    pub fn readdress(&self, host: HostId, address: IpAddr) {
+    /// Replaces the host's addresses with `address`. The address's previous owner must be
+    /// disconnected from the network.
+    pub fn set_address(&self, host: HostId, address: IpAddr) {
         let text = format!("has the address {address}");
-        self.try_to(host, text, move |engine| engine.readdress(host, address));
+        self.enqueue_fallible(host, text, move |engine| engine.set_address(host, address));
     }
 
-    /// Sets how a host's clock is wrong from now on: its wall clock jumps, its monotonic clock and its
-    /// timers go on at another rate.
+    /// Sets a host's clock skew: its wall clock jumps, and its monotonic clock and timers continue
+    /// at a different rate.
     pub fn set_clock(&self, host: HostId, skew: ClockSkew) {
-        self.ask(host, format!("clock {skew:?}"), move |engine| {
+        self.enqueue(host, format!("clock {skew:?}"), move |engine| {
             engine.hosts[host].clock.set(engine.now_ns, skew);
-            engine.wake(host, engine.now_ns); // its timers fire at another time now
+            engine.wake(host, engine.now_ns); // the deadlines of its timers have changed
         });
     }
 
     /// Resets every TCP connection between two hosts, at both ends.
     pub fn reset_connections(&self, one: HostId, other: HostId) {
         let text = format!("reset connections {} - {}", one.0, other.0);
-        self.try_to(STORY, text, move |engine| {
-            engine.reset(one, other)?;
-            engine.reset(other, one)
+        self.enqueue_fallible(ROOT_HOST, text, move |engine| {
+            engine.reset_connections(one, other)?;
+            engine.reset_connections(other, one)
         });
     }
 
-    /// How the host's process ends; at once, how it ended last, if it has none now.
+    /// Waits for the host's process to exit. If the host has no process, resolves immediately to
+    /// the previous exit, if there is one.
     pub fn exit(&self, host: HostId) -> BoxFuture<'static, ProcessExit> {
         let (sender, receiver) = oneshot::channel();
-        self.ask(host, "await exit", move |engine| {
+        self.enqueue(host, "await exit", move |engine| {
             let host = &mut engine.hosts[host];
             match (&host.process, &host.last_exit) {
                 (None, Some(exit)) => drop(sender.send(exit.clone())),
                 _ => host.exit_waiters.push(sender),
             }
         });
-        // The engine answers every question before it ends.
+        // The engine notifies every waiter before it shuts down.
         Box::pin(async move { receiver.await.unwrap_or(ProcessExit::Killed) })
     }
 
@@ -378,30 +388,30 @@ impl Control {
         HostId(queue.hosts)
     }
 
-    /// Asks for something that always succeeds.
-    pub(crate) fn ask(
+    /// Queues a command that cannot fail.
+    pub(crate) fn enqueue(
         &self,
         host: HostId,
         text: impl Into<String>,
         act: impl FnOnce(&mut Engine) + Send + 'static,
     ) {
-        self.try_to(host, text, |engine| {
+        self.enqueue_fallible(host, text, |engine| {
             act(engine);
             Ok(())
         });
     }
 
-    /// Asks for something that breaks the run if it cannot be.
-    fn try_to(
+    /// Queues a command whose failure ends the run with a simulator error.
+    fn enqueue_fallible(
         &self,
         host: HostId,
         text: impl Into<String>,
-        act: impl FnOnce(&mut Engine) -> Result<(), TestbedFailure> + Send + 'static,
+        act: impl FnOnce(&mut Engine) -> Result<(), SimulatorError> + Send + 'static,
     ) {
         self.queue.lock().commands.push_back(Command {
             host,
             text: text.into(),
-            carry_out: Box::new(act),
+            execute: Box::new(act),
         });
     }
 

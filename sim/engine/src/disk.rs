@@ -1,26 +1,25 @@
-//! A host's disk and the volumes that it has mounted: the simulated arm of [`squall_host::disk`].
+//! A host's disk and its mounted volumes: the simulated implementation of [`squall_host::disk`].
 //!
-//! A folder can lead to one of another host's disk, as the containers of a pod share a volume: same files, and
-//! a queue of its own.
+//! A directory can be bind-mounted from another host's disk, as the containers of a pod share a
+//! volume. The mount shares the files but has its own queue.
 //!
-//! A volume that several hosts mount is a disk of each of them, with a queue and a speed of its own, whose
-//! files are the others' too ([`SharedFiles`]). They are on a server that always has power, so no loss of power
-//! concerns them.
+//! Each host that mounts a volume has its own queue and speed for it, and all of them share its
+//! files ([`SharedFiles`]). Volumes model storage on a server that never loses power.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `queue` | operations in time, one after the other |
-//! | `file` | one file, in the page cache and on the platter |
-//! | `folder` | all files by name, and the journal of names |
-//! | `fault` | what is wrong with an operation |
+//! | `queue` | the FIFO queue of operations and their timing |
+//! | `file` | one file's cached and durable contents |
+//! | `directory` | the file namespace and its metadata journal |
+//! | `fault` | fault injection for operations |
 //!
-//! Deliberately absent: a cache that makes reads free, operations that run beside each other; a server of volumes that
-//! can be away, and a client's cache. An append to a volume is a file that is opened, written and closed, and NFS writes
-//! back what it has at a close (nfs(5), "Close-to-open cache consistency").
+//! Out of scope: read caching, concurrent operations, volume server outages, and client-side
+//! caching of volumes. An append to a volume models open, write and close, and NFS flushes on close
+//! (nfs(5), "Close-to-open cache consistency").
 
+mod directory;
 mod fault;
 mod file;
-mod folder;
 mod queue;
 
 use std::io;
@@ -30,128 +29,131 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use squall_fault::disk::{DiskOperation, DiskRule, DiskSpeed};
 use squall_host::Mutex;
-use squall_host::disk::{DiskAnnex, DiskDriver, DiskReply, DiskRequest, SharedVolume};
+use squall_host::disk::{DiskDriver, DiskReply, DiskRequest, ExternalStore, SharedVolume};
 use tokio::sync::oneshot;
 
 use crate::errno;
-use folder::{DiskFiles, clean};
+use directory::{DiskFiles, normalize};
 use queue::DiskQueue;
 use squall_fault::SeededRandom;
 
-/// What a disk without a [`DiskSpeed`] holds at most.
+/// Capacity in bytes of a disk without a [`DiskSpeed`].
 const CAPACITY: u64 = 1 << 30;
 
-/// The files of a disk or of a volume, for all who have them.
+/// The files of a disk or volume, shared by all hosts that mount it.
 pub(crate) type SharedFiles = Arc<Mutex<DiskFiles>>;
 
-/// New files; those of a volume belong to no machine.
-pub(crate) fn files(speed: Option<DiskSpeed>, is_volume: bool) -> SharedFiles {
+/// Creates an empty file system. A volume's file system belongs to no host.
+pub(crate) fn new_shared_files(speed: Option<DiskSpeed>, is_volume: bool) -> SharedFiles {
     let capacity = speed.map_or(CAPACITY, |speed| speed.capacity_bytes);
     Arc::new(Mutex::new(DiskFiles::new(capacity, is_volume)))
 }
 
-/// The disks that a host sees, of which each hides a part of those before it: its own, and then what was mounted.
-/// Clones share them.
+/// The disks visible to a host: its own, followed by its mounts. A later mount hides the paths
+/// below its mount point. Clones share the disks.
 #[derive(Clone)]
 pub(crate) struct SimulatedDisk(Arc<Mutex<Vec<DiskQueue>>>);
 
-/// Which disk a clean path leads to.
-fn disk_of(disks: &[DiskQueue], path: &str) -> usize {
-    let found = disks.iter().rposition(|disk| disk.below(path).is_some());
+/// Returns the index of the disk that contains a normalized path.
+fn find_disk(disks: &[DiskQueue], path: &str) -> usize {
+    let found = disks.iter().rposition(|disk| disk.strip_mount_point(path).is_some());
     found.unwrap_or(0)
 }
 
 impl SimulatedDisk {
     pub(crate) fn new(speed: Option<DiskSpeed>, random: SeededRandom) -> Self {
-        let own = DiskQueue::new(speed, random, files(speed, false), None);
+        let own = DiskQueue::new(speed, random, new_shared_files(speed, false), None);
         Self(Arc::new(Mutex::new(vec![own])))
     }
 
-    /// From now on `folder` leads to the folder `inside` of a volume.
+    /// Mounts the directory `inside` of a volume at `directory`.
     pub(crate) fn mount(
         &self,
-        folder: &str,
+        directory: &str,
         share: &SharedFiles,
         inside: &str,
         speed: Option<DiskSpeed>,
         random: SeededRandom,
     ) {
-        let place = (clean(folder), clean(inside));
+        let place = (normalize(directory), normalize(inside));
         let volume = DiskQueue::new(speed, random, share.clone(), Some(place));
         self.0.lock().push(volume);
     }
 
-    /// The files of its own disk, for other folders to lead to, and how long they take.
-    pub(crate) fn own(&self) -> (SharedFiles, Option<DiskSpeed>) {
+    /// Returns the files and speed of the host's own disk, for use in bind mounts.
+    pub(crate) fn own_disk(&self) -> (SharedFiles, Option<DiskSpeed>) {
         let own = &self.0.lock()[0];
         (own.files.clone(), own.speed)
     }
 
     pub(crate) fn set_rules(&self, rules: &[DiskRule]) {
-        self.each(|disk| disk.set_rules(rules.to_vec()));
+        self.for_each_disk(|disk| disk.set_rules(rules.to_vec()));
     }
 
-    /// Has the files of another host's own disk from now on, which has none any more.
+    /// Moves the files of `other`'s own disk to this disk, leaving `other` empty.
     pub(crate) fn take_over(&self, other: &Self) {
-        let theirs = other.own().0;
+        let theirs = other.own_disk().0;
         let empty = DiskFiles::new(theirs.lock().capacity, false);
         let files = std::mem::replace(&mut *theirs.lock(), empty);
-        *self.own().0.lock() = files;
+        *self.own_disk().0.lock() = files;
     }
 
-    /// Keeps these folders of its own disk, with all that is in them, and nothing else. What is mounted stays as it is.
-    pub(crate) fn keep(&self, folders: &[String]) {
-        self.own().0.lock().keep(folders);
+    /// Deletes everything on the host's own disk except `directories` and their contents. Mounts
+    /// are not affected.
+    pub(crate) fn retain_directories(&self, directories: &[String]) {
+        self.own_disk().0.lock().retain_directories(directories);
     }
 
-    /// Makes files that are durable at once, where there is none of their name.
-    pub(crate) fn bring(&self, files: &[(String, Bytes)]) {
+    /// Creates files that are durable immediately. Existing files are not overwritten.
+    pub(crate) fn install_files(&self, files: &[(String, Bytes)]) {
         let disks = self.0.lock();
         for (path, data) in files {
-            let path = clean(path);
-            let disk = &disks[disk_of(&disks, &path)];
-            disk.files.lock().bring(disk.inner(path), data);
+            let path = normalize(path);
+            let disk = &disks[find_disk(&disks, &path)];
+            disk.files.lock().install_file(disk.to_disk_path(path), data);
         }
     }
 
-    /// When to call [`SimulatedDisk::remind`] next, if nobody was told yet; to be asked until there is none.
-    pub(crate) fn take_reminder(&self) -> Option<u64> {
-        self.0.lock().iter_mut().find_map(DiskQueue::take_reminder)
+    /// Returns the next newly required time at which to call [`SimulatedDisk::on_timer`]. Each time
+    /// is returned once; call this until it returns `None`.
+    pub(crate) fn take_timer(&self) -> Option<u64> {
+        self.0.lock().iter_mut().find_map(DiskQueue::take_timer)
     }
 
-    /// Time has come for something to be done.
-    pub(crate) fn remind(&self) {
-        self.each(DiskQueue::remind);
+    /// Completes the operations that are due.
+    pub(crate) fn on_timer(&self) {
+        self.for_each_disk(DiskQueue::on_timer);
     }
 
-    pub(crate) fn abandon(&self) {
-        self.each(DiskQueue::abandon);
+    pub(crate) fn cancel_pending(&self) {
+        self.for_each_disk(DiskQueue::cancel_pending);
     }
 
-    /// The power is gone here, and not where the volumes are. Some of them may be folders of its own disk.
+    /// Simulates power loss on this host. Volumes keep their data, unless they are bind mounts of
+    /// this host's own disk.
     pub(crate) fn lose_power(&self) {
         let mut disks = self.0.lock();
-        disks[1..].iter_mut().for_each(DiskQueue::abandon);
+        disks[1..].iter_mut().for_each(DiskQueue::cancel_pending);
         disks[0].lose_power();
     }
 
-    /// From now on the power stays on.
-    pub(crate) fn rely_on_power(&self) {
+    /// Declares that this disk will not lose power for the rest of the run.
+    pub(crate) fn disable_power_loss(&self) {
         self.0.lock()[0].may_lose_power = false;
     }
 
-    fn each(&self, change: impl FnMut(&mut DiskQueue)) {
+    fn for_each_disk(&self, change: impl FnMut(&mut DiskQueue)) {
         self.0.lock().iter_mut().for_each(change);
     }
 }
 
 impl DiskDriver for SimulatedDisk {
-    fn ask(&self, mut request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
+    fn execute(&self, mut request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
         let mut disks = self.0.lock();
         let mut disk = None;
         for path in paths(&mut request) {
-            *path = clean(path);
-            let found = disk_of(&disks, path);
+            *path = normalize(path);
+            let found = find_disk(&disks, path);
             if *disk.get_or_insert(found) != found {
                 return Box::pin(ready(Err(errno(libc::EXDEV))));
             }
@@ -161,27 +163,31 @@ impl DiskDriver for SimulatedDisk {
         disks[disk.unwrap_or(0)].submit(request, sender);
         Box::pin(async move {
             match receiver.await {
-                // A folder that is absent is empty.
+                // A missing directory lists as empty.
                 Ok(Err(error)) if is_list && error.raw_os_error() == Some(libc::ENOENT) => {
                     Ok(DiskReply::Names(Vec::new()))
                 }
                 Ok(answer) => answer,
-                Err(_) => Err(errno(libc::EIO)), // only a process that is gone is not answered
+                Err(_) => Err(errno(libc::EIO)), // a request is dropped only if its process has exited
             }
         })
     }
 
-    fn volumes(&self, new: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Vec<SharedVolume> {
+    fn volumes(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Vec<SharedVolume> {
         let disks = self.0.lock();
         let volumes = disks.iter().filter_map(|disk| {
-            let (folder, inside) = disk.place.clone()?;
+            let (directory, inside) = disk.place.clone()?;
             let mut files = disk.files.lock();
-            files.is_volume.then(|| SharedVolume { folder, inside, annex: files.annex(new) })
+            files.is_volume.then(|| SharedVolume {
+                directory,
+                subdirectory: inside,
+                store: files.annex(new),
+            })
         });
         volumes.collect()
     }
 
-    fn is_disturbed(&self) -> bool {
+    fn has_fault(&self) -> bool {
         let disks = self.0.lock();
         let mut rules = disks[0].rules.iter();
         rules.any(|rule| rule.operations != [DiskOperation::Sync])
@@ -191,12 +197,12 @@ impl DiskDriver for SimulatedDisk {
         self.0.lock()[0].may_lose_power
     }
 
-    fn annex(&self, new: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Arc<dyn DiskAnnex> {
-        self.own().0.lock().annex(new)
+    fn external_store(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Arc<dyn ExternalStore> {
+        self.own_disk().0.lock().annex(new)
     }
 }
 
-/// The files and folders that a request names.
+/// Returns the paths in a request.
 fn paths(request: &mut DiskRequest) -> impl Iterator<Item = &mut String> {
     let paths = match request {
         DiskRequest::Rename(from, to) => [Some(from), Some(to)],
@@ -206,7 +212,7 @@ fn paths(request: &mut DiskRequest) -> impl Iterator<Item = &mut String> {
         | DiskRequest::Truncate(path, _)
         | DiskRequest::Remove(path)
         | DiskRequest::List(path)
-        | DiskRequest::Pass(_, path, _) => [Some(path), None],
+        | DiskRequest::SimulateAccess(_, path, _) => [Some(path), None],
     };
     paths.into_iter().flatten()
 }

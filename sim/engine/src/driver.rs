@@ -1,4 +1,4 @@
-//! A host's sockets as its services see them: the simulated arm of [`squall_host::net`].
+//! The socket API that a host's services use: the simulated implementation of [`squall_host::net`].
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -18,17 +18,17 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::errno;
 use crate::kernel::{Kernel, SocketId, StackOutput, TcpConnection};
 
-/// resolv.conf(5): `timeout` and `attempts`.
+/// The defaults of `timeout` and `attempts` in resolv.conf(5).
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 const DNS_ATTEMPTS: u32 = 2;
 
-/// One thread simulates, so the lock is never contended.
+/// The simulation is single-threaded, so this lock is never contended.
 pub(crate) type SharedKernel = Arc<Mutex<Kernel>>;
 
 #[derive(Clone)]
 pub(crate) struct SimulatedNet {
     pub(crate) kernel: SharedKernel,
-    /// The host whose process this is, which may not be the one that has the network.
+    /// The host that runs the process. It may differ from the host that owns the network stack.
     pub(crate) owner: u32,
     pub(crate) own_name: Arc<str>,
     pub(crate) nameservers: Arc<[SocketAddr]>,
@@ -38,17 +38,17 @@ pub(crate) struct SimulatedNet {
 
 impl NetDriver for SimulatedNet {
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
-        self.take(address, backlog.max(1))
+        self.bind_listener(address, backlog.max(1))
     }
 
     fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        self.take(address, 0)
+        self.bind_listener(address, 0)
     }
 
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let driver = self.clone();
         Box::pin(async move {
-            let id = driver.call().connect(address)?;
+            let id = driver.lock_kernel().connect(address)?;
             let socket = driver.open(id);
             let connected = |cx: &mut Context<'_>| {
                 socket.poll(|connection, io| connection.poll_connected(cx, io))
@@ -59,7 +59,7 @@ impl NetDriver for SimulatedNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        let (id, local) = self.call().udp(address)?;
+        let (id, local) = self.lock_kernel().udp(address)?;
         let socket = self.open(id);
         Ok(UdpSocket::from_driver(Bound { socket, local }))
     }
@@ -77,20 +77,20 @@ impl NetDriver for SimulatedNet {
         (self.search.to_vec(), self.ndots.max(1))
     }
 
-    fn listed(&self) -> Vec<ListedSocket> {
+    fn tcp_sockets(&self) -> Vec<ListedSocket> {
         self.kernel.lock().listed()
     }
 }
 
 impl SimulatedNet {
-    fn call(&self) -> MutexGuard<'_, Kernel> {
+    fn lock_kernel(&self) -> MutexGuard<'_, Kernel> {
         let mut kernel = self.kernel.lock();
         kernel.caller = self.owner;
         kernel
     }
 
-    fn take(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
-        let (id, local) = self.call().listen(address, backlog)?;
+    fn bind_listener(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
+        let (id, local) = self.lock_kernel().listen(address, backlog)?;
         let socket = self.open(id);
         Ok(TcpListener::from_driver(Bound { socket, local }))
     }
@@ -100,7 +100,8 @@ impl SimulatedNet {
         Socket { kernel, id }
     }
 
-    /// /etc/hosts first, then each name server in turn, as glibc does. Nothing is cached.
+    /// Resolves `name` as glibc does: /etc/hosts first, then each name server in order. Results are
+    /// not cached.
     async fn getaddrinfo(&self, name: &str) -> io::Result<Vec<IpAddr>> {
         if name == "localhost" {
             return Ok(vec![Ipv4Addr::LOCALHOST.into()]);
@@ -124,8 +125,8 @@ impl SimulatedNet {
         Err(io::Error::other(format!("failed to lookup address information for {name}: {why}")))
     }
 
-    /// The names that a name may stand for, in the order in which glibc tries them (resolv.conf(5),
-    /// `search` and `ndots`).
+    /// Returns the names to query for `name`, in glibc's order (resolv.conf(5), `search` and
+    /// `ndots`).
     fn candidates(&self, name: &str) -> Vec<String> {
         let mut candidates: Vec<String> = Vec::new();
         if !name.ends_with('.') {
@@ -138,7 +139,8 @@ impl SimulatedNet {
         candidates
     }
 
-    /// The addresses of a whole name; none when there is no such name, `None` when nobody says.
+    /// Resolves a fully qualified name. Returns an empty list for NXDOMAIN, and `None` if every
+    /// name server fails or times out.
     async fn look_up(&self, name: &str) -> Option<Vec<IpAddr>> {
         let net = Net::new(self.clone());
         for _ in 0..DNS_ATTEMPTS {
@@ -154,7 +156,7 @@ impl SimulatedNet {
     }
 }
 
-/// Closes when it is dropped, be it by the process or with it.
+/// A kernel socket that is closed on drop, including when its process exits.
 struct Socket {
     kernel: SharedKernel,
     id: SocketId,
@@ -167,7 +169,8 @@ impl Drop for Socket {
 }
 
 impl Socket {
-    /// A connection that the machine no longer knows (it lost its power) is reset.
+    /// Runs `f` on the connection. Fails with `ECONNRESET` if the kernel lost the connection in a
+    /// power loss.
     fn with<R>(&self, f: impl FnOnce(&mut TcpConnection, &mut StackOutput) -> R) -> io::Result<R> {
         let result = self.kernel.lock().with_connection(self.id, f);
         result.ok_or_else(|| errno(libc::ECONNRESET))
@@ -241,11 +244,11 @@ impl DriverStream for Socket {
     }
 
     fn peer_addr(&self) -> io::Result<SocketAddr> {
-        self.with(|connection, _| connection.remote_shown())
+        self.with(|connection, _| connection.visible_peer())
     }
 
     fn set_reset_on_drop(&mut self) {
-        // One that is unknown by now has nothing left to reset.
+        // If the connection no longer exists, there is nothing to reset.
         let _ = self.with(|connection, _| connection.reset_on_close = true);
     }
 
@@ -260,7 +263,7 @@ impl DriverStream for Socket {
     }
 }
 
-/// A listener, or a UDP socket.
+/// A TCP listener or a UDP socket, with its local address.
 struct Bound {
     socket: Socket,
     local: SocketAddr,

@@ -1,4 +1,4 @@
-//! One host as the event loop sees it: kernel, disk, process.
+//! The state of one simulated host: its kernel, disk and process.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -13,19 +13,19 @@ use squall_host::{Host, Mutex, Shutdown, Trigger};
 use tokio::runtime::{Builder, RngSeed, Runtime, RuntimeMetrics};
 use tokio::sync::oneshot;
 
-use crate::boundary;
 use crate::clock::HostClock;
 use crate::control::{HostId, HostSpec, JoinSpec, ProcessExit};
-use crate::cpu::HostProcessor;
+use crate::cpu::HostCpu;
 use crate::disk::SimulatedDisk;
 use crate::driver::{SharedKernel, SimulatedNet};
+use crate::interpose;
 use crate::kernel::Kernel;
 use crate::log::{CapturedOutput, SharedLines};
 use crate::uses::UseTimes;
 use squall_fault::SeededRandom;
 
 thread_local! {
-    /// The waker of the `block_on` that drives a runtime now.
+    /// The waker of the `block_on` call that is currently driving a runtime.
     static ROOT: Cell<Option<Waker>> = const { Cell::new(None) };
 }
 
@@ -33,29 +33,29 @@ pub(crate) struct SimulatedHost {
     pub(crate) name: String,
     pub(crate) kernel: SharedKernel,
     net: SimulatedNet,
-    /// The host whose network it has, if not its own.
+    /// The host whose network stack this host shares, if any.
     pub(crate) joined: Option<HostId>,
     /// The hosts that share this host's network stack.
     pub(crate) members: Vec<HostId>,
     pub(crate) disk: SimulatedDisk,
     pub(crate) handle: Host,
     pub(crate) addresses: Vec<IpAddr>,
-    /// `None` for one that takes no time.
-    pub(crate) cpu: Option<HostProcessor>,
+    /// The CPU model. With `None`, computation takes no virtual time.
+    pub(crate) cpu: Option<HostCpu>,
     pub(crate) random: SeededRandom,
     pub(crate) clock: HostClock,
     pub(crate) process: Option<SimulatedProcess>,
-    /// Counts processes, so that news of an old one is known.
+    /// Incremented for each new process, so that events for an earlier process can be ignored.
     pub(crate) incarnation: u64,
     pub(crate) last_exit: Option<ProcessExit>,
     pub(crate) exit_waiters: Vec<oneshot::Sender<ProcessExit>>,
     pub(crate) is_powered: bool,
     pub(crate) is_plugged: bool,
-    /// When the earliest wake-up under way arrives.
+    /// Time of the earliest scheduled wakeup.
     pub(crate) wake_at_ns: Option<u64>,
-    /// When the earliest timer of the kernel under way fires.
+    /// Time of the earliest scheduled kernel timer event.
     pub(crate) timer_at_ns: Option<u64>,
-    /// Tasks that packets have woken since the process last ran.
+    /// Wakers of the tasks that the kernel has made ready since the process last ran.
     pub(crate) wakers: Vec<Waker>,
     pub(crate) uses: Arc<UseTimes>,
 }
@@ -84,7 +84,7 @@ pub(crate) struct SimulatedProcess {
     pub(crate) is_paused: bool,
 }
 
-/// How many tasks a runtime may poll before it comes back.
+/// How many tasks a runtime may poll before it returns to the event loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PollLimit {
     None,
@@ -93,9 +93,9 @@ pub(crate) enum PollLimit {
 }
 
 pub(crate) enum RuntimeStatus {
-    /// Nothing is left to do until the timer, if there is one.
+    /// The runtime is idle until its next timer, if it has one.
     Parked { timer_ms: Option<u64> },
-    /// So many tasks wait to be polled.
+    /// The number of tasks that are ready to be polled.
     Ready(usize),
 }
 
@@ -118,11 +118,11 @@ impl SimulatedHost {
         let HostSpec { name, cpu, disk, .. } = spec;
         Self {
             addresses: spec.addresses,
-            ..Self::on(net, JoinSpec { name, cpu, disk }, random, lines)
+            ..Self::with_net(net, JoinSpec { name, cpu, disk }, random, lines)
         }
     }
 
-    /// A machine without a network of its own: it has that of `host`.
+    /// Creates a host that shares the network stack of `host`.
     pub(crate) fn join(
         id: HostId,
         spec: JoinSpec,
@@ -133,18 +133,23 @@ impl SimulatedHost {
     ) -> Self {
         of.members.push(id);
         let net = SimulatedNet { owner: id.0, ..of.net.clone() };
-        Self { joined: Some(host), ..Self::on(net, spec, random, lines) }
+        Self { joined: Some(host), ..Self::with_net(net, spec, random, lines) }
     }
 
-    fn on(net: SimulatedNet, spec: JoinSpec, mut random: SeededRandom, lines: SharedLines) -> Self {
+    fn with_net(
+        net: SimulatedNet,
+        spec: JoinSpec,
+        mut random: SeededRandom,
+        lines: SharedLines,
+    ) -> Self {
         let disk = SimulatedDisk::new(spec.disk, random.branch());
         let cpu = spec.cpu.filter(|cpu| !cpu.poll.is_zero());
-        let cpu = cpu.map(|cpu| HostProcessor::new(cpu, random.branch()));
+        let cpu = cpu.map(|cpu| HostCpu::new(cpu, random.branch()));
         let output = StandardOutput::new(CapturedOutput(lines));
         let (own_net, own_disk) = (Net::new(net.clone()), Disk::new(disk.clone()));
         let mut handle = Host::new(&spec.name, own_net, own_disk, output);
         if let Some(cpu) = &cpu {
-            handle.cpu = cpu.beside.clone();
+            handle.cpu = cpu.meter.clone();
         }
         Self {
             name: spec.name,
@@ -171,11 +176,11 @@ impl SimulatedHost {
         }
     }
 
-    pub(crate) fn is_on_the_wire(&self) -> bool {
+    pub(crate) fn is_online(&self) -> bool {
         self.is_powered && self.is_plugged
     }
 
-    /// Whether a packet or a timer has woken a task for which no poll is under way yet.
+    /// Returns true if a packet or timer has woken a task that is not yet assigned to a core.
     pub(crate) fn is_woken(&self) -> bool {
         let running = self.cpu.as_ref().map_or(0, |cpu| cpu.running);
         let ready = self.process.as_ref().map_or(0, SimulatedProcess::ready);
@@ -185,14 +190,14 @@ impl SimulatedHost {
     pub(crate) fn set_exit(&mut self, exit: &ProcessExit) {
         self.last_exit = Some(exit.clone());
         for waiter in self.exit_waiters.drain(..) {
-            let _ = waiter.send(exit.clone()); // whoever asked may have gone
+            let _ = waiter.send(exit.clone()); // the receiver may have been dropped
         }
     }
 }
 
 impl SimulatedProcess {
-    /// A runtime with nothing on it yet; `random` decides its choices. One whose polls cost time `is_metered`: it looks
-    /// at its timers and at the network after each.
+    /// Creates an empty runtime seeded with `random`. If `is_metered`, polls cost CPU time, so the
+    /// runtime checks its timers and I/O after each poll.
     pub(crate) fn new(random: u64, is_metered: bool) -> std::io::Result<Self> {
         let mut builder = Builder::new_current_thread();
         if is_metered {
@@ -203,7 +208,7 @@ impl SimulatedProcess {
             .rng_seed(RngSeed::from_bytes(&random.to_le_bytes())) // the branch order of select!
             .on_thread_unpark(|| {
                 if let Some(root) = ROOT.take() {
-                    // So that block_on comes back instead of parking again.
+                    // Makes `block_on` return instead of parking again.
                     root.wake();
                 }
             })
@@ -223,22 +228,22 @@ impl SimulatedProcess {
         self.runtime.spawn(task);
     }
 
-    /// Wakes `wakers`, and polls as many of the tasks that are ready as it may.
+    /// Wakes `wakers` and polls ready tasks, up to the limit `polls`.
     pub(crate) fn run(&self, wakers: &mut Vec<Waker>, polls: PollLimit) -> RuntimeStatus {
-        boundary::arm_park();
+        interpose::arm_park();
         let mut is_first = true;
         self.runtime.block_on(std::future::poll_fn(|cx| {
-            if let Some(ms) = boundary::parked() {
+            if let Some(ms) = interpose::parked() {
                 return Poll::Ready(RuntimeStatus::Parked { timer_ms: u64::try_from(ms).ok() });
             }
-            // Inside the runtime a wake-up is a push to its own queue, without a system call.
+            // Inside the runtime, a wakeup is a push to the local queue and needs no syscall.
             for waker in wakers.drain(..) {
                 waker.wake();
             }
             let is_turn = is_first && polls == PollLimit::One;
             is_first = false;
             if is_turn {
-                cx.waker().wake_by_ref(); // so that this comes back after one poll
+                cx.waker().wake_by_ref(); // so that this future is polled again after one task
             } else if polls != PollLimit::All
                 && let ready @ 1.. = self.ready()
             {
@@ -249,8 +254,8 @@ impl SimulatedProcess {
         }))
     }
 
-    /// Tasks that wait to be polled. Those that were woken from outside the runtime wait behind all
-    /// others, as in tokio.
+    /// Returns the number of tasks that are ready to be polled. As in tokio, tasks woken from
+    /// outside the runtime run after all others.
     pub(crate) fn ready(&self) -> usize {
         self.metrics.worker_local_queue_depth(0) + self.metrics.global_queue_depth()
     }

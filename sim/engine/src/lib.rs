@@ -1,39 +1,42 @@
-//! A deterministic world of machines: the only crate that knows how simulated time passes.
+//! A deterministic discrete-event simulator of hosts, networks and disks. Only this crate advances
+//! virtual time.
 //!
-//! [`run`] takes a story: an async function that adds hosts, starts processes on them, and breaks them through a
-//! [`Control`]. Everything happens on one new thread, in an order that only the seed decides.
+//! [`run`] takes a root task: an async function that adds hosts, starts processes on them and
+//! injects faults through a [`Control`]. The whole simulation runs on one new thread, in an order
+//! determined only by the seed.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `engine`, `agenda` | the event loop, and what is due |
-//! | `boundary` | virtual time and entropy at the libc boundary |
+//! | `engine`, `event_queue` | the event loop and its queue |
+//! | `interpose` | virtual time and entropy through libc interposition |
 //! | `assumptions` | what the engine assumes about tokio, mio and std, and the self-test that verifies it |
-//! | `host` | one machine: kernel, disk, process; how a runtime is driven |
-//! | `cpu`, `clock` | what a poll costs; what time the machine thinks it is |
-//! | `control` | what a story does to the world |
+//! | `host` | a host's kernel, disk and process, and how its runtime is driven |
+//! | `cpu`, `clock` | the CPU cost of polls; per-host clock skew |
+//! | `control` | the API for controlling hosts and injecting faults |
 //! | `kernel` | a host's TCP, UDP and neighbour table |
-//! | `network` | the links: delay, loss, disorder, bottlenecks, partitions |
-//! | `uses` | when others last needed a host |
-//! | `driver`, `disk` | the simulated side of `squall-host` |
-//! | `trace`, `log` | what happened, and what processes said |
-//! | `observe` | what happened on the network, as typed values |
-//! | `broken`, `run` | how a testbed breaks, and the watchdog over a run |
+//! | `network` | links: delay, loss, reordering, rate limits, partitions |
+//! | `uses` | when a host last received traffic |
+//! | `driver`, `disk` | the simulated implementation of `squall-host` |
+//! | `trace`, `log` | the event trace and process output |
+//! | `observe` | network events as typed values |
+//! | `failure`, `run` | simulator errors, the entry point and its watchdog |
 //!
-//! Deliberately absent: any knowledge of services, manifests, scenarios or reports.
+//! Out of scope: services, manifests, scenarios and reports.
 //!
 //! # Simplified
 //!
-//! - TCP has Reno's congestion control with buffers of 256 KiB, not CUBIC: long transfers over slow links differ most.
-//! - Memory never runs out, so nothing is killed for it.
-//! - Computing costs what a service's polls are said to cost, not what your code really needs.
-//! - A disk never lies about a sync, and pages in memory are not evicted.
-//! - The calendar begins in the first second of 2025 with every seed, so a job that runs once a minute comes at the same
-//!   place of a story. Begin the fault at another time to see them meet.
+//! - TCP uses Reno with 256 KiB buffers, not CUBIC. Long transfers over slow links differ most.
+//! - Memory is unlimited, so there are no OOM kills.
+//! - CPU time is the configured cost per poll, not the time that your code really takes.
+//! - A successful sync is always durable, and the page cache never evicts pages.
+//! - The wall clock starts in the first second of 2025 for every seed, so a job that runs once a
+//!   minute always runs at the same point in a scenario. Change the start time of a fault to make
+//!   them overlap.
 
 #[cfg(not(tokio_unstable))]
 compile_error!(
     "build with `--cfg tokio_unstable`, so that tokio's `select!` follows the seed.
-Put these lines into `.cargo/config.toml` beside your `Cargo.toml`:
+Put these lines into `.cargo/config.toml` next to your `Cargo.toml`:
 
 [build]
 rustflags = [\"--cfg\", \"tokio_unstable\"]
@@ -43,17 +46,17 @@ rustdocflags = [\"--cfg\", \"tokio_unstable\"]
 #[cfg(not(target_os = "linux"))]
 compile_error!("Squall runs only on Linux");
 
-mod agenda;
 mod assumptions;
-mod boundary;
-mod broken;
 mod clock;
 mod control;
 mod cpu;
 mod disk;
 mod driver;
 mod engine;
+mod event_queue;
+mod failure;
 mod host;
+mod interpose;
 mod kernel;
 mod log;
 mod network;
@@ -65,8 +68,8 @@ mod uses;
 
 use std::io;
 
-pub use broken::{TestbedFailure, caught, own_panics};
 pub use control::{Control, HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
+pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;
 pub use log::{LineObserver, LineStream, ProcessLine};
 pub use run::{Config, SimulationOutcome, prepare, run};
@@ -74,7 +77,7 @@ pub use squall_fault::Link;
 pub use squall_fault::SeededRandom;
 pub use uses::HostUse;
 
-/// An error as the operating system tells it.
+/// Returns the `io::Error` for an errno value.
 fn errno(number: i32) -> io::Error {
     io::Error::from_raw_os_error(number)
 }

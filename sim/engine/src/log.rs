@@ -1,4 +1,4 @@
-//! What processes say: standard output and `tracing` events, each with its virtual time and host.
+//! Captures the stdout and `tracing` events of processes, with their virtual time and host.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-use crate::{HostId, boundary};
+use crate::{HostId, interpose};
 
 /// One line that a process wrote or logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,40 +18,42 @@ pub struct ProcessLine {
     pub at_ns: u64,
     pub host: HostId,
     pub stream: LineStream,
-    /// What it says, without its line end.
+    /// The line's text, without the line terminator.
     pub text: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineStream {
     Output,
-    /// `tracing`, at this level.
+    /// A `tracing` event at this level.
     Log(Level),
     Note,
-    Remark,
-    /// Standard error, where a program's own panic leaves what it says and where.
+    ReportNote,
+    /// The message and location of a panic in user code, as written to stderr.
     Panic,
 }
 
-/// Who is given each line, with the name of its host, once the task that wrote it has come to rest.
+/// A callback that receives each line and its host's name, after the task that wrote it has
+/// yielded.
 pub type LineObserver = Box<dyn FnMut(&str, ProcessLine) + Send>;
 
-/// Lines that the trace has not seen yet, with true virtual times.
+/// Lines not yet added to the trace. Their timestamps are virtual time since the epoch, without
+/// clock skew.
 pub(crate) type SharedLines = Arc<Mutex<Vec<ProcessLine>>>;
 
 fn push(lines: &SharedLines, stream: LineStream, text: String) {
     lines.lock().push(ProcessLine {
-        at_ns: boundary::now_ns(),
-        host: boundary::host(),
+        at_ns: interpose::now_ns(),
+        host: interpose::host(),
         stream,
         text,
     });
 }
 
-/// What a program's own panic leaves on its standard error.
-pub(crate) fn panicked(lines: &SharedLines, host: HostId, text: &str) {
+/// Logs a panic in user code as a stderr line.
+pub(crate) fn log_panic(lines: &SharedLines, host: HostId, text: &str) {
     lines.lock().push(ProcessLine {
-        at_ns: boundary::now_ns(),
+        at_ns: interpose::now_ns(),
         host,
         stream: LineStream::Panic,
         text: format!("panicked: {text}"),
@@ -66,14 +68,14 @@ impl OutputDriver for CapturedOutput {
         push(&self.0, LineStream::Output, line.to_owned());
     }
 
-    fn note(&self, what: &dyn std::fmt::Display) {
-        let mut text = String::with_capacity(64); // there are many, and most fit
+    fn trace(&self, what: &dyn std::fmt::Display) {
+        let mut text = String::with_capacity(64); // notes are frequent, and most fit in 64 bytes
         let _ = write!(text, "{what}");
         push(&self.0, LineStream::Note, text);
     }
 
-    fn remark(&self, what: &str) {
-        push(&self.0, LineStream::Remark, what.to_owned());
+    fn report_note(&self, what: &str) {
+        push(&self.0, LineStream::ReportNote, what.to_owned());
     }
 }
 

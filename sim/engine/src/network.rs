@@ -1,22 +1,22 @@
-//! The wires between hosts. They delay, drop, double and reorder; repair is the hosts' business (see
-//! `kernel`).
+//! The links between hosts, which delay, drop, duplicate and reorder packets. Loss recovery is in
+//! `kernel`.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `channel` | one direction of a link with what it remembers: what becomes of a packet |
-//! | `bucket` | a bottleneck with a queue in front of it |
-//! | `draw` | chances that depend on the one before, and netem's distributions |
+//! | `channel` | the state of one direction of a link, which decides the outcome for each packet |
+//! | `bucket` | a rate limiter with a bounded queue |
+//! | `sampling` | correlated randomness and netem's distributions |
 
 mod bucket;
 mod channel;
-mod draw;
+mod sampling;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use rustc_hash::FxHashMap;
 use squall_fault::Link;
-use squall_fault::link::{MTU, PacketChance, PacketLoss};
+use squall_fault::link::{MTU, PacketLoss, PacketProbability};
 use squall_host::Mutex;
 
 use crate::HostId;
@@ -25,18 +25,19 @@ use crate::time::{US, ns};
 use channel::LinkChannel;
 use squall_fault::SeededRandom;
 
-/// How long a packet takes from a host to itself.
+/// Latency of a packet from a host to itself.
 const LOOPBACK_NS: u64 = 10 * US;
 
 type Counters = FxHashMap<(HostId, HostId), Arc<AtomicU64>>;
 
-/// How many packets have met each link that was set apart, so that nobody takes a fault for survived that had nothing to
-/// befall.
+/// Counts the packets on each link with a non-default configuration, to detect faults that affected
+/// no traffic.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LinkTraffic(Arc<Mutex<Counters>>);
 
 impl LinkTraffic {
-    /// The counter of a link, which lives longer than its channel.
+    /// Returns the packet counter of a link. The count is retained even if the link's state is
+    /// discarded.
     pub(crate) fn packets(&self, from: HostId, to: HostId) -> Arc<AtomicU64> {
         let mut links = self.0.lock();
         links.entry((from, to)).or_default().clone()
@@ -44,26 +45,27 @@ impl LinkTraffic {
 }
 
 pub(crate) struct NetworkLinks {
-    /// Every link that was not set apart.
+    /// The configuration of every link that has not been set individually.
     usual: Link,
-    /// The usual link needs no state, so no link needs any unless it is set apart.
-    is_usual_plain: bool,
+    /// True if the default link is stateless, so only individually configured links need per-link
+    /// state.
+    is_default_plain: bool,
     channels: FxHashMap<(HostId, HostId), LinkChannel>,
     traffic: LinkTraffic,
     random: SeededRandom,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PacketFate {
+pub(crate) enum PacketOutcome {
     Arrives {
         at_ns: u64,
     },
-    Twice {
+    Duplicated {
         at_ns: u64,
         again_ns: u64,
     },
     Lost,
-    /// A TCP segment that does not fit; the sender is told (ICMP "fragmentation needed").
+    /// A TCP segment exceeded the MTU. The sender is notified (ICMP "fragmentation needed").
     TooBig {
         mtu: u16,
     },
@@ -73,17 +75,17 @@ impl NetworkLinks {
     pub(crate) fn new(seed: u64, usual: Link, traffic: LinkTraffic) -> Self {
         Self {
             usual,
-            is_usual_plain: is_plain(&usual),
+            is_default_plain: is_plain(&usual),
             channels: FxHashMap::default(),
             traffic,
             random: SeededRandom::new(seed, "network"),
         }
     }
 
-    /// Sets how packets travel from now on. The same parameters again change nothing, and other ones
-    /// leave the memory of losses and the queue as they are.
+    /// Configures a link. Its loss state and queue are retained, so setting the same parameters
+    /// again has no effect.
     pub(crate) fn set(&mut self, from: HostId, to: HostId, link: Link) {
-        if link == self.usual && self.is_usual_plain {
+        if link == self.usual && self.is_default_plain {
             self.channels.remove(&(from, to));
         } else {
             self.channels
@@ -93,17 +95,17 @@ impl NetworkLinks {
         }
     }
 
-    pub(crate) fn fate(
+    pub(crate) fn transmit(
         &mut self,
         from: HostId,
         to: HostId,
         packet: &Packet,
         now_ns: u64,
-    ) -> PacketFate {
+    ) -> PacketOutcome {
         if from == to {
-            return PacketFate::Arrives { at_ns: now_ns + LOOPBACK_NS };
+            return PacketOutcome::Arrives { at_ns: now_ns + LOOPBACK_NS };
         }
-        let channel = match (self.is_usual_plain, self.channels.is_empty()) {
+        let channel = match (self.is_default_plain, self.channels.is_empty()) {
             (true, true) => None,
             (true, false) => self.channels.get_mut(&(from, to)),
             (false, _) => {
@@ -116,15 +118,15 @@ impl NetworkLinks {
             }
         };
         match channel {
-            Some(channel) => channel.fate(packet, now_ns, &mut self.random),
-            None => PacketFate::Arrives { at_ns: now_ns + ns(self.usual.latency) },
+            Some(channel) => channel.transmit(packet, now_ns, &mut self.random),
+            None => PacketOutcome::Arrives { at_ns: now_ns + ns(self.usual.latency) },
         }
     }
 }
 
-/// Nothing but a delay that is the same for every packet.
+/// Returns true if the link only applies a constant delay.
 fn is_plain(link: &Link) -> bool {
-    // Each field has its place here, so that nobody forgets a new one.
+    // Destructure exhaustively, so that adding a field causes a compile error here.
     let Link {
         is_cut,
         latency: _,
@@ -141,7 +143,7 @@ fn is_plain(link: &Link) -> bool {
     !is_cut
         && jitter.is_zero()
         && *loss == PacketLoss::NONE
-        && [*duplicate, *corrupt, reorder.chance] == [PacketChance::NEVER; 3]
+        && [*duplicate, *corrupt, reorder.chance] == [PacketProbability::NEVER; 3]
         && rate.is_none()
         && *mtu >= MTU
 }

@@ -1,8 +1,8 @@
-//! What happens on the network as typed values, for whoever finds out what caused what.
+//! Network events as typed values, for causal analysis such as request tracing.
 //!
-//! An observer is told beside the trace. It changes nothing: a run is the same with one and without.
-//! Events at a host come in the order in which they happen there, so whatever a task does after it has
-//! read something may follow from that.
+//! An observer receives events in addition to the trace, and does not affect the run. The events of
+//! one host are reported in the order in which they occur, so whatever a task does after a read may
+//! depend on that read.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -16,48 +16,49 @@ pub type NetworkObserver = Box<dyn FnMut(&NetworkEvent<'_>) + Send>;
 
 #[derive(Clone, Debug)]
 pub struct NetworkEvent<'a> {
-    /// When, since the run began.
+    /// Virtual nanoseconds since the start of the run.
     pub at_ns: u64,
-    /// Where. Hosts that share a network are the one that has it.
+    /// The host on which the event occurred. If hosts share a network stack, this is the stack's
+    /// owner.
     pub host: HostId,
     pub what: NetworkEventKind<'a>,
 }
 
 #[derive(Clone, Debug)]
 pub enum NetworkEventKind<'a> {
-    /// The host of this name has this address from now on.
+    /// The named host has this address from now on.
     Address(&'a str, IpAddr),
-    /// A process does something with a socket.
+    /// A process made a socket call.
     Call(SocketCall),
     Sent(TracedPacket<'a>),
-    /// A packet is lost: where it was sent, or where it should have arrived.
+    /// A packet was dropped, either at the sender or at the receiver.
     Lost(TracedPacket<'a>),
     Delivered(TracedPacket<'a>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SocketCall {
-    /// Which of its tasks; none if the whole process ends.
+    /// The calling task, or `None` if the process is exiting.
     pub task: Option<task::Id>,
-    /// The near end of the connection.
+    /// The local address of the connection.
     pub local: SocketAddr,
     pub remote: SocketAddr,
-    pub does: SocketOperation,
+    pub operation: SocketOperation,
 }
 
-/// What a process can do with a socket, and learn from it.
+/// A socket operation, or a result that it returned to the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SocketOperation {
     Connect,
-    /// It takes a connection that somebody else asked for.
+    /// The process accepted an incoming connection.
     Accept,
     Write,
     Read,
-    /// It reads that the other end is finished.
+    /// A read returned end of file.
     ReadEnd,
-    /// It is told that the connection failed.
+    /// A call returned a connection error.
     Fail(io::ErrorKind),
-    /// It is done with the connection.
+    /// The process closed the socket.
     Close,
 }
 
@@ -66,10 +67,11 @@ pub struct TracedPacket<'a> {
     pub source: SocketAddr,
     pub target: SocketAddr,
     pub kind: PacketKind,
-    /// Where its data belongs in the stream.
+    /// The TCP sequence number of the packet's data.
     pub sequence: u64,
-    /// When its sender made it. With all the rest this tells it from others.
-    pub made_ns: u64,
+    /// The time at which the sender created the packet. Together with the other fields, it
+    /// identifies the packet.
+    pub created_ns: u64,
     pub data: &'a [u8],
 }
 
@@ -79,14 +81,14 @@ pub enum PacketKind {
     SynAck,
     Data,
     Fin,
-    /// TCP: the connection is refused, or does not exist any more.
+    /// TCP RST: the connection was refused or no longer exists.
     Reset,
-    /// TCP: nothing but an acknowledgement.
+    /// A TCP ACK without data.
     Ack,
     Datagram,
-    WhoHas,
-    /// ARP: I do.
-    Here,
+    ArpRequest,
+    /// An ARP reply.
+    ArpReply,
 }
 
 impl<'a> From<&'a Packet> for TracedPacket<'a> {
@@ -110,9 +112,16 @@ impl<'a> From<&'a Packet> for TracedPacket<'a> {
                 (kind, segment.sequence, segment.sent_ns, &segment.data)
             }
             PacketBody::Udp(data) => (PacketKind::Datagram, 0, 0, data),
-            PacketBody::Arp(ArpOperation::Request) => (PacketKind::WhoHas, 0, 0, &[]),
-            PacketBody::Arp(ArpOperation::Reply) => (PacketKind::Here, 0, 0, &[]),
+            PacketBody::Arp(ArpOperation::Request) => (PacketKind::ArpRequest, 0, 0, &[]),
+            PacketBody::Arp(ArpOperation::Reply) => (PacketKind::ArpReply, 0, 0, &[]),
         };
-        Self { source: packet.source, target: packet.target, kind, sequence, made_ns, data }
+        Self {
+            source: packet.source,
+            target: packet.target,
+            kind,
+            sequence,
+            created_ns: made_ns,
+            data,
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! One run: a fresh thread that simulates, and a watchdog beside it.
+//! Runs a simulation on a new thread, while the calling thread acts as its watchdog.
 
 use std::future::Future;
 use std::io::Write;
@@ -11,43 +11,49 @@ use squall_host::Mutex;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 
-use crate::broken::{self, TestbedFailure};
 use crate::control::Control;
 use crate::engine::{Engine, RunProgress};
+use crate::failure::{self, SimulatorError};
 use crate::kernel::WrongPort;
 use crate::log::{LineObserver, LogCapture, SharedLines};
-use crate::{assumptions, boundary};
+use crate::{assumptions, interpose};
 use squall_fault::Link;
+use squall_host::preemption::PreemptionLedger;
 
 use crate::observe::NetworkObserver;
 use crate::time::ns;
 
-/// The frames of services that are not optimised are large, and a test's thread has 2 MiB by default.
+/// Stack size of the simulation thread. Unoptimized services have large frames, and the default of
+/// 2 MiB is too small.
 const STACK_BYTES: usize = 16 << 20;
 
 pub struct Config {
-    /// Decides everything that the story leaves open.
+    /// The seed for all randomness in the run.
     pub seed: u64,
-    /// What names of hosts may begin with that is not to decide anything, such as the name of a folder.
+    /// A hostname prefix, such as a directory name, that must not affect random streams or the
+    /// trace hash.
     pub prefix: String,
-    /// Virtual time at the start, since 1970.
+    /// Virtual time at the start of the run, since the Unix epoch.
     pub epoch: Duration,
-    /// Between any two hosts, in each direction, unless the story sets it apart.
+    /// The default link between any two hosts, in each direction.
     pub link: Link,
-    /// Whether the story may switch a host off. If not, nothing is kept for that.
+    /// Whether hosts may be powered off. If false, no state is retained to simulate power loss.
     pub may_lose_power: bool,
-    /// Virtual time after which a story that goes on is broken.
+    /// Virtual time after which an unfinished run fails with a simulator error.
     pub virtual_limit: Duration,
-    /// Real time without an event after which a host is held to block.
+    /// Real time without an event after which the current host is considered to be blocking the
+    /// simulation.
     pub stall_limit: Duration,
-    /// What `tracing` events are kept.
+    /// The most verbose level of `tracing` events to capture.
     pub log_level: LevelFilter,
-    /// Who is given what processes say, in order.
+    /// Receives the output lines of all processes, in order.
     pub reader: LineObserver,
-    /// Where the trace is written as text.
+    /// Receives the trace as text.
     pub trace: Option<Box<dyn Write + Send>>,
-    /// Who is told what happens on the network.
+    /// Receives network events.
     pub observer: Option<NetworkObserver>,
+    /// Selects and counts the preemptions of guest threads. Shared by all hosts.
+    pub preemptions: PreemptionLedger,
 }
 
 impl Default for Config {
@@ -59,11 +65,12 @@ impl Default for Config {
             link: Link::default(),
             may_lose_power: true,
             virtual_limit: Duration::from_secs(24 * 3_600),
-            stall_limit: Duration::from_secs(60), // a real program may compute that long
+            stall_limit: Duration::from_secs(60), // a guest may compute for that long
             log_level: LevelFilter::INFO,
             reader: Box::new(|_, _| ()),
             trace: None,
             observer: None,
+            preemptions: PreemptionLedger::default(),
         }
     }
 }
@@ -73,9 +80,9 @@ pub struct SimulationOutcome<T> {
     pub value: T,
     pub events: u64,
     pub elapsed: Duration,
-    /// The same for two runs that are the same.
+    /// The hash of the trace. Identical runs have the same hash.
     pub trace_hash: u64,
-    /// Ports at which hosts were asked, and where nobody has ever listened.
+    /// Ports that received connection attempts but never had a listener.
     pub wrong_ports: Vec<WrongPort>,
 }
 
@@ -85,24 +92,24 @@ pub struct SimulationOutcome<T> {
 /// # Errors
 ///
 /// Returns an error if tokio, mio or std does not behave as the engine assumes.
-pub fn prepare() -> Result<(), TestbedFailure> {
+pub fn prepare() -> Result<(), SimulatorError> {
     static SELF_TEST: OnceLock<Result<(), String>> = OnceLock::new(); // process-wide: a property of the build
     let result = SELF_TEST.get_or_init(|| {
-        broken::catch_panics();
-        boundary::warm();
+        failure::install_panic_hook();
+        interpose::resolve_symbols();
         assumptions::verify()
     });
-    result.clone().map_err(|what| TestbedFailure { host: "self-test".to_owned(), at_ns: 0, what })
+    result.clone().map_err(|what| SimulatorError { host: "self-test".to_owned(), at_ns: 0, what })
 }
 
-/// Runs a story to its end on a thread of its own.
+/// Runs a simulation on a new thread until `root_task` completes.
 ///
 /// # Errors
 ///
-/// [`TestbedFailure`] if a simulated task panicked, opened a real socket, started a thread or blocked, or
-/// if nothing can happen any more while the story waits. After a host has blocked, its thread is
-/// left behind: the process should end.
-pub fn run<T, F, Fut>(config: Config, story: F) -> Result<SimulationOutcome<T>, TestbedFailure>
+/// Returns [`SimulatorError`] if a simulated task panics, opens a real socket, starts a thread or
+/// blocks, or if the root task is waiting and no events remain. If a host blocks, the simulation
+/// thread is leaked and the process should exit.
+pub fn run<T, F, Fut>(config: Config, root_task: F) -> Result<SimulationOutcome<T>, SimulatorError>
 where
     T: Send + 'static,
     F: FnOnce(Control) -> Fut + Send + 'static,
@@ -115,12 +122,12 @@ where
     let seen = progress.clone();
     let simulating = std::thread::Builder::new().stack_size(STACK_BYTES);
     let simulating = simulating.spawn(move || {
-        // Whoever waits may have given up on a blocked host.
-        let _ = sender.send(simulate(config, story, seen));
+        // The watchdog may have timed out and dropped the receiver.
+        let _ = sender.send(simulate(config, root_task, seen));
     });
     if let Err(error) = simulating {
-        let what = format!("no thread to simulate on: {error}");
-        return Err(stuck(&progress, &what));
+        let what = format!("cannot spawn the simulation thread: {error}");
+        return Err(watchdog_error(&progress, &what));
     }
     let mut events = 0;
     let mut since = Instant::now();
@@ -128,7 +135,7 @@ where
         match receiver.recv_timeout(stall_limit / 10) {
             Ok(result) => return result,
             Err(RecvTimeoutError::Disconnected) => {
-                return Err(stuck(&progress, "the engine itself panicked"));
+                return Err(watchdog_error(&progress, "the engine itself panicked"));
             }
             Err(RecvTimeoutError::Timeout) => {
                 let now = progress.events.load(Ordering::Relaxed);
@@ -136,15 +143,15 @@ where
                     (events, since) = (now, Instant::now());
                 } else if since.elapsed() >= stall_limit {
                     let what = format!("blocked the simulation for {stall_limit:?} of real time");
-                    return Err(stuck(&progress, &what));
+                    return Err(watchdog_error(&progress, &what));
                 }
             }
         }
     }
 }
 
-fn stuck(progress: &RunProgress, what: &str) -> TestbedFailure {
-    TestbedFailure {
+fn watchdog_error(progress: &RunProgress, what: &str) -> SimulatorError {
+    SimulatorError {
         host: progress.host_name(),
         at_ns: progress.now_ns.load(Ordering::Relaxed),
         what: what.to_owned(),
@@ -153,9 +160,9 @@ fn stuck(progress: &RunProgress, what: &str) -> TestbedFailure {
 
 fn simulate<T, F, Fut>(
     config: Config,
-    story: F,
+    root_task: F,
     progress: Arc<RunProgress>,
-) -> Result<SimulationOutcome<T>, TestbedFailure>
+) -> Result<SimulationOutcome<T>, SimulatorError>
 where
     T: Send + 'static,
     F: FnOnce(Control) -> Fut,
@@ -170,25 +177,22 @@ where
     let mut engine = Engine::new(config, start_ns, control.clone(), lines, progress);
     let value = Arc::new(Mutex::new(None));
     let result = tracing::subscriber::with_default(subscriber, || {
-        boundary::enter(seed, start_ns);
-        let story = story(control);
+        interpose::enter(seed, start_ns);
+        let root_task = root_task(control);
         let slot = value.clone();
         let result = engine.run(Box::pin(async move {
-            let value = story.await;
+            let value = root_task.await;
             *slot.lock() = Some(value);
         }));
         engine.stop();
-        boundary::leave();
+        interpose::leave();
         result
     });
     result?;
     let flushed = engine.trace.finish();
     let value = value.lock().take();
-    let broken = |what: String| TestbedFailure {
-        host: "story".to_owned(),
-        at_ns: engine.elapsed_ns(),
-        what,
-    };
+    let broken =
+        |what: String| SimulatorError { host: "root".to_owned(), at_ns: engine.elapsed_ns(), what };
     flushed.map_err(|error| broken(format!("cannot write the trace: {error}")))?;
     Ok(SimulationOutcome {
         value: value.ok_or_else(|| broken("ended without a result".to_owned()))?,

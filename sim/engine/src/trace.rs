@@ -1,7 +1,8 @@
-//! The trace: a compact stream of everything that happened, and its running hash.
+//! The event trace of a run and its running hash.
 //!
-//! Two runs are the same if their hashes are. The hash covers every event with its time, its host
-//! and its content; the text, one line for each event, is written only when a file is asked for.
+//! Two runs are considered identical if their hashes match. The hash covers the time, host and
+//! content of every event. The text form, one line per event, is written only if a trace file is
+//! requested.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -13,7 +14,7 @@ use crate::kernel::packet::{ArpOperation, Packet, PacketBody};
 use crate::observe::{NetworkEvent, NetworkEventKind, NetworkObserver};
 use crate::time::{MS, S};
 
-/// What happened; the number is part of the hash and must stay.
+/// The kind of a trace event. The discriminants are part of the hash and must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TraceKind {
     Run = 1,
@@ -29,9 +30,10 @@ pub(crate) enum TraceKind {
 
 pub(crate) struct RunTrace {
     pub(crate) hash: u64,
-    /// Since the run began.
+    /// Virtual nanoseconds since the start of the run.
     pub(crate) now_ns: u64,
-    /// See [`Config::prefix`](crate::Config::prefix): where a name has it in a text, the hash does not cover it.
+    /// The hostname prefix that is stripped from text before hashing. See
+    /// [`Config::prefix`](crate::Config::prefix).
     pub(crate) prefix: String,
     out: Option<Box<dyn Write + Send>>,
     observer: Option<NetworkObserver>,
@@ -46,22 +48,22 @@ impl RunTrace {
         Self { hash: 0xcbf2_9ce4_8422_2325, now_ns: 0, prefix, out, observer }
     }
 
-    /// Something without a content of its own.
+    /// Records an event that has no content.
     pub(crate) fn event(&mut self, kind: TraceKind, host: (HostId, &str)) {
-        self.note(kind, host, 0, &"");
+        self.record(kind, host, 0, &"");
     }
 
     pub(crate) fn text(&mut self, kind: TraceKind, host: (HostId, &str), text: &str) {
         let detail = if self.prefix.is_empty() || !text.contains(&self.prefix) {
             xxh3_64(text.as_bytes())
         } else {
-            xxh3_64(without(text, &self.prefix).as_bytes())
+            xxh3_64(strip_word_prefix(text, &self.prefix).as_bytes())
         };
-        self.note(kind, host, detail, &text);
+        self.record(kind, host, detail, &text);
     }
 
     pub(crate) fn packet(&mut self, kind: TraceKind, host: (HostId, &str), packet: &Packet) {
-        self.note(kind, host, packet_hash(packet), packet);
+        self.record(kind, host, packet_hash(packet), packet);
         if self.is_observed() {
             let what = match kind {
                 TraceKind::Send => NetworkEventKind::Sent(packet.into()),
@@ -72,7 +74,7 @@ impl RunTrace {
         }
     }
 
-    fn note(
+    fn record(
         &mut self,
         kind: TraceKind,
         (id, name): (HostId, &str),
@@ -85,7 +87,7 @@ impl RunTrace {
         if let Some(out) = &mut self.out {
             let (ms, rest_ns) = (self.now_ns / MS, self.now_ns % MS);
             let kind = format!("{kind:?}").to_lowercase();
-            // A full disk under the trace file must not change the run.
+            // A failure to write the trace file must not affect the run.
             let _ = writeln!(out, "{ms}.{rest_ns:06} {name} {kind} {text}");
         }
     }
@@ -94,7 +96,7 @@ impl RunTrace {
         self.observer.is_some()
     }
 
-    /// Tells the observer, if there is one, and nobody else.
+    /// Reports an event to the observer, if any, without adding it to the trace.
     pub(crate) fn observe(&mut self, host: HostId, what: NetworkEventKind<'_>) {
         if let Some(observer) = &mut self.observer {
             let at_ns = self.now_ns;
@@ -111,8 +113,8 @@ impl RunTrace {
     }
 }
 
-/// A text whose words have lost a prefix.
-fn without(text: &str, prefix: &str) -> String {
+/// Returns `text` with `prefix` removed from the start of each word.
+fn strip_word_prefix(text: &str, prefix: &str) -> String {
     let mut pieces = text.split(prefix);
     let mut shorter = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
@@ -124,7 +126,7 @@ fn without(text: &str, prefix: &str) -> String {
     shorter
 }
 
-/// Everything that distinguishes a packet, in one number.
+/// Hashes the fields that distinguish a packet.
 fn packet_hash(packet: &Packet) -> u64 {
     let ports = u64::from(packet.source.port()) << 16 | u64::from(packet.target.port());
     match &packet.body {
@@ -145,9 +147,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_does_not_cover_what_names_begin_with() {
-        let texts = ["shop-api-1 asks a-shop-db-1", "api-1 asks a-shop-db-1"];
-        assert_eq!(without(texts[0], "shop-"), texts[1]);
+    fn trace_hash_ignores_the_hostname_prefix() {
+        let texts = ["shop-api-1 calls a-shop-db-1", "api-1 calls a-shop-db-1"];
+        assert_eq!(strip_word_prefix(texts[0], "shop-"), texts[1]);
         let hash = |text| {
             let mut trace = RunTrace::new("shop-".to_owned(), None, None);
             trace.text(TraceKind::Log, (HostId(0), ""), text);

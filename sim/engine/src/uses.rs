@@ -1,5 +1,4 @@
-//! When a host was last of use to others, so that nobody takes a fault for survived that befell a host which nobody
-//! needed.
+//! Tracks when each host last received traffic, to detect faults on hosts that were not in use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,43 +11,46 @@ use crate::HostId;
 use crate::kernel::packet::{ArpOperation, Packet, PacketBody};
 use crate::kernel::ports::EPHEMERAL;
 
-/// Answers from here are not a sign of work: everybody asks for names.
-const NAMES_PORT: u16 = 53;
+/// The DNS port. DNS responses are ignored when recording a host's incoming traffic, because every
+/// host makes lookups.
+const DNS_PORT: u16 = 53;
 
-/// When somebody else last spoke to a host, in nanoseconds since the run began; 0 for never.
+/// When a host last received traffic from another host, in nanoseconds since the start of the run;
+/// 0 for never.
 #[derive(Debug, Default)]
 pub(crate) struct UseTimes {
-    asked_ns: AtomicU64,
-    answered_ns: AtomicU64,
+    request_ns: AtomicU64,
+    response_ns: AtomicU64,
     was_server: AtomicBool,
 }
 
-/// The uses of all hosts. Looked up, never iterated.
+/// When each host last received traffic. The map is never iterated, so its order does not matter.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AllUses(Arc<Mutex<FxHashMap<HostId, Arc<UseTimes>>>>);
 
-/// When others last had something to say to a host; `None` for never.
+/// When a host last received traffic from other hosts; `None` for never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HostUse {
-    /// They asked for a connection, or sent something to one of its ports.
-    pub asked: Option<Duration>,
-    /// They sent something over a connection that it had asked for: an answer, or what it follows.
-    pub answered: Option<Duration>,
-    /// Whether it had listened on a port when a process of it ended.
+    /// Time of the last connection attempt or data sent to one of the host's service ports.
+    pub last_request: Option<Duration>,
+    /// Time of the last data on a connection that the host opened, such as a response or a
+    /// replication stream.
+    pub last_response: Option<Duration>,
+    /// True if a process that had listened on a port has exited on this host.
     pub was_server: bool,
 }
 
 impl AllUses {
-    pub(crate) fn of(&self, host: HostId) -> Arc<UseTimes> {
+    pub(crate) fn for_host(&self, host: HostId) -> Arc<UseTimes> {
         self.0.lock().entry(host).or_default().clone()
     }
 }
 
 impl UseTimes {
-    /// A packet is sent to this host by another.
-    pub(crate) fn note(&self, packet: &Packet, now_ns: u64) {
-        let says_something = match &packet.body {
-            // Who is not there is asked for nothing else.
+    /// Records a packet that another host sent to this host.
+    pub(crate) fn record_packet(&self, packet: &Packet, now_ns: u64) {
+        let counts_as_use = match &packet.body {
+            // An unreachable host is sent only ARP requests, so they count as use.
             PacketBody::Arp(arp) => *arp == ArpOperation::Request,
             PacketBody::Udp(_) => true,
             PacketBody::Tcp(segment) => {
@@ -56,17 +58,17 @@ impl UseTimes {
                 (flags.syn && !flags.ack) || !segment.data.is_empty()
             }
         };
-        if !says_something {
+        if !counts_as_use {
             return;
         }
         if !EPHEMERAL.contains(&packet.target.port()) {
-            self.asked_ns.store(now_ns, Ordering::Relaxed);
-        } else if packet.source.port() != NAMES_PORT {
-            self.answered_ns.store(now_ns, Ordering::Relaxed);
+            self.request_ns.store(now_ns, Ordering::Relaxed);
+        } else if packet.source.port() != DNS_PORT {
+            self.response_ns.store(now_ns, Ordering::Relaxed);
         }
     }
 
-    pub(crate) fn server_ended(&self) {
+    pub(crate) fn record_server_exit(&self) {
         self.was_server.store(true, Ordering::Relaxed);
     }
 
@@ -76,6 +78,10 @@ impl UseTimes {
             ns => Some(Duration::from_nanos(ns)),
         };
         let was_server = self.was_server.load(Ordering::Relaxed);
-        HostUse { asked: time(&self.asked_ns), answered: time(&self.answered_ns), was_server }
+        HostUse {
+            last_request: time(&self.request_ns),
+            last_response: time(&self.response_ns),
+            was_server,
+        }
     }
 }

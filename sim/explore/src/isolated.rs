@@ -1,19 +1,19 @@
-//! Work in a forked child process: a fresh copy of this one, which may hang, abort or eat memory
-//! without harm to its parent.
+//! Runs work in a forked child process, which can hang, abort or exhaust its memory without
+//! affecting the parent.
 //!
-//! A child starts from what its parent has loaded, so a fork costs milliseconds, and
-//! process-wide state that one piece of work leaves behind never meets another. [`run`] waits for
-//! one child; a [`ChildPool`] drives several.
+//! A child inherits everything that the parent has loaded, so it starts in milliseconds, and
+//! process-wide state cannot leak from one job to the next. [`run`] waits for one child; a
+//! [`ChildPool`] manages several.
 //!
-//! The parent must have one thread only: a fork copies the thread that asks for it and no other,
-//! and a lock that another one holds is held for ever in the child. This is checked at each fork.
-//! The work itself may start threads, as the engine does. Tests cannot keep to that: for them there
-//! is [`run_in_test`].
+//! The parent must be single-threaded: `fork` copies only the calling thread, so a lock held by
+//! another thread would stay locked in the child forever. Every fork checks this. The work itself
+//! may start threads, as the engine does. Test binaries are multi-threaded and must use
+//! [`run_in_test`].
 //!
-//! Children die with their parent, however it dies. They do not react to SIGINT, SIGTERM and SIGHUP,
-//! which a terminal sends to a whole group: the parent decides what becomes of its children.
+//! Children are killed when the parent dies for any reason. They ignore SIGINT, SIGTERM and SIGHUP,
+//! which a terminal sends to the whole process group, so that the parent controls their shutdown.
 //!
-//! Deliberately absent: what the work is, and in which order it is done.
+//! Out of scope: the work itself and its scheduling order.
 
 mod deadlock;
 mod pool;
@@ -30,20 +30,22 @@ pub use pool::{ChildPool, PoolEvent};
 /// How often [`run_in_test`] checks its child for a deadlock.
 const DEADLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How long [`run_in_test`] keeps replacing deadlocked children. After that, the deadlock is assumed to be the work's own.
+/// How long [`run_in_test`] keeps replacing deadlocked children. After that, the deadlock is
+/// attributed to the child's code rather than to the fork.
 const DEADLOCK_RETRY_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ChildLimits {
-    /// Real time from its start to its result. The engine's own watchdog sees a host that blocks;
-    /// this sees everything else, such as a run that is busy without an end.
+    /// Real-time limit for the child. The engine's watchdog detects a blocked host; this limit
+    /// catches everything else, such as a run that stays busy forever.
     pub real_time: Duration,
-    /// Memory that it may write to (RLIMIT_DATA, see `setrlimit(2)`), with what the parent has.
+    /// Limit on writable memory (RLIMIT_DATA, see `setrlimit(2)`), including what the child
+    /// inherits.
     pub memory_bytes: u64,
 }
 
 impl Default for ChildLimits {
-    /// Two minutes and two gigabytes.
+    /// Returns limits of two minutes and 2 GiB.
     fn default() -> Self {
         Self { real_time: Duration::from_secs(120), memory_bytes: 2 << 30 }
     }
@@ -52,61 +54,62 @@ impl Default for ChildLimits {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChildOutcome<T> {
     Value(T),
-    /// Without one. The text is the end of what it wrote to standard output and standard error.
-    Without(ChildFailure, String),
+    /// The child produced no result. The string is the tail of its stdout and stderr.
+    Failed(ChildFailure, String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChildFailure {
-    /// It had none within this time and was killed.
+    /// The child exceeded this time limit and was killed.
     #[error("no result within {0:?}")]
     Hung(Duration),
-    /// It could not get the memory that it asked for, beyond this limit in bytes.
-    #[error("too much memory")]
+    /// An allocation failed at this memory limit, in bytes.
+    #[error("memory limit exceeded")]
     Memory(u64),
-    /// This signal killed it: SIGABRT for a panic that cannot unwind or a stack that overflowed,
-    /// SIGKILL (which is not ours) for a machine that ran out of memory.
+    /// The child was killed by this signal: SIGABRT for a non-unwinding panic or stack overflow, or
+    /// an external SIGKILL, typically from the OOM killer.
     #[error("signal {0}")]
     Aborted(i32),
-    /// It exited with this status: 101 after a panic, 102 if the result cannot be passed on.
+    /// The child exited with this status: 101 after a panic, 102 if it could not return its result.
     #[error("exit status {0}")]
     Exited(i32),
 }
 
 impl<T> ChildOutcome<T> {
-    /// The result; or why there is none, and what the child said last.
+    /// Returns the result, or the failure reason and the tail of the child's output.
     pub fn value(self) -> Result<T, (String, String)> {
         match self {
             Self::Value(value) => Ok(value),
-            Self::Without(why, said) => Err((why.to_string(), said)),
+            Self::Failed(why, output) => Err((why.to_string(), output)),
         }
     }
 
-    /// With another result, if there is one.
+    /// Maps the result, if there is one.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> ChildOutcome<U> {
         match self {
             Self::Value(value) => ChildOutcome::Value(change(value)),
-            Self::Without(why, said) => ChildOutcome::Without(why, said),
+            Self::Failed(why, output) => ChildOutcome::Failed(why, output),
         }
     }
 }
 
-/// Why work could not be given to a child.
+/// An error in starting or waiting for a child process.
 #[derive(Debug, thiserror::Error)]
 pub enum ForkError {
-    /// This process has other threads.
+    /// The process has more than one thread.
     #[error("cannot fork: this process has {count} threads, and a fork copies only one")]
     Threads { count: usize },
-    /// The operating system refuses.
+    /// A syscall failed.
     #[error("cannot {what}")]
     System { what: &'static str, source: io::Error },
 }
 
-/// Does the work in a child and waits for it.
+/// Runs `work` in a child process and waits for it.
 ///
 /// # Errors
 ///
-/// [`ForkError`] if there can be no child. Whatever the child does is an [`ChildOutcome`].
+/// Returns [`ForkError`] if the child cannot be started. Failures of the child itself are reported
+/// as a [`ChildOutcome`].
 pub fn run<T>(limits: &ChildLimits, work: impl FnOnce() -> T) -> Result<ChildOutcome<T>, ForkError>
 where
     T: Serialize + DeserializeOwned,
@@ -123,7 +126,7 @@ where
 ///
 /// # Errors
 ///
-/// [`ForkError`] if there can be no child.
+/// Returns [`ForkError`] if the child cannot be started.
 pub fn run_in_test<T>(
     limits: &ChildLimits,
     work: impl Fn() -> T,

@@ -1,25 +1,25 @@
-//! Plays many runs of a scenario: sweeps over seeds, fault schedules drawn from seeds, and failures that are
-//! reduced to their smallest form.
+//! Searches for failures across many runs of a scenario: seed sweeps, generated fault schedules and
+//! shrinking.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`isolated`] | work in a forked child, which may hang, abort or use too much memory |
-//! | [`sweep`] | scenarios with many seeds: which ones, on how many cores and machines, and the results |
-//! | [`mod@draw`] | fault schedules from seeds, within a budget |
-//! | [`facts`] | what a search needs to know about a system |
-//! | [`shrink`] | the smallest scenario that still fails in the same way |
-//! | `strategies` | fault schedules and load for tests that use proptest (feature `proptest`) |
+//! | [`isolated`] | runs work in a forked child with time and memory limits |
+//! | [`sweep`] | runs scenarios with many seeds, in parallel and sharded, and aggregates the results |
+//! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
+//! | [`layout`] | the topology of the system under test |
+//! | [`shrink`] | reduces a scenario to the smallest one that fails in the same way |
+//! | `strategies` | proptest strategies for faults and load (feature `proptest`) |
 //!
-//! Deliberately absent: how one run is made (`squall_story`), and the command line.
+//! Out of scope: executing a single run (`squall_runner`), and the command line.
 
-pub mod draw;
-pub mod facts;
+pub mod generate;
 pub mod isolated;
+pub mod layout;
 pub mod shrink;
 #[cfg(feature = "proptest")]
 pub mod strategies;
 pub mod sweep;
 
-pub use draw::draw;
-pub use facts::SystemFacts;
-pub use squall_record::Breach;
+pub use generate::generate;
+pub use layout::SystemLayout;
+pub use squall_record::FailedCheck;

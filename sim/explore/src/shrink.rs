@@ -1,27 +1,26 @@
 //! Reduces a failing scenario to a small one that fails in the same way.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`size`] | what smaller means; every step of a search makes it smaller, so a search ends |
-//! | `subset` | delta debugging: which of several things are needed |
-//! | `structure` | judgements, steps, phases, clients, services: left out |
-//! | `numbers` | times, rates, shares: shorter, fewer, rounder |
-//! | `act` | simpler forms of what happens in a step |
-//! | `timing` | how faults lie in time, which no candidate may make harsher |
+//! | [`size`] | the size order; every accepted candidate is smaller, so the search terminates |
+//! | `subset` | delta debugging |
+//! | `structure` | removes checks, steps, phases, clients and services |
+//! | `numbers` | reduces and rounds durations, rates and percentages |
+//! | `action` | simplifies a step's action |
+//! | `timing` | fault overlap and recovery time, which a candidate must not worsen |
 //!
-//! A candidate is written and read again before it runs, so what was found can be written as a file
-//! that replays. A candidate that is not a good scenario, or that cannot be planned, is not a failure.
+//! Each candidate is serialized and parsed again before it runs, so the result can be saved as a
+//! file that replays. A candidate that is invalid or cannot be planned counts as not failing.
 //!
-//! A failure that faults cause must stay one: what fails without any step as well has become another
-//! failure (a service was left out that the others need, say), so a candidate that fails is tried
-//! without its steps, too. For the same reason there are never more faults at once than before: two
-//! databases that die one after the other are not two that die together. Nor is there less
-//! time to recover: a system that stays broken is not one that has yet to come back.
+//! A failure caused by faults must remain caused by faults. A failing candidate is therefore also
+//! run without its steps; if it still fails (for example because a required service was removed),
+//! it is a different failure and is rejected. For the same reason, a candidate may not have more
+//! concurrent faults or less recovery time than the original.
 //!
-//! The search knows no clock and no chance: the same scenario and the same answers give the same
-//! result. It knows no run either; whoever calls it says how a candidate fails.
+//! The search is deterministic: it uses no clock and no randomness. The caller runs the candidates
+//! and reports their failures.
 
-mod act;
+mod action;
 mod numbers;
 pub mod size;
 mod structure;
@@ -32,50 +31,50 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use squall_story::Scenario;
-use squall_story::file::write::write;
+use squall_scenario::Scenario;
+use squall_scenario::file::write::write;
 
-use crate::facts::SystemFacts;
+use crate::layout::SystemLayout;
 pub use size::ScenarioSize;
-use squall_record::Breach;
+use squall_record::FailedCheck;
 
-/// What is searched for, and for how long.
+/// The failure to preserve, and the search's run limit.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkGoal<'a> {
-    /// How the scenario fails; what is kept fails in the same way, and perhaps in others too.
-    pub breach: &'a Breach,
-    pub facts: &'a SystemFacts,
-    /// The most candidates that are run.
+    /// The check that every accepted candidate must fail. Other checks may fail too.
+    pub failed_check: &'a FailedCheck,
+    pub layout: &'a SystemLayout,
+    /// Maximum number of candidates to run.
     pub runs_max: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShrinkStatistics {
     pub runs: u64,
-    /// Candidates that were kept, by what made them.
+    /// Number of accepted candidates per kind of reduction.
     pub kept: BTreeMap<&'static str, u64>,
     pub size_before: ScenarioSize,
     pub size: ScenarioSize,
-    /// Whether there was nothing left to try; if not, the search was ended.
+    /// Whether the search ran out of candidates, as opposed to being stopped early.
     pub is_finished: bool,
 }
 
-/// The smallest scenario that was found, and how.
+/// The smallest failing scenario found, with search statistics.
 #[derive(Clone, Debug)]
 pub struct ShrunkScenario {
     pub scenario: Scenario,
     pub statistics: ShrinkStatistics,
 }
 
-/// Reduces `scenario`, which must fail as the goal says. `run` runs a candidate with its `seed`, and says all that
-/// does not hold then. `progress` is told after each run and may end the search.
+/// Shrinks `scenario`, which must fail the goal's check. `run` runs a candidate with its `seed` and
+/// returns the failed checks. `progress` is called after each run and can stop the search.
 pub fn shrink(
     scenario: &Scenario,
     goal: &ShrinkGoal<'_>,
-    run: &mut dyn FnMut(&Scenario) -> Vec<Breach>,
+    run: &mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
     progress: &mut dyn FnMut(&ShrinkStatistics) -> ControlFlow<()>,
 ) -> ShrunkScenario {
-    let size = ScenarioSize::of(scenario, goal.facts);
+    let size = ScenarioSize::new(scenario, goal.layout);
     let mut search = ShrinkSearch {
         goal,
         run,
@@ -83,7 +82,7 @@ pub fn shrink(
         best: scenario.clone(),
         seen: BTreeSet::new(),
         controls: BTreeMap::new(),
-        time_to_recover: timing::time_to_recover(scenario, goal.breach),
+        time_to_recover: timing::time_to_recover(scenario, goal.failed_check),
         is_caused_by_steps: false,
         is_ended: false,
         statistics: ShrinkStatistics {
@@ -109,14 +108,16 @@ pub fn shrink(
 
 struct ShrinkSearch<'a> {
     goal: &'a ShrinkGoal<'a>,
-    run: &'a mut dyn FnMut(&Scenario) -> Vec<Breach>,
+    run: &'a mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
     progress: &'a mut dyn FnMut(&ShrinkStatistics) -> ControlFlow<()>,
     best: Scenario,
-    /// The texts of the candidates that were run.
+    /// Serialized candidates that have already been run.
     seen: BTreeSet<String>,
-    /// Whether these fail, by their texts: candidates without their steps.
+    /// Cached results of control runs (candidates without their steps), keyed by serialized
+    /// scenario.
     controls: BTreeMap<String, bool>,
-    /// What the scenario had before the search.
+    /// Time between the last step of earlier phases and the phase whose expectation fails, in the
+    /// original scenario. Shrinking must not reduce it.
     time_to_recover: Option<Duration>,
     is_caused_by_steps: bool,
     is_ended: bool,
@@ -124,19 +125,22 @@ struct ShrinkSearch<'a> {
 }
 
 impl ShrinkSearch<'_> {
-    /// Keeps the best with a change, if it is smaller and still fails.
-    fn keep(&mut self, what: &'static str, change: impl FnOnce(&mut Scenario)) -> bool {
+    /// Applies `change` to the smallest failing scenario so far, and accepts the result if it is
+    /// smaller and still fails.
+    fn try_change(&mut self, what: &'static str, change: impl FnOnce(&mut Scenario)) -> bool {
         if self.is_ended {
             return false;
         }
         let mut candidate = self.best.clone();
         change(&mut candidate);
-        let size = ScenarioSize::of(&candidate, self.goal.facts);
+        let size = ScenarioSize::new(&candidate, self.goal.layout);
         if size >= self.statistics.size || self.is_harsher(&candidate) {
             return false;
         }
         let text = write(&candidate, "");
-        let Ok(candidate) = Scenario::read(candidate.file.clone(), &text) else {
+        let invariants = squall_check::InvariantRegistry::with_types_of(&candidate.invariants);
+        let Ok(candidate) = Scenario::read_as(candidate.file.clone(), &text, None, &invariants)
+        else {
             return false;
         };
         if !self.seen.insert(text) {
@@ -152,7 +156,8 @@ impl ShrinkSearch<'_> {
         fails
     }
 
-    /// Takes the first of several simpler forms that still fails, for as long as there is one.
+    /// Repeatedly replaces a value with the first simpler one for which the scenario still fails,
+    /// until there is none.
     fn simplify<T>(
         &mut self,
         what: &'static str,
@@ -161,14 +166,14 @@ impl ShrinkSearch<'_> {
     ) {
         let keeps_one = |search: &mut Self| {
             let mut forms = simpler(&search.best).into_iter();
-            forms.any(|form| search.keep(what, |scenario| set(scenario, form)))
+            forms.any(|form| search.try_change(what, |scenario| set(scenario, form)))
         };
         while keeps_one(self) {}
     }
 
     fn is_harsher(&self, candidate: &Scenario) -> bool {
-        let left = timing::time_to_recover(candidate, self.goal.breach);
-        timing::at_once(candidate) > timing::at_once(&self.best)
+        let left = timing::time_to_recover(candidate, self.goal.failed_check);
+        timing::max_concurrent(candidate) > timing::max_concurrent(&self.best)
             || left.zip(self.time_to_recover).is_some_and(|(left, had)| left < had)
     }
 
@@ -186,14 +191,15 @@ impl ShrinkSearch<'_> {
         fails
     }
 
-    /// Runs a scenario, if there is a run left.
+    /// Returns true if the scenario fails the check that shrinking preserves. Returns false once
+    /// the run limit is reached.
     fn fails(&mut self, scenario: &Scenario) -> bool {
         if self.is_ended || self.statistics.runs >= self.goal.runs_max {
             self.is_ended = true;
             return false;
         }
         self.statistics.runs += 1;
-        let fails = (self.run)(scenario).contains(self.goal.breach);
+        let fails = (self.run)(scenario).contains(self.goal.failed_check);
         self.is_ended = (self.progress)(&self.statistics).is_break();
         fails
     }

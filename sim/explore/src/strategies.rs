@@ -1,11 +1,11 @@
-//! Strategies for `proptest`: fault schedules and load, as typed values of a scenario.
+//! `proptest` strategies that generate fault schedules and client load.
 //!
-//! A schedule is drawn within a [`Budget`]: which faults, on whom, how many at a time, within which
-//! time. Whatever is drawn can be played: faults are over before the time is, and a service that is
-//! down is not killed again. Values shrink towards fewer faults, then simpler ones (in the order of
-//! [`FaultKind`]), on the service that is named first, earlier and shorter, in whole milliseconds.
+//! A [`Budget`] limits the kinds, targets, concurrency and timing of faults. Every generated
+//! schedule is valid: faults end in time, and a service that is down is not killed again. Values
+//! shrink towards fewer faults, simpler kinds (in [`FaultKind`] order), the first target, and
+//! earlier and shorter faults, in whole milliseconds.
 //!
-//! Deliberately absent: the run, and the words in which a failure is told (`squall` has them).
+//! Out of scope: running the schedule and reporting failures (see the `squall` crate).
 
 use std::time::Duration;
 
@@ -16,35 +16,35 @@ use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
-use squall_story::file::client::TIMEOUT;
-use squall_story::file::{
-    HttpUrl, Links, Located, ProcessAction, RequestDraws, RequestPace, ScenarioClient,
+use squall_scenario::file::client::TIMEOUT;
+use squall_scenario::file::{
+    HttpUrl, Links, Located, ProcessAction, RequestPace, RequestVariables, ScenarioClient,
     ScenarioStep, StepAction,
 };
 
-/// A kind of fault; the simplest first.
+/// A kind of fault, ordered from simplest to most complex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultKind {
-    /// The process is killed (SIGKILL) and started again.
+    /// The process is killed with SIGKILL and restarted.
     Kill,
-    /// The process does nothing for a while; its kernel still answers.
+    /// The process is suspended, but its kernel still responds.
     Pause,
-    /// The machine loses its power, and with it what was not synced to disk.
+    /// The host loses power, and with it any data not synced to disk.
     PowerOff,
-    /// Nothing passes between this one and another, or everybody.
+    /// All packets between the target and one or all other hosts are dropped.
     Partition,
-    /// Packets are late between this one and another, or everybody.
+    /// Packets between the target and one or all other hosts are delayed.
     Latency,
-    /// Packets are lost between this one and another, or everybody.
+    /// Some packets between the target and one or all other hosts are lost.
     Loss,
 }
 
 impl FaultKind {
-    /// All of them, the simplest first.
+    /// All fault kinds, simplest first.
     pub const ALL: [Self; 6] =
         [Self::Kill, Self::Pause, Self::PowerOff, Self::Partition, Self::Latency, Self::Loss];
 
-    /// Whether a service that it befalls does not work, as opposed to its links.
+    /// Returns true if the fault stops the service itself rather than affecting its links.
     fn takes_down(self) -> bool {
         matches!(self, Self::Kill | Self::Pause | Self::PowerOff)
     }
@@ -52,21 +52,20 @@ impl FaultKind {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// Services, or clients for the faults of links.
+    /// Names of the services to target. Link faults can also target clients.
     pub targets: Vec<String>,
     pub kinds: Vec<FaultKind>,
     pub faults_max: usize,
-    /// How many of the targets may be down at a time (killed, paused, without power); the others
-    /// stay alive.
+    /// Maximum number of targets that are down (killed, paused or powered off) at the same time.
     pub down_max: usize,
-    /// All begin and end within this time.
+    /// All faults start and end within this duration.
     pub within: Duration,
     pub lasts_max: Duration,
 }
 
 impl Budget {
-    /// Any fault on these, up to four, one of them down at a time, each for at most a third of the
-    /// time.
+    /// Creates the default limits: up to four faults of any kind, one target down at a time, and
+    /// each fault lasting at most a third of `within`.
     pub fn new<T: Into<String>>(targets: impl IntoIterator<Item = T>, within: Duration) -> Self {
         Self {
             targets: targets.into_iter().map(Into::into).collect(),
@@ -79,18 +78,18 @@ impl Budget {
     }
 }
 
-/// The shortest fault: less than a retransmission timer shows little.
+/// Minimum fault duration. Faults shorter than a retransmission timeout have little effect.
 const LASTS_MIN_MS: u64 = 50;
 
-/// The longest delay that is drawn, in milliseconds: beyond most timeouts between neighbours.
+/// Maximum injected delay in milliseconds, which exceeds most timeouts between services.
 const DELAY_MAX_MS: u64 = 2_000;
 
-/// A fault before it is known whether it fits beside the others.
+/// A generated fault that has not yet been checked against the limits in [`Budget`].
 #[derive(Clone, Debug)]
 struct Draft {
     kind: FaultKind,
     target: usize,
-    /// The other end of a link; beyond the targets for everybody.
+    /// Index of the link's other end. An index past the last target means all hosts.
     peer: usize,
     at_ms: u64,
     lasts_ms: u64,
@@ -98,7 +97,8 @@ struct Draft {
     percent: u64,
 }
 
-/// Schedules within a budget, in the order of time. The budget has to name targets and kinds.
+/// Generates time-ordered fault schedules within `budget`, which must have at least one target and
+/// one kind.
 pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<ScenarioStep>> + Clone {
     let mut kinds = budget.kinds.clone();
     kinds.sort_unstable();
@@ -126,12 +126,13 @@ pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<ScenarioStep>> + Clon
     vec(draft, 0..=budget.faults_max).prop_map(move |drafts| schedule(&budget, drafts, within_ms))
 }
 
-/// Who sends what: `clients` many at most, each to one of these addresses by one of these methods,
-/// in an open loop of 1 to 50 requests a second, or a closed one. The simplest is one `GET` a second.
+/// Generates a number of clients in the range `clients`, each with one of the URLs and methods, in
+/// an open loop of 1 to 50 requests per second or in a closed loop. Shrinks towards the first
+/// method at one request per second.
 ///
 /// # Panics
 ///
-/// If one of the addresses is not an `http://` address.
+/// Panics if a URL is not a valid `http://` URL.
 pub fn load(
     urls: &[&str],
     methods: &[Method],
@@ -148,7 +149,7 @@ pub fn load(
             url: Located::from(url),
             headers: Vec::new(),
             body: String::new(),
-            draws: RequestDraws::default(),
+            generated: RequestVariables::default(),
             pace,
             users: match pace {
                 RequestPace::Open { .. } => 1,
@@ -166,7 +167,7 @@ pub fn load(
     })
 }
 
-/// How often a client sends; the simplest is once a second.
+/// Generates a client's request rate. Shrinks towards one request per second.
 pub fn pace() -> impl Strategy<Value = RequestPace> + Clone {
     let open =
         (1..=50_u32).prop_map(|per_s| RequestPace::Open { period: Duration::from_secs(1) / per_s });
@@ -175,8 +176,8 @@ pub fn pace() -> impl Strategy<Value = RequestPace> + Clone {
     prop_oneof![open, closed]
 }
 
-/// So many cases, the same in every run of the test, and no file of failures beside the source: what
-/// a continuous integration needs. `PROPTEST_RNG_SEED` has no say; change `seed` for other cases.
+/// Returns a proptest configuration for CI: `cases` cases from a fixed seed, and no failure
+/// persistence file. `PROPTEST_RNG_SEED` is ignored; change `seed` to get other cases.
 pub fn config(cases: u32, seed: u64) -> Config {
     Config {
         cases,
@@ -187,7 +188,7 @@ pub fn config(cases: u32, seed: u64) -> Config {
     }
 }
 
-/// Keeps the drafts that fit beside those before them.
+/// Builds a schedule from candidate faults, dropping those that conflict with earlier ones.
 fn schedule(budget: &Budget, mut drafts: Vec<Draft>, within_ms: u64) -> Vec<ScenarioStep> {
     for draft in &mut drafts {
         draft.lasts_ms = draft.lasts_ms.min(within_ms - draft.at_ms);
@@ -202,17 +203,17 @@ fn schedule(budget: &Budget, mut drafts: Vec<Draft>, within_ms: u64) -> Vec<Scen
     kept.iter().map(|draft| step(budget, draft)).collect()
 }
 
-/// How long a service rests between the end of one fault and the next: its start takes time, and
-/// one that is not running cannot be killed.
-const REST_MS: u64 = 1_000;
+/// Minimum gap between faults that take a service down. Restarting takes time, and a stopped
+/// service cannot be killed.
+const COOLDOWN_MS: u64 = 1_000;
 
 fn fits(budget: &Budget, kept: &[Draft], draft: &Draft) -> bool {
-    let beside = |other: &&Draft| {
+    let overlaps = |other: &&Draft| {
         other.kind.takes_down()
-            && other.at_ms < draft.at_ms + draft.lasts_ms + REST_MS
-            && draft.at_ms < other.at_ms + other.lasts_ms + REST_MS
+            && other.at_ms < draft.at_ms + draft.lasts_ms + COOLDOWN_MS
+            && draft.at_ms < other.at_ms + other.lasts_ms + COOLDOWN_MS
     };
-    let down: Vec<&Draft> = kept.iter().filter(beside).collect();
+    let down: Vec<&Draft> = kept.iter().filter(overlaps).collect();
     down.len() < budget.down_max && down.iter().all(|other| other.target != draft.target)
 }
 
@@ -239,7 +240,7 @@ fn step(budget: &Budget, draft: &Draft) -> ScenarioStep {
             StepAction::Link(links(), LinkFault::Loss(loss))
         }
     };
-    ScenarioStep { line: 0, at: ms(draft.at_ms), act, lasts: Some(ms(draft.lasts_ms)) }
+    ScenarioStep { line: 0, at: ms(draft.at_ms), action: act, duration: Some(ms(draft.lasts_ms)) }
 }
 
 fn ms(ms: u64) -> Duration {

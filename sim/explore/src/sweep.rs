@@ -1,19 +1,19 @@
-//! Scenarios by seeds: each run in a child of its own, on as many cores as are given.
+//! Runs scenarios with many seeds in parallel, each run in its own child process.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `grid` | which runs there are, in which order, and which are this machine's |
-//! | `outcome` | what came of one run: a line of JSON |
-//! | `distribution` | how a figure is spread over many runs |
-//! | `tally` | what came of many, on one machine or on several |
-//! | `confidence` | what that says about all runs that there could be |
-//! | `allowance` | failures that a scenario knows of |
+//! | `grid` | the set and order of runs, and sharding |
+//! | `outcome` | the result of one run, as a line of JSON |
+//! | `distribution` | the distribution of a metric over runs |
+//! | `tally` | aggregated results from one or more shards |
+//! | `confidence` | confidence intervals for the failure rate |
+//! | `allowance` | failures permitted by `allow_failure` |
 //!
-//! Outcomes come in the order of the [`SweepGrid`], whoever is ready first: the result of a sweep follows
-//! from its scenarios and seeds, not from the number of its jobs. An outcome waits for those before
-//! it, so a run that hangs holds back what is shown, not what is done.
+//! Outcomes are reported in [`SweepGrid`] order regardless of completion order, so a sweep's result
+//! does not depend on the number of jobs. A hung run delays the reporting of later runs, but not
+//! their execution.
 //!
-//! Deliberately absent: how a run is made (the closure that is passed in knows), files, terminals.
+//! Out of scope: executing a run (the caller passes a closure), files and terminal output.
 
 mod allowance;
 mod confidence;
@@ -31,54 +31,54 @@ use std::time::{Duration, Instant};
 use crate::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
 
 pub use allowance::{AllowedRuns, FailureAllowance};
-pub use confidence::FailingShare;
-pub use distribution::{FigureDistribution, HistogramBin, is_meant};
-pub use grid::{BadGrid, SeedRange, SweepGrid, SweepRun, SweepShard};
-pub use outcome::{FindingKind, PlayedRun, SweepFinding, SweepOutcome, SweepVerdict, label};
+pub use confidence::FailureRateInterval;
+pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
+pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
+pub use outcome::{ChildRunResult, FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
 pub use tally::{
     DistinctFailure, SweepEnding, SweepRunKey, SweepSummary, SweepTally, VerdictCounts,
 };
 
-/// How often a sweep tells that it is still there.
+/// Interval between [`SweepUpdate::Tick`] updates.
 const TICK: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 pub struct SweepSettings {
     pub jobs: NonZeroUsize,
     pub limits: ChildLimits,
-    /// Real time after which no run is started any more; those that are at work end.
+    /// Real time after which no new run is started. Runs in progress finish.
     pub time: Option<Duration>,
-    /// Whether the first failure, in the order of the grid, is the end.
+    /// Whether to stop at the first failing run, ordered by seed and then by scenario.
     pub until_failure: bool,
 }
 
-/// What a sweep tells while it goes on.
+/// A progress update from a running sweep.
 #[derive(Debug)]
 pub enum SweepUpdate<'a> {
-    Outcome(&'a SweepRun, &'a ChildOutcome<PlayedRun>, Duration),
+    Outcome(&'a SweepRun, &'a ChildOutcome<ChildRunResult>, Duration),
     Tick,
 }
 
-/// Plays the runs `range` of a grid. `play` makes one run, in a child; `tell` is given what comes
-/// of each, in order, and may end the sweep. It is over, too, when there is something to read
-/// from `interrupt`. No child is left.
+/// Executes the runs in `range` of the scenario and seed combinations. `execute` performs one run
+/// in a child process. `on_update` receives the outcomes in order and can stop the sweep. The sweep
+/// also stops when `interrupt` becomes readable. No child outlives this call.
 ///
 /// # Errors
 ///
-/// [`ForkError`] if there can be no children.
+/// Returns [`ForkError`] if a child cannot be started.
 pub fn run(
     grid: &SweepGrid,
     range: Range<u128>,
     settings: &SweepSettings,
     interrupt: Option<BorrowedFd<'_>>,
-    play: impl Fn(&SweepRun) -> PlayedRun,
-    mut tell: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
+    execute: impl Fn(&SweepRun) -> ChildRunResult,
+    mut on_update: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
 ) -> Result<SweepEnding, ForkError> {
     let began = Instant::now();
     let is_late = || settings.time.is_some_and(|time| began.elapsed() >= time);
     let mut pool = ChildPool::new(settings.limits);
     let mut ready = BTreeMap::new();
-    let (mut next, mut told, mut end) = (range.start, range.start, range.end);
+    let (mut next, mut reported, mut end) = (range.start, range.start, range.end);
     let mut ending = SweepEnding::Complete;
     loop {
         while next < end && pool.len() < settings.jobs.get() {
@@ -87,21 +87,22 @@ pub fn run(
                 break;
             }
             let item = grid.item(next);
-            pool.start((next, Instant::now()), || play(&item))?;
+            pool.start((next, Instant::now()), || execute(&item))?;
             next += 1;
         }
         match pool.wait(Some(Instant::now() + TICK), interrupt)? {
             PoolEvent::Ended((number, since), ended) => {
                 if settings.until_failure && outcome::is_failure(&ended) {
-                    // Those before it may fail as well, and are then the first.
+                    // Earlier runs continue, because one of them may also fail and would then be
+                    // the first failure.
                     end = end.min(number + 1);
                     ending = SweepEnding::Failure;
                     pool.retain(|(number, _)| *number < end);
                 }
                 ready.insert(number, (ended, since.elapsed()));
             }
-            PoolEvent::Time => {
-                if tell(SweepUpdate::Tick).is_break() {
+            PoolEvent::Timeout => {
+                if on_update(SweepUpdate::Tick).is_break() {
                     return Ok(SweepEnding::Interrupted);
                 }
             }
@@ -109,17 +110,17 @@ pub fn run(
                 ending = SweepEnding::Interrupted;
                 pool.retain(|_| false);
             }
-            PoolEvent::Nobody => return Ok(ending),
+            PoolEvent::Empty => return Ok(ending),
         }
-        // After an interrupt nobody comes to fill the gaps.
+        // After an interrupt, missing outcomes never arrive, so report the remaining ones.
         let is_over = matches!(ending, SweepEnding::Interrupted);
         while let Some(entry) = ready.first_entry()
-            && (*entry.key() == told || is_over)
+            && (*entry.key() == reported || is_over)
         {
             let (number, (ended, wall)) = entry.remove_entry();
-            told = number + 1;
+            reported = number + 1;
             if number < end
-                && tell(SweepUpdate::Outcome(&grid.item(number), &ended, wall)).is_break()
+                && on_update(SweepUpdate::Outcome(&grid.item(number), &ended, wall)).is_break()
             {
                 return Ok(SweepEnding::Interrupted);
             }

@@ -1,5 +1,5 @@
-//! What work may do to a child, and what its parent sees of it. Without libtest, whose threads
-//! forbid a fork.
+//! Tests how the parent observes each kind of child exit. Does not use libtest, whose threads would
+//! prevent forking.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -11,30 +11,30 @@ use squall_explore::isolated::{
     ChildFailure, ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent, run,
 };
 
-/// Far beyond what any of the work here needs that has an end.
+/// Limits far above what any terminating job in these tests needs.
 const LONG: ChildLimits =
     ChildLimits { real_time: Duration::from_secs(300), memory_bytes: 256 << 20 };
 
 fn main() {
-    // The last one starts a thread.
+    // The last test starts a thread, so it must stay last.
     let tests: [(&str, fn()); 15] = [
-        ("a_result_is_passed_on", a_result_is_passed_on),
-        ("a_big_result_is_passed_on", a_big_result_is_passed_on),
-        ("nothing_is_left_in_the_parent", nothing_is_left_in_the_parent),
+        ("child_returns_result", child_returns_result),
+        ("child_returns_large_result", child_returns_large_result),
+        ("child_does_not_modify_parent", child_does_not_modify_parent),
         ("work_may_start_threads", work_may_start_threads),
-        ("a_panic_is_an_exit", a_panic_is_an_exit),
-        ("an_exit_is_told", an_exit_is_told),
-        ("an_abort_is_told", an_abort_is_told),
-        ("a_stack_overflows", a_stack_overflows),
-        ("memory_has_a_limit", memory_has_a_limit),
-        ("a_kill_from_outside_is_told", a_kill_from_outside_is_told),
-        ("a_loop_without_an_end_is_cut", a_loop_without_an_end_is_cut),
-        ("a_pool_yields_whoever_ends", a_pool_yields_whoever_ends),
+        ("panic_exits_with_101", panic_exits_with_101),
+        ("exit_status_is_reported", exit_status_is_reported),
+        ("abort_is_reported", abort_is_reported),
+        ("stack_overflow_is_reported", stack_overflow_is_reported),
+        ("memory_limit_is_enforced", memory_limit_is_enforced),
+        ("external_sigkill_is_reported", external_sigkill_is_reported),
+        ("time_limit_is_enforced", time_limit_is_enforced),
+        ("pool_reports_each_exit", pool_reports_each_exit),
         ("children_die_with_their_pool", children_die_with_their_pool),
         ("children_die_with_their_parent", children_die_with_their_parent),
-        ("a_process_with_threads_is_refused", a_process_with_threads_is_refused),
+        ("multithreaded_parent_is_rejected", multithreaded_parent_is_rejected),
     ];
-    // As much of libtest's command line as nextest and a person with one test in mind need.
+    // The subset of libtest's command line that nextest and name filters need.
     let args: Vec<String> = std::env::args().skip(1).collect();
     let has = |flag: &str| args.iter().any(|arg| arg == flag);
     let wanted: Vec<&String> = args.iter().filter(|arg| !arg.starts_with('-')).collect();
@@ -50,15 +50,15 @@ fn main() {
     }
 }
 
-fn a_result_is_passed_on() {
+fn child_returns_result() {
     let value = BTreeMap::from([("a".to_owned(), vec![1_u64, u64::MAX]), (String::new(), vec![])]);
     assert_eq!(run(&LONG, || value.clone()).unwrap(), ChildOutcome::Value(value));
     assert_eq!(run(&LONG, || ()).unwrap(), ChildOutcome::Value(()));
     assert_eq!(run(&LONG, || None::<u8>).unwrap(), ChildOutcome::Value(None));
 }
 
-/// A pipe holds 64 KiB; the rest waits for the parent to read.
-fn a_big_result_is_passed_on() {
+/// A pipe buffers 64 KiB, so the child blocks until the parent reads.
+fn child_returns_large_result() {
     let ChildOutcome::Value(text) = run(&LONG, || {
         eprintln!("{}", "noise ".repeat(100_000));
         "x".repeat(5_000_000)
@@ -69,7 +69,7 @@ fn a_big_result_is_passed_on() {
     assert_eq!(text.len(), 5_000_000);
 }
 
-fn nothing_is_left_in_the_parent() {
+fn child_does_not_modify_parent() {
     let mut count = 1;
     let ended = run(&LONG, || {
         count += 1;
@@ -84,49 +84,49 @@ fn work_may_start_threads() {
     assert_eq!(run(&LONG, work).unwrap(), ChildOutcome::Value(7));
 }
 
-fn a_panic_is_an_exit() {
-    let ChildOutcome::Without(ChildFailure::Exited(101), said) =
+fn panic_exits_with_101() {
+    let ChildOutcome::Failed(ChildFailure::Exited(101), output) =
         run(&LONG, || -> u8 { panic!("no such thing") }).unwrap()
     else {
         panic!("it exits with 101")
     };
-    assert!(said.contains("no such thing"), "{said}");
+    assert!(output.contains("no such thing"), "{output}");
 }
 
-fn an_exit_is_told() {
+fn exit_status_is_reported() {
     let ended = run(&LONG, || -> u8 {
         println!("on standard output");
         std::process::exit(7)
     });
-    let said = "on standard output\n".to_owned();
-    assert_eq!(ended.unwrap(), ChildOutcome::Without(ChildFailure::Exited(7), said));
+    let output = "on standard output\n".to_owned();
+    assert_eq!(ended.unwrap(), ChildOutcome::Failed(ChildFailure::Exited(7), output));
 }
 
-fn an_abort_is_told() {
+fn abort_is_reported() {
     let ended = run(&LONG, || -> u8 {
         eprintln!("{}the last words", "x".repeat(100_000));
         std::process::abort()
     });
-    let ChildOutcome::Without(ChildFailure::Aborted(libc::SIGABRT), said) = ended.unwrap() else {
+    let ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGABRT), output) = ended.unwrap() else {
         panic!("it aborts")
     };
-    assert!(said.ends_with("xthe last words\n") && said.len() == 4096, "{}", said.len());
+    assert!(output.ends_with("xthe last words\n") && output.len() == 4096, "{}", output.len());
 }
 
-fn a_stack_overflows() {
+fn stack_overflow_is_reported() {
     #[allow(unconditional_recursion)]
     fn deeper(depth: u64) -> u64 {
         std::hint::black_box(deeper(std::hint::black_box(depth + 1)) + 1)
     }
     let ended = run(&LONG, || std::thread::spawn(|| deeper(0)).join().unwrap()).unwrap();
-    let ChildOutcome::Without(ChildFailure::Aborted(libc::SIGABRT), said) = ended else {
+    let ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGABRT), output) = ended else {
         panic!("it aborts: {ended:?}")
     };
-    assert!(said.contains("overflowed its stack"), "{said}");
+    assert!(output.contains("overflowed its stack"), "{output}");
 }
 
-/// Down to the last byte: a backtrace would need more than is left.
-fn memory_has_a_limit() {
+/// Exhausts memory completely, so that printing a backtrace would also fail to allocate.
+fn memory_limit_is_enforced() {
     let ended = run(&LONG, || {
         let mut hoard = Vec::new();
         loop {
@@ -136,22 +136,22 @@ fn memory_has_a_limit() {
             }
         }
     });
-    let ChildOutcome::Without(ChildFailure::Memory(limit_bytes), said) = ended.unwrap() else {
-        panic!("there is too little")
+    let ChildOutcome::Failed(ChildFailure::Memory(limit_bytes), output) = ended.unwrap() else {
+        panic!("expected a memory limit failure")
     };
     assert_eq!(limit_bytes, LONG.memory_bytes);
-    assert!(said.contains("memory allocation of"), "{said}");
-    // What fits is not refused.
+    assert!(output.contains("memory allocation of"), "{output}");
+    // An allocation below the limit succeeds.
     assert_eq!(run(&LONG, || vec![1_u8; 100 << 20].len()).unwrap(), ChildOutcome::Value(100 << 20));
 }
 
-fn a_kill_from_outside_is_told() {
+fn external_sigkill_is_reported() {
     let ended = run(&LONG, || kill_process(getpid(), Signal::KILL).is_ok());
-    let said = String::new();
-    assert_eq!(ended.unwrap(), ChildOutcome::Without(ChildFailure::Aborted(libc::SIGKILL), said));
+    let output = String::new();
+    assert_eq!(ended.unwrap(), ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGKILL), output));
 }
 
-fn a_loop_without_an_end_is_cut() {
+fn time_limit_is_enforced() {
     let limits = ChildLimits { real_time: Duration::from_millis(200), ..LONG };
     let ended = run(&limits, || -> u8 {
         eprintln!("round and round");
@@ -159,18 +159,18 @@ fn a_loop_without_an_end_is_cut() {
             std::hint::spin_loop();
         }
     });
-    let said = "round and round\n".to_owned();
-    assert_eq!(ended.unwrap(), ChildOutcome::Without(ChildFailure::Hung(limits.real_time), said));
-    // One that waits, and takes no notice of what a terminal sends.
+    let output = "round and round\n".to_owned();
+    assert_eq!(ended.unwrap(), ChildOutcome::Failed(ChildFailure::Hung(limits.real_time), output));
+    // A sleeping child also times out, and ignores terminal signals.
     let ended = run(&limits, || {
         kill_process(getpid(), Signal::INT).unwrap();
         kill_process(getpid(), Signal::TERM).unwrap();
         std::thread::sleep(Duration::from_secs(3_600));
     });
-    assert!(matches!(ended.unwrap(), ChildOutcome::Without(ChildFailure::Hung(_), _)));
+    assert!(matches!(ended.unwrap(), ChildOutcome::Failed(ChildFailure::Hung(_), _)));
 }
 
-fn a_pool_yields_whoever_ends() {
+fn pool_reports_each_exit() {
     let mut pool = ChildPool::new(LONG);
     for key in 0..4_u8 {
         pool.start(key, || {
@@ -188,11 +188,11 @@ fn a_pool_yields_whoever_ends() {
     }
     assert_eq!(ends.len(), 4);
     assert_eq!(ends[&3], ChildOutcome::Value(30));
-    assert!(matches!(ends[&2], ChildOutcome::Without(ChildFailure::Exited(101), _)));
-    assert_eq!(pool.wait(None, None).unwrap(), PoolEvent::Nobody);
-    // Neither time nor an interrupt ends a child.
+    assert!(matches!(ends[&2], ChildOutcome::Failed(ChildFailure::Exited(101), _)));
+    assert_eq!(pool.wait(None, None).unwrap(), PoolEvent::Empty);
+    // Neither a wait timeout nor an interrupt kills a child.
     pool.start(9, forever).unwrap();
-    assert_eq!(pool.wait(Some(Instant::now()), None).unwrap(), PoolEvent::Time);
+    assert_eq!(pool.wait(Some(Instant::now()), None).unwrap(), PoolEvent::Timeout);
     let (out, into) = rustix::pipe::pipe().unwrap();
     rustix::io::write(&into, b"!").unwrap();
     use std::os::fd::AsFd;
@@ -207,7 +207,7 @@ fn forever() -> u8 {
     0
 }
 
-/// The children of a process, from /proc.
+/// Returns the pids of a process's children, from `/proc`.
 fn children_of(pid: &str) -> Vec<String> {
     let path = PathBuf::from(format!("/proc/{pid}/task/{pid}/children"));
     let text = std::fs::read_to_string(path).unwrap();
@@ -224,11 +224,11 @@ fn children_die_with_their_pool() {
     pool.start(2, forever).unwrap();
     assert_eq!(children_of(&own_pid()).len(), 2);
     drop(pool);
-    assert_eq!(children_of(&own_pid()), [""; 0], "dead and waited for");
+    assert_eq!(children_of(&own_pid()), [""; 0], "children are killed and reaped");
 }
 
 fn children_die_with_their_parent() {
-    // A child that starts two of its own and dies without a thought for them.
+    // A child starts two children of its own and exits without killing them.
     let ChildOutcome::Value(orphans) = run(&LONG, || {
         let (started, start) = rustix::pipe::pipe().unwrap();
         let mut pool = ChildPool::new(LONG);
@@ -238,7 +238,8 @@ fn children_die_with_their_parent() {
                 forever()
             })
             .unwrap();
-            // They are at work: not those that find no parent when they begin.
+            // Wait until the grandchild runs, so that it has passed the startup check for a dead
+            // parent.
             rustix::io::read(&started, &mut [0_u8]).unwrap();
         }
         std::mem::forget(pool);
@@ -250,17 +251,17 @@ fn children_die_with_their_parent() {
     assert_eq!(orphans.len(), 2);
     for orphan in orphans {
         let stat = PathBuf::from(format!("/proc/{orphan}/stat"));
-        // A dead process is there until whoever adopted it looks.
+        // A dead process remains a zombie until its new parent reaps it.
         let is_alive = || std::fs::read_to_string(&stat).is_ok_and(|text| !text.contains(") Z "));
-        let patience = Instant::now();
+        let started = Instant::now();
         while is_alive() {
-            assert!(patience.elapsed() < Duration::from_secs(60), "{orphan} lives on");
+            assert!(started.elapsed() < Duration::from_secs(60), "{orphan} is still running");
             std::thread::sleep(Duration::from_millis(5));
         }
     }
 }
 
-fn a_process_with_threads_is_refused() {
+fn multithreaded_parent_is_rejected() {
     let (sender, receiver) = std::sync::mpsc::channel::<()>();
     let other = std::thread::spawn(move || receiver.recv());
     let error = run(&LONG, || ()).unwrap_err();

@@ -1,11 +1,11 @@
-//! How a machine's clock is wrong.
+//! Clock skew of a host.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ClockSkew {
-    /// The wall clock shows this much more (or, below zero, less) than it should, in nanoseconds.
-    /// The monotonic clock does not jump.
+    /// Offset added to the wall clock, in nanoseconds. May be negative. The monotonic clock does
+    /// not jump.
     pub offset_ns: i64,
-    /// The oscillator is this many millionths too fast: wall clock, monotonic clock and timers all
-    /// drift with it.
+    /// Oscillator error in parts per million; positive is fast. It affects the wall clock, the
+    /// monotonic clock and timers.
     pub drift_ppm: f64,
 }

@@ -1,24 +1,24 @@
-//! Cores, what a task costs, and who else is working on the same machine.
+//! The CPU model of a host, and CPU stress.
 
 use std::time::Duration;
 
-/// A machine's processor, as its processes see it.
+/// The CPU resources of a host, as seen by its processes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CpuModel {
     pub cores: u32,
-    /// Cores' worth of time that the process may use: a CFS quota (`cpus`, `limits.cpu`).
+    /// CFS quota in cores (`cpus`, `limits.cpu`); `None` for no limit.
     pub limit: Option<f64>,
-    /// What one poll of a task costs on one core, on average.
+    /// Average CPU time of one task poll on one core.
     pub poll: Duration,
-    /// The standard deviation of what polls cost, as a part of it: caches, interrupts and neighbours see to it that the same
-    /// work never takes the same time. 0 for a processor without them.
+    /// Standard deviation of the poll time, as a fraction of `poll`. It models caches, interrupts
+    /// and noisy neighbours. 0 makes the time constant.
     pub spread: f64,
 }
 
-/// Busy loops beside the process, under the same limit (`stress-ng --cpu WORKERS --cpu-load LOAD`).
+/// Busy loops that share the process's CPU limit (`stress-ng --cpu WORKERS --cpu-load LOAD`).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CpuLoad {
     pub workers: u32,
-    /// The share of a core that each would take, from 0 to 1.
+    /// Fraction of a core that each loop tries to use, from 0 to 1.
     pub load: f64,
 }

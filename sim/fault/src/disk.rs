@@ -1,4 +1,4 @@
-//! How fast a disk is, and what fails on it.
+//! Disk performance and disk faults.
 
 use std::time::Duration;
 
@@ -7,37 +7,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::RuleHit;
 
-/// A disk when nothing is wrong with it.
+/// The performance of a disk in the absence of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpeed {
     pub operation: Duration,
-    /// Making what was written durable (`fdatasync`).
+    /// Latency of `fdatasync`.
     pub sync: Duration,
-    /// What passes over time, read and written; `None` for as much as there is.
+    /// Combined read and write throughput; `None` for unlimited.
     pub bytes_per_second: Option<u64>,
-    /// What fits; more is ENOSPC.
+    /// Disk capacity. Writes beyond it fail with ENOSPC.
     pub capacity_bytes: u64,
 }
 
-/// What can be done to a file.
+/// A file system operation.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum DiskOperation {
-    /// Write at the end.
+    /// Write to the end of a file.
     Append,
-    /// Make durable.
+    /// Flush a file to stable storage (`fsync`).
     Sync,
-    /// Read the whole.
+    /// Read a file.
     Read,
-    /// Give another name.
+    /// Rename a file.
     Rename,
-    /// Remove.
+    /// Remove a file.
     Remove,
-    /// List a folder.
+    /// List a directory.
     List,
-    /// Cut off the end.
+    /// Truncate a file.
     Truncate,
 }
 
@@ -53,36 +53,36 @@ impl DiskOperation {
     ];
 }
 
-/// Something that is wrong with a disk.
+/// A disk fault and the operations that it affects.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DiskRule {
-    /// Files that are concerned, a pattern as `squall_host::pattern::path` reads it; `None` for all.
+    /// Pattern for the affected files (see `squall_host::pattern::path`); `None` for all files.
     pub path: Option<String>,
-    /// Operations that are concerned; empty for all.
+    /// Affected operations; empty for all.
     pub operations: Vec<DiskOperation>,
-    /// How many of these, from 0 to 1.
+    /// Probability that a matching operation is affected, from 0 to 1.
     pub probability: f64,
     pub effect: DiskEffect,
-    pub met: RuleHit,
+    pub hit: RuleHit,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskEffect {
-    /// It reaches the disk this much later; others do not wait for it.
+    /// Delays the operation without blocking other operations.
     Delay(Duration),
-    /// It fails with this error number, and nothing is done; but what a sync that fails should have
-    /// written counts as written from then on, as Linux does it.
+    /// Fails the operation with this errno, without effect. As on Linux, a failed sync still marks
+    /// the dirty data as written.
     Errno(i32),
-    /// Bytes that are read or appended are replaced; other operations are not concerned.
-    Mistake { filling: ByteFilling, occurrences_max: u32, length_max: u32 },
+    /// Corrupts bytes that are read or appended. Other operations are not affected.
+    Corrupt { filling: ByteFilling, occurrences_max: u32, length_max: u32 },
 }
 
-/// What stands where bytes were replaced.
+/// The bytes that replace corrupted data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ByteFilling {
-    /// Zeros.
+    /// Zero bytes.
     Zero,
-    /// Noise.
+    /// Random bytes.
     Random,
 }

@@ -1,27 +1,27 @@
-//! Names that do not resolve, or resolve to nonsense, for one machine.
+//! DNS faults on one host: lookups that fail or return random addresses.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::RuleHit;
 
-/// What becomes of some of a machine's questions.
+/// A DNS fault and the lookups that it affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnsRule {
-    /// Names that are concerned: `*` at the end stands for anything, `?` for one character. Empty
-    /// for all names.
+    /// Patterns for the affected names: a trailing `*` matches any suffix, and `?` matches one
+    /// character. Empty for all names.
     pub patterns: Vec<String>,
     pub effect: DnsEffect,
-    pub met: RuleHit,
+    pub hit: RuleHit,
 }
 
-/// What becomes of a question.
+/// The response to an affected DNS lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[schemars(rename = "Answer")]
+#[schemars(rename = "DnsResponse")]
 pub enum DnsEffect {
-    /// The name server says that it failed.
+    /// The name server reports a failure.
     Error,
-    /// The answer is an address drawn at random.
+    /// The name server returns a random address.
     Random,
 }

@@ -1,5 +1,5 @@
-//! HTTP requests and responses that are held up, altered or broken on their way into a machine
-//! (Chaos Mesh's HTTPChaos, Istio's fault injection).
+//! Faults that delay, modify or abort a host's inbound HTTP requests and their responses (Chaos
+//! Mesh's HTTPChaos, Istio's fault injection).
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -11,70 +11,71 @@ use serde::{Deserialize, Serialize};
 
 use crate::RuleHit;
 
-/// What happens to some of the messages at one port. The order is abort, delay, replace, patch.
+/// An HTTP fault and the messages that it affects. Effects apply in the order abort, delay,
+/// replace, patch.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpRule {
-    /// The port that the machine listens on; `None` for each that its program does, as in a mesh, where a
-    /// fault is a service's and not a port's.
+    /// The listening port that the rule affects. `None` selects all of the program's ports, as
+    /// service mesh faults do.
     pub port: Option<u16>,
-    /// Which of the two messages is acted on.
+    /// Whether the rule acts on the request or the response.
     pub side: MessageSide,
-    /// Which exchanges are concerned.
+    /// The exchanges that the rule affects.
     pub matches: HttpMatch,
-    /// Which of these are not, since an earlier route has them.
+    /// Exchanges that are excluded because an earlier route matches them.
     pub unless: Vec<HttpMatch>,
-    /// How many of these, from 0 to 1.
+    /// Probability that a matching exchange is affected, from 0 to 1.
     pub probability: f64,
     pub effect: HttpEffect,
-    pub met: RuleHit,
+    pub hit: RuleHit,
 }
 
-/// The message that a rule acts on.
+/// The HTTP message that a fault acts on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MessageSide {
-    /// On its way to the service.
+    /// The request, before it reaches the service.
     Request,
-    /// On its way back; the service has done its work.
+    /// The response, after the service has handled the request.
     Response,
 }
 
-/// Which exchanges a rule concerns; all that is said must match.
+/// Conditions on an HTTP exchange. All conditions that are set must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HttpMatch {
-    /// The path, a pattern as `squall_host::pattern::text` reads it.
+    /// Pattern for the request path (see `squall_host::pattern::text`).
     pub path: Option<String>,
     pub method: Option<String>,
-    /// The response's status; for rules on responses.
+    /// Response status. Only for rules on responses.
     pub status: Option<u16>,
-    /// Headers that the request has with exactly these values.
+    /// Request headers that must have exactly these values.
     pub request_headers: Vec<(String, String)>,
-    /// Headers that the response has with exactly these values; for rules on responses.
+    /// Response headers that must have exactly these values. Only for rules on responses.
     pub response_headers: Vec<(String, String)>,
-    /// Parts of the request that are so.
+    /// Exact, prefix or regex conditions on parts of the request.
     pub parts: Vec<(RequestPart, TextMatch)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RequestPart {
     Path,
-    /// `GET`
+    /// The request method, such as `GET`.
     Method,
-    /// The value of the header of this name.
+    /// The value of the named header.
     Header(String),
 }
 
-/// What a text must be (Istio's `StringMatch`).
+/// A condition on a string (Istio's `StringMatch`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TextMatch {
     Exact(String),
     Prefix(String),
-    /// Something that fits this regular expression from its first to its last character.
+    /// The whole string matches this regular expression.
     Regex(TextRegex),
 }
 
 impl TextMatch {
-    pub fn fits(&self, text: &str) -> bool {
+    pub fn matches(&self, text: &str) -> bool {
         match self {
             Self::Exact(exact) => text == exact,
             Self::Prefix(start) => text.starts_with(start.as_str()),
@@ -83,18 +84,18 @@ impl TextMatch {
     }
 }
 
-/// A regular expression for a whole text, ready to be used: clones share what it keeps for that.
+/// A compiled regular expression, anchored at both ends. Clones share the compiled form.
 #[derive(Clone, Debug)]
 pub struct TextRegex(Arc<Regex>);
 
 impl FromStr for TextRegex {
     type Err = String;
 
-    /// The error says why the text is none.
+    /// Compiles `text`. The error describes the syntax problem.
     fn from_str(text: &str) -> Result<Self, String> {
         let whole = Regex::new(text).and_then(|_| Regex::new(&format!("^(?:{text})$")));
         whole.map(|whole| Self(Arc::new(whole))).map_err(|error| {
-            // What comes before the last line shows the place.
+            // Only the last line is the message; the earlier lines show the position.
             let error = error.to_string();
             let why = error.lines().last().unwrap_or_default();
             why.trim_start_matches("error: ").to_owned()
@@ -112,24 +113,24 @@ impl Eq for TextRegex {}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HttpEffect {
-    /// The connection is closed instead.
+    /// Closes the connection instead of delivering the message.
     pub abort: bool,
     pub delay: Option<Duration>,
-    /// The request is answered with this status instead of by the service (Istio's abort).
-    pub answer: Option<u16>,
-    /// Parts that take the place of what was there.
+    /// Responds with this status without forwarding the request (Istio's abort).
+    pub respond: Option<u16>,
+    /// Parts of the message to replace.
     pub replace: MessageParts,
-    /// Parts that are added to what was there.
+    /// Parts to add to the message.
     pub patch: MessageParts,
 }
 
-/// Parts of a message; which of them a request or a response has is known when it is read.
+/// Parts of an HTTP message. Some apply only to requests or only to responses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MessageParts {
     pub path: Option<String>,
     pub method: Option<String>,
     pub status: Option<u16>,
-    /// The body; a patch merges a JSON object into it.
+    /// The message body. In a patch, a JSON object that is merged into the body.
     pub body: Option<Vec<u8>>,
     pub queries: Vec<(String, String)>,
     pub headers: Vec<(String, String)>,

@@ -1,35 +1,36 @@
-//! What can go wrong with a machine and with the links between machines, as plain data.
+//! Plain data types that describe host and network faults.
 //!
-//! Scenarios, fault documents, exploration and the engine share these types. A value here is a *state* ("this link
-//! loses a quarter of its packets"), never an event. A scenario decides who sets it, when, and for how long. The
-//! engine decides what it does to packets and processes.
+//! Scenarios, chaos documents, exploration and the engine share these types. Each value describes a
+//! *state* ("this link loses 25% of its packets"), not an event. The scenario determines when it
+//! applies, and the engine implements its effect on packets and processes.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`link`] | a direction of a link: latency, loss, bandwidth, disorder |
-//! | [`cpu`] | cores, what a task costs, and what else uses them |
-//! | [`disk`] | how fast a disk is, and what fails on it |
-//! | [`clock`] | how a machine's clock is wrong |
-//! | [`http`] | requests and responses that are delayed, changed or broken |
-//! | [`dns`] | names that do not resolve, or resolve to a random address |
-//! | [`met`] | whether a fault has had anything to befall |
-//! | [`random`] | draws that follow from a seed |
-//! | [`wrong`] | one thing that is wrong, and how several add up |
+//! | [`link`] | one direction of a link: latency, loss, bandwidth, reordering |
+//! | [`cpu`] | the CPU model and CPU stress |
+//! | [`disk`] | disk performance and faults |
+//! | [`clock`] | clock skew |
+//! | [`http`] | delayed, modified or aborted HTTP messages |
+//! | [`dns`] | failed or random DNS lookups |
+//! | [`hit`] | tracks whether a fault affected anything |
+//! | [`random`] | a seeded random number generator |
+//! | [`combine`] | individual faults, and how concurrent ones combine |
 //!
-//! Scenarios and fault documents read its words (a distribution, an operation) as they are here. Deliberately absent:
-//! selectors, timing, quantities with units, and any behaviour but that of chance.
+//! Scenarios and chaos documents deserialize some enums, such as distributions and disk operations,
+//! directly. Out of scope: selectors, timing, quantities with units, and any behaviour other than
+//! random number generation.
 
 pub mod clock;
+pub mod combine;
 pub mod cpu;
 pub mod disk;
 pub mod dns;
+pub mod hit;
 pub mod http;
 pub mod link;
-pub mod met;
 pub mod random;
-pub mod wrong;
 
+pub use combine::{Kind, LinkDelay, LinkFault, MachineFault};
+pub use hit::RuleHit;
 pub use link::Link;
-pub use met::RuleHit;
 pub use random::SeededRandom;
-pub use wrong::{Kind, LinkDelay, LinkFault, MachineFault};

@@ -1,5 +1,4 @@
-//! How packets travel from one machine to another, in one direction: the vocabulary of tc-netem(8)
-//! and tc-tbf(8).
+//! Properties of one direction of a network link, in the terms of tc-netem(8) and tc-tbf(8).
 
 use std::time::Duration;
 
@@ -8,31 +7,33 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Link {
-    /// Nothing passes and nobody is told, as with `iptables -j DROP`. ARP passes, as it does there.
+    /// Whether all IP packets are silently dropped, as with `iptables -j DROP`. ARP is not
+    /// affected.
     pub is_cut: bool,
     pub latency: Duration,
-    /// How far from `latency` a packet's time may be; see [`JitterDistribution`]. Never below zero.
+    /// Random variation of `latency`; see [`JitterDistribution`]. The resulting delay is never
+    /// negative.
     pub jitter: Duration,
     pub distribution: JitterDistribution,
-    /// How much a packet's jitter resembles that of the packet before it, from 0 to 1.
+    /// Correlation between the jitter of consecutive packets, from 0 to 1.
     pub jitter_correlation: f64,
     pub loss: PacketLoss,
-    /// Packets that arrive twice. TCP discards the second; UDP does not.
-    pub duplicate: PacketChance,
-    /// Packets that arrive with a wrong bit. Checksums catch it: the receiver drops them.
-    pub corrupt: PacketChance,
-    /// Packets that overtake those before them.
+    /// Probability that a packet is duplicated. TCP discards the copy; UDP does not.
+    pub duplicate: PacketProbability,
+    /// Probability that a packet has a bit error. The receiver drops it because the checksum fails.
+    pub corrupt: PacketProbability,
+    /// Probability that a packet overtakes earlier ones.
     pub reorder: PacketReorder,
-    /// How much passes; `None` for as much as there is.
+    /// Bandwidth limit; `None` for unlimited.
     pub rate: Option<LinkRate>,
-    /// The largest IP packet that passes whole, in bytes.
+    /// Size of the largest IP packet that is not fragmented, in bytes.
     pub mtu: u16,
 }
 
 pub const MTU: u16 = 1_500;
 
 impl Default for Link {
-    /// Two containers on one machine's bridge.
+    /// Returns a link between two containers on the same bridge.
     fn default() -> Self {
         Self {
             is_cut: false,
@@ -41,8 +42,8 @@ impl Default for Link {
             distribution: JitterDistribution::Above,
             jitter_correlation: 0.0,
             loss: PacketLoss::NONE,
-            duplicate: PacketChance::NEVER,
-            corrupt: PacketChance::NEVER,
+            duplicate: PacketProbability::NEVER,
+            corrupt: PacketProbability::NEVER,
             reorder: PacketReorder::NONE,
             rate: None,
             mtu: MTU,
@@ -50,34 +51,34 @@ impl Default for Link {
     }
 }
 
-/// How jitter is drawn, by netem's names.
+/// The distribution of jitter, named as in netem.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum JitterDistribution {
-    /// Evenly between nothing and `jitter` more than `latency`; the order of packets stays.
-    /// What a queue on the way does. Not netem's.
+    /// Uniform between the latency and the latency plus `jitter`, without reordering packets. This
+    /// models queueing and has no netem equivalent.
     #[default]
     Above,
-    /// Evenly between `jitter` less and `jitter` more: netem without a name.
+    /// Uniform within `jitter` on both sides of the latency. This is netem's default.
     Uniform,
-    /// Normal, with `jitter` as its standard deviation.
+    /// Normal, with `jitter` as the standard deviation.
     Normal,
-    /// Pareto: a long tail above.
+    /// Pareto, with a long tail of high latencies.
     Pareto,
-    /// A quarter normal, three quarters Pareto.
+    /// A mix of 25% normal and 75% Pareto.
     ParetoNormal,
 }
 
-/// An event of a packet's own, which may depend on the packet before it.
+/// The probability of a per-packet event, optionally correlated with the previous packet.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct PacketChance {
-    /// From 0 to 1.
+pub struct PacketProbability {
+    /// Probability of the event, from 0 to 1.
     pub probability: f64,
-    /// How much a draw resembles the one before it, from 0 to 1.
+    /// Correlation between consecutive random samples, from 0 to 1.
     pub correlation: f64,
 }
 
-impl PacketChance {
+impl PacketProbability {
     pub const NEVER: Self = Self::independent(0.0);
 
     pub const fn independent(probability: f64) -> Self {
@@ -87,51 +88,53 @@ impl PacketChance {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum PacketLoss {
-    Random(PacketChance),
-    /// In bursts: a good and a bad state, each with its own loss.
+    Random(PacketProbability),
+    /// Bursty loss: a good and a bad state, each with its own loss rate.
     GilbertElliott(GilbertElliott),
 }
 
 impl PacketLoss {
-    pub const NONE: Self = Self::Random(PacketChance::NEVER);
+    pub const NONE: Self = Self::Random(PacketProbability::NEVER);
 
-    /// Each packet for itself, with this probability.
+    /// Loses each packet independently with this probability.
     pub const fn independent(probability: f64) -> Self {
-        Self::Random(PacketChance::independent(probability))
+        Self::Random(PacketProbability::independent(probability))
     }
 }
 
-/// Two states, changed between packets (netem's `gemodel p r 1-h 1-k`). All from 0 to 1.
+/// The Gilbert-Elliott loss model (netem's `gemodel p r 1-h 1-k`). All probabilities are from 0 to
+/// 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct GilbertElliott {
-    /// From good to bad, before each packet.
+    /// Per-packet probability of moving from the good state to the bad state.
     pub to_bad: f64,
-    /// From bad to good, before each packet.
+    /// Per-packet probability of moving from the bad state to the good state.
     pub to_good: f64,
-    /// A packet is lost while things are bad.
+    /// Loss probability in the bad state.
     pub loss_when_bad: f64,
-    /// A packet is lost while things are good.
+    /// Loss probability in the good state.
     pub loss_when_good: f64,
 }
 
-/// Packets that overtake: they leave at once while those before them wait for their delay.
+/// Packet reordering: selected packets are sent immediately, ahead of earlier packets that are
+/// still delayed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PacketReorder {
-    pub chance: PacketChance,
-    /// Only every so many packets is a candidate; 0 and 1 for all.
+    pub chance: PacketProbability,
+    /// Only every Nth packet can be reordered. 0 and 1 mean every packet.
     pub gap: u32,
 }
 
 impl PacketReorder {
-    pub const NONE: Self = Self { chance: PacketChance::NEVER, gap: 0 };
+    pub const NONE: Self = Self { chance: PacketProbability::NEVER, gap: 0 };
 }
 
-/// A bottleneck with a queue in front of it (a token bucket).
+/// A bandwidth limit: a token bucket with a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkRate {
     pub bytes_per_second: u64,
-    /// What may pass at once after silence.
+    /// Bucket size: the bytes that can be sent at once after an idle period.
     pub burst_bytes: u64,
-    /// What may wait; packets beyond are lost.
+    /// Queue size. Packets that do not fit are dropped.
     pub queue_bytes: u64,
 }

@@ -1,28 +1,29 @@
-//! Draws that follow from a seed, the same on every machine and in every version of every library.
+//! A seeded random number generator whose output does not depend on the platform or on library
+//! versions.
 
-/// SplitMix64 (Steele, Lea, Flood 2014): one addition and a finaliser; never cryptography.
+/// The SplitMix64 generator (Steele, Lea, Flood 2014). Not cryptographically secure.
 #[derive(Clone, Debug)]
 pub struct SeededRandom(u64);
 
 impl SeededRandom {
-    /// A stream of its own for each `purpose` of one seed.
+    /// Creates an independent stream for each `purpose` of the same seed.
     pub fn new(seed: u64, purpose: &str) -> Self {
         Self(xxhash_rust::xxh3::xxh3_64_with_seed(purpose.as_bytes(), seed))
     }
 
-    /// A stream that begins in this state.
+    /// Creates a stream with this initial state.
     pub fn from_state(state: u64) -> Self {
         Self(state)
     }
 
-    /// Another stream, which this one decides.
+    /// Derives an independent stream from this one.
     pub fn branch(&mut self) -> Self {
-        // Not its state: the two would follow each other.
+        // Hash the output; reusing the state would give the same sequence with an offset.
         Self(xxhash_rust::xxh3::xxh3_64(&self.next().to_le_bytes()))
     }
 
-    /// The next 64 bits.
-    #[allow(clippy::should_implement_trait)] // it never ends
+    /// Returns the next 64 random bits.
+    #[allow(clippy::should_implement_trait)] // the stream is infinite
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -31,7 +32,7 @@ impl SeededRandom {
         z ^ (z >> 31)
     }
 
-    /// From 0 to just below 1, evenly.
+    /// Returns a uniform value in `[0, 1)`.
     pub fn unit(&mut self) -> f64 {
         const UNIT: f64 = (1_u64 << 53) as f64;
         (self.next() >> 11) as f64 / UNIT
@@ -41,7 +42,7 @@ impl SeededRandom {
         self.unit() < probability
     }
 
-    /// A number below `end`; 0 if there is none.
+    /// Returns a value in `0..end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: u64) -> u64 {
         self.next() % end.max(1)
     }
@@ -50,18 +51,19 @@ impl SeededRandom {
         self.next() >> 63 == 1
     }
 
-    /// Evenly from `low` to `high`, both included.
+    /// Returns a uniform value in `low..=high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         let span = u128::from(high - low) + 1;
         low + ((u128::from(self.next()) * span) >> 64) as u64
     }
 
-    /// One of several; there is at least one.
+    /// Returns a random element of `all`, which must not be empty.
     pub fn choose<T: Copy>(&mut self, all: &[T]) -> T {
         all[self.between(0, all.len() as u64 - 1) as usize]
     }
 
-    /// A random subset: each with probability 1/2, and at least one of them.
+    /// Returns a random subset that includes each element with probability 1/2. It is non-empty
+    /// unless `all` is empty.
     pub fn swarm<T: Copy>(&mut self, all: &[T]) -> Vec<T> {
         let some: Vec<T> = all.iter().copied().filter(|_| self.coin()).collect();
         if some.is_empty() && !all.is_empty() { vec![self.choose(all)] } else { some }

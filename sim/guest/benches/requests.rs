@@ -1,22 +1,22 @@
-//! How many requests a second of real time pass through a real program, and what one costs that waits.
+//! Measures a guest's request throughput in wall-clock time, and the cost of an idle guest.
 //!
 //!     cargo bench -p squall-guest [-- REQUESTS]
 //!
-//! Everything runs on one processor: the simulation, its clients and the program. Each load is played twice, once with
-//! hardly any request, so that the start of the program is not counted.
+//! The simulation, its clients and the guest share one CPU. Each load also runs with almost no
+//! requests, to subtract the guest's startup time.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../tests/it/world.rs"]
+#[path = "../tests/it/harness.rs"]
 #[allow(dead_code)]
-mod world;
+mod harness;
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use harness::{GuestHost, address, has, simulate};
 use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use world::{Machine, address, has, play};
 
 const CONNECTIONS: usize = 16;
 const REQUESTS: usize = 20_000;
@@ -40,48 +40,49 @@ fn main() {
     let mut arguments = std::env::args().skip(1);
     let requests = arguments.find_map(|argument| argument.parse().ok());
     let requests = requests.unwrap_or(REQUESTS);
-    println!("program  requests/s  µs a request  an idle hour, ms");
+    println!("program  requests/s  µs/request    ms per idle hour");
     let programs = [("nginx", ["sh", "-c", NGINX].as_slice()), ("node", &["node", "-e", NODE])];
     for (name, command) in programs {
         if !has(name) {
             continue;
         }
-        let first = took(command, CONNECTIONS, 0);
-        let idle = took(command, CONNECTIONS, 3_600).saturating_sub(first);
-        let all = took(command, CONNECTIONS + requests, 0) - first;
+        let first = measure_wall_time(command, CONNECTIONS, 0);
+        let idle = measure_wall_time(command, CONNECTIONS, 3_600).saturating_sub(first);
+        let all = measure_wall_time(command, CONNECTIONS + requests, 0) - first;
         let us = all.as_secs_f64() * 1e6 / requests as f64;
         println!("{name:12}  {:6.0}  {us:12.1}  {:16.1}", 1e6 / us, idle.as_secs_f64() * 1e3);
     }
 }
 
-/// Real time for so many requests, and a wait afterwards.
-fn took(command: &[&str], requests: usize, idle_s: u64) -> Duration {
+/// Returns the wall-clock time needed to simulate `requests` requests followed by `idle_s` idle
+/// seconds.
+fn measure_wall_time(command: &[&str], requests: usize, idle_s: u64) -> Duration {
     let began = Instant::now();
-    let played = play(1, &[Machine("web", command)], move |host| {
+    let test_run = simulate(1, &[GuestHost("web", command)], move |host| {
         Box::pin(async move {
-            let all = (0..CONNECTIONS).map(|_| ask(&host, requests / CONNECTIONS));
+            let all = (0..CONNECTIONS).map(|_| send_requests(&host, requests / CONNECTIONS));
             let answered: usize = join_all(all).await.into_iter().sum();
             tokio::time::sleep(Duration::from_secs(idle_s)).await;
             answered.to_string()
         })
     });
     assert_eq!(
-        played.value,
+        test_run.value,
         (requests / CONNECTIONS * CONNECTIONS).to_string(),
         "{:#?}",
-        played.lines
+        test_run.lines
     );
     began.elapsed()
 }
 
-/// Sends requests over one connection, one after the other.
-async fn ask(host: &Host, requests: usize) -> usize {
+/// Sends requests sequentially over one connection.
+async fn send_requests(host: &Host, requests: usize) -> usize {
     let server = SocketAddr::new(address(0).into(), 8000);
     let mut stream = host.net.connect(server).await.unwrap();
     let mut answer = [0; 4096];
     for _ in 0..requests {
         stream.write_all(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n").await.unwrap();
-        // An answer comes in one piece, since it is small.
+        // The response is small enough to arrive in one read.
         assert!(stream.read(&mut answer).await.unwrap() > 0);
     }
     requests

@@ -1,54 +1,54 @@
-//! A guest whose program, folder and user have been found on this machine.
+//! A guest's resolved configuration: its program, working directory and user on the local machine.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_host::launch::SourceFile;
-use squall_host::{Diagnostics, Launch};
-use squall_yaml::{Either, FileProblems, ValueMistake, parse};
+use squall_host::{Diagnostics, ProcessSpec};
+use squall_yaml::{Either, FileProblems, InvalidValue, parse};
 
 use crate::entry;
+use crate::mounts::VisibleFiles;
 use crate::settings::{Guest, GuestLimits, GuestSettings, GuestUser, UserAccounts};
-use crate::shown::VisibleFiles;
 
-/// Where programs are looked for, as in Debian's containers.
+/// Default `PATH`, as in Debian containers.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 #[derive(Clone, Debug)]
 pub struct Config {
     pub program: String,
-    /// The program as it was named, and its arguments.
+    /// The argument vector, starting with the program name as written.
     pub args: Vec<String>,
     pub env: BTreeMap<String, String>,
-    pub folder: String,
-    /// The folder in which its container starts it, if that is not `folder`.
-    pub inside: Option<String>,
+    pub directory: String,
+    /// The container's working directory, if it overrides `directory`.
+    pub container_workdir: Option<String>,
     pub user: GuestUser,
-    /// What asks it to stop, if not what its image has.
+    /// The signal that stops the guest gracefully, if it overrides the image's default.
     pub stop_signal: Option<i32>,
-    /// What else people must know of it.
-    pub remarks: Vec<String>,
-    /// Folders that it finds, empty at first.
-    pub folders: Vec<String>,
-    /// What it computes for each request.
-    pub computes: Duration,
-    pub shown: VisibleFiles,
+    /// Notes about this guest for the report.
+    pub notes: Vec<String>,
+    /// Directories to create in the sandbox, initially empty.
+    pub directories: Vec<String>,
+    /// Simulated CPU time per request.
+    pub cpu_per_request: Duration,
+    pub mounts: VisibleFiles,
     pub limits: GuestLimits,
-    /// Groups that the user belongs to beside his own.
+    /// The user's supplementary groups.
     pub(crate) groups: Vec<u32>,
-    /// Folders in memory, empty at each start.
-    pub(crate) in_memory: Vec<String>,
-    /// Files and folders that are only read.
-    pub(crate) protected: Vec<String>,
-    /// Whether it may write to nothing but its volumes and what is in memory.
+    /// tmpfs directories, emptied at each start.
+    pub(crate) tmpfs: Vec<String>,
+    /// Files and directories mounted read-only.
+    pub(crate) read_only_paths: Vec<String>,
+    /// Whether the root file system is read-only. Volumes and tmpfs directories stay writable.
     pub(crate) is_read_only: bool,
     pub(crate) volumes: Vec<String>,
 }
 
 impl Config {
-    /// Reads what a scenario says, and looks for everything that it names.
-    pub fn read(text: &SourceFile, launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Parses a scenario's guest settings and resolves the program, paths and user that they name.
+    pub fn read(text: &SourceFile, launch: &ProcessSpec) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new(text.shown_as.clone());
         let tree = parse(&text.shown_as, &text.content)?;
         let settings = problems.read::<GuestSettings>(&tree);
@@ -57,33 +57,37 @@ impl Config {
             Either::Right(guest) => guest,
         });
         let home = Path::new(&*text.shown_as).parent().unwrap_or(Path::new(""));
-        let config = guest.and_then(|guest| Self::find(guest, home, launch, &mut problems));
+        let config = guest.and_then(|guest| Self::resolve(guest, home, launch, &mut problems));
         problems.finish(config)
     }
 
-    /// A command on this machine, with no file that says so.
-    pub fn of(command: &[String], folder: &Path, launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Resolves a command on the local machine, without any settings.
+    pub fn from_command(
+        command: &[String],
+        directory: &Path,
+        launch: &ProcessSpec,
+    ) -> Result<Self, Diagnostics> {
         let words = command.iter();
         let guest = words.fold(Guest::default(), |guest, word| guest.arg(word));
-        Self::find_in(guest, folder, launch)
+        Self::resolve_in(guest, directory, launch)
     }
 
-    /// What code says, with relative paths from `folder`.
-    pub(crate) fn find_in(
+    /// Resolves a guest defined in Rust code. Relative paths start at `directory`.
+    pub(crate) fn resolve_in(
         guest: Guest,
-        folder: &Path,
-        launch: &Launch,
+        directory: &Path,
+        launch: &ProcessSpec,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new("");
-        let config = Self::find(guest, folder, launch, &mut problems);
+        let config = Self::resolve(guest, directory, launch, &mut problems);
         problems.finish(config).map_err(|Diagnostics(mut list)| {
-            list.iter_mut().for_each(|problem| problem.origin = None); // the caller knows where
+            list.iter_mut().for_each(|problem| problem.origin = None); // the caller adds the location
             Diagnostics(list)
         })
     }
 
-    /// The same with what the program's image does before it starts it.
-    pub(crate) fn entered(self) -> Self {
+    /// Wraps the command in the entrypoint script of its official image, if there is one.
+    pub(crate) fn with_entrypoint(self) -> Self {
         let Some(script) = entry::script(&self.args) else {
             return self;
         };
@@ -91,38 +95,39 @@ impl Config {
         Self { program: "/bin/sh".to_owned(), args: [&shell[..], &self.args].concat(), ..self }
     }
 
-    fn find(
+    fn resolve(
         guest: Guest,
         home: &Path,
-        launch: &Launch,
+        launch: &ProcessSpec,
         problems: &mut FileProblems,
     ) -> Option<Self> {
         let mut limits = guest.limits();
         if let (None, Some(bytes)) = (guest.memory, launch.memory_limit_bytes) {
             limits.memory_bytes = bytes;
         }
-        let sees = guest.sees.iter().filter_map(|path| {
+        let sees = guest.mounts.iter().filter_map(|path| {
             let found = std::path::absolute(Path::new(".").join(home).join(&path.value)).ok();
             let found = found.filter(|path| path.exists()).ok_or_else(|| {
-                let message = format!("this machine has no `{}`", home.join(&path.value).display());
-                ValueMistake::new(message, "write a path from the folder of this file")
+                let message = format!("path `{}` does not exist", home.join(&path.value).display());
+                InvalidValue::new(message, "use a path relative to the directory of this file")
             });
             problems.check(path.line, found)
         });
         let sees: Vec<PathBuf> = sees.collect();
-        // What is built from a folder starts there.
-        let own = launch.built_in.as_ref().filter(|_| guest.folder.is_none());
+        // A container with a build context starts in that directory.
+        let own = launch.build_context.as_ref().filter(|_| guest.directory.is_none());
         let home = own.map_or(home, Path::new);
-        // A command of the scenario starts where its file is.
-        let is_told = guest.folder.is_some() || launch.settings.is_some();
-        let inside = launch.working_dir.clone().filter(|_| !is_told);
-        let folder = guest.folder.unwrap_or_default();
-        let found = std::path::absolute(Path::new(".").join(home).join(&folder.value)).ok();
+        // A command from the scenario starts in the scenario file's directory.
+        let is_reported = guest.directory.is_some() || launch.settings.is_some();
+        let inside = launch.working_dir.clone().filter(|_| !is_reported);
+        let directory = guest.directory.unwrap_or_default();
+        let found = std::path::absolute(Path::new(".").join(home).join(&directory.value)).ok();
         let found = found.filter(|path| path.is_dir()).ok_or_else(|| {
-            let message = format!("no folder `{}`", home.join(&folder.value).display());
-            ValueMistake::new(message, "write a path from the folder of this file")
+            let message =
+                format!("directory `{}` does not exist", home.join(&directory.value).display());
+            InvalidValue::new(message, "use a path relative to the directory of this file")
         });
-        let found = problems.check(folder.line, found);
+        let found = problems.check(directory.line, found);
 
         let usual = [("PATH", PATH), ("LANG", "C.UTF-8"), ("TZ", "UTC")];
         let usual = usual.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -133,107 +138,109 @@ impl Config {
 
         let Some(name) = guest.command.first() else {
             let help = "write `run: [PROGRAM, ARGUMENT]`";
-            problems.add(0, ValueMistake::new("`run` needs to know what", help));
+            problems.add(0, InvalidValue::new("`run` requires a command", help));
             return None;
         };
-        let folder = found?;
+        let directory = found?;
         let own_path = std::env::var("PATH").unwrap_or_default();
         let search = format!("{}:{own_path}", env["PATH"]);
-        let program = program(&name.value, &folder, &search).ok_or_else(|| {
+        let program = find_program(&name.value, &directory, &search).ok_or_else(|| {
             let name = &name.value;
-            let help = entry::installs(name).map(|command| format!("`{command}` installs it"));
-            let help = help.unwrap_or_else(|| "install it, or write its path".to_owned());
-            ValueMistake::new(format!("this machine has no program `{name}`"), help)
+            let help =
+                entry::install_command(name).map(|command| format!("install it with `{command}`"));
+            let help = help.unwrap_or_else(|| "install it, or specify its path".to_owned());
+            InvalidValue::new(format!("program `{name}` not found on this machine"), help)
         });
         let program = problems.check(name.line, program);
-        // An image adds to the PATH of another one, which nobody has seen here. And what lies beside a program is for it,
-        // too: `npm` finds `node` there.
-        let beside = program.as_deref().and_then(Path::parent);
-        for folder in PATH.split(':').map(Path::new).chain(beside) {
+        // An image extends the PATH of its base image, which is unknown here, so add the defaults.
+        // Also add the program's own directory: `npm` finds `node` there.
+        let program_dir = program.as_deref().and_then(Path::parent);
+        for directory in PATH.split(':').map(Path::new).chain(program_dir) {
             if let Some(path) = env.get_mut("PATH")
-                && !path.split(':').any(|own| Path::new(own) == folder)
+                && !path.split(':').any(|own| Path::new(own) == directory)
             {
-                path.push_str(&format!(":{}", folder.display()));
+                path.push_str(&format!(":{}", directory.display()));
             }
         }
         let accounts = UserAccounts::read();
-        let mut remarks = Vec::new();
+        let mut report_notes = Vec::new();
         let user = guest.user.as_ref().map_or(Some(GuestUser::ROOT), |user| {
             let found = accounts.find(&user.value);
-            let mistake = || {
-                let message = format!("no user `{}`", user.value);
-                ValueMistake::new(message, "write a name of /etc/passwd, or a number")
+            let unknown_user = || {
+                let message = format!("unknown user `{}`", user.value);
+                InvalidValue::new(message, "use a name from /etc/passwd, or a uid")
             };
-            problems.check(user.line, found.ok_or_else(mistake))
+            problems.check(user.line, found.ok_or_else(unknown_user))
         });
-        let told = launch.stop_signal.as_ref();
-        let stop_signal = told.and_then(|name| entry::signal(name));
-        if let (Some(name), None) = (told, stop_signal) {
-            remarks.push(format!("`{name}` does not stop it, but the signal of its image"));
+        let reported = launch.stop_signal.as_ref();
+        let stop_signal = reported.and_then(|name| entry::parse_signal(name));
+        if let (Some(name), None) = (reported, stop_signal) {
+            report_notes.push(format!("unknown stop signal `{name}`: using the image's default"));
         }
         let (user, program) = (user?, program?);
-        let shown = VisibleFiles::to(&program, &folder, &sees, &accounts.homes());
-        let mut folders: Vec<String> = launch.folders.iter().chain(&inside).cloned().collect();
-        if !shown.has(&folder) {
-            folders.push(folder.to_string_lossy().into_owned());
-            if is_told && folder != Path::new("/") {
-                remarks.push(format!(
-                    "of `{}` it sees nothing, since others have things there, too: have a folder for the project, or name \
-                     the files in `sees`",
-                    folder.display()
+        let shown = VisibleFiles::for_program(&program, &directory, &sees, &accounts.homes());
+        let mut directories: Vec<String> =
+            launch.directories.iter().chain(&inside).cloned().collect();
+        if !shown.is_visible(&directory) {
+            directories.push(directory.to_string_lossy().into_owned());
+            if is_reported && directory != Path::new("/") {
+                report_notes.push(format!(
+                    "`{}` is not mounted because it is a shared directory: move the project to its own \
+                     directory, or list its files in `mounts`",
+                    directory.display()
                 ));
             }
         }
-        let words = guest.command.iter().skip(1).map(|word| folder.join(&word.value));
-        let unseen = words.filter(|path| is_told && path.is_file() && !shown.has(path));
-        remarks.extend(
-            unseen.map(|path| format!("it does not see `{}`: name it in `sees`", path.display())),
+        let words = guest.command.iter().skip(1).map(|word| directory.join(&word.value));
+        let unseen = words.filter(|path| is_reported && path.is_file() && !shown.is_visible(path));
+        report_notes.extend(
+            unseen.map(|path| format!("`{}` is not mounted: list it in `mounts`", path.display())),
         );
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
         Some(Self {
-            program: shown.place(&program).to_string_lossy().into_owned(),
+            program: shown.guest_path(&program).to_string_lossy().into_owned(),
             args: guest.command.into_iter().map(|word| word.value).collect(),
             env,
-            folder: folder.to_string_lossy().into_owned(),
+            directory: directory.to_string_lossy().into_owned(),
             user,
             stop_signal,
-            remarks,
-            folders,
-            inside,
-            computes: guest.computes.0,
-            shown,
+            notes: report_notes,
+            directories,
+            container_workdir: inside,
+            cpu_per_request: guest.cpu_per_request.0,
+            mounts: shown,
             limits,
             groups: Vec::new(),
-            in_memory: launch.in_memory.clone(),
-            protected: launch.protected.clone(),
+            tmpfs: launch.tmpfs_mounts.clone(),
+            read_only_paths: launch.read_only_mounts.clone(),
             is_read_only: false,
-            volumes: folders_mounted(launch),
+            volumes: directories_mounted(launch),
         })
     }
 }
 
-fn folders_mounted(launch: &Launch) -> Vec<String> {
-    let is_folder = |place: &&String| launch.files.read(place).is_err();
-    launch.folders.iter().filter(is_folder).cloned().collect()
+fn directories_mounted(launch: &ProcessSpec) -> Vec<String> {
+    let is_directory = |place: &&String| launch.files.read(place).is_err();
+    launch.directories.iter().filter(is_directory).cloned().collect()
 }
 
-/// What keeps OpenSSL from taking randomness from the processor.
+/// Returns the environment variable that stops OpenSSL from using RDRAND and RDSEED.
 pub(crate) fn no_rdrand() -> (String, String) {
     ("OPENSSL_ia32cap".to_owned(), "~0x4000000000000000:~0x40000".to_owned())
 }
 
-/// The path of a program, as a shell finds it.
-fn program(name: &str, folder: &Path, search: &str) -> Option<PathBuf> {
+/// Resolves a program name to a path, as a shell does.
+fn find_program(name: &str, directory: &Path, search: &str) -> Option<PathBuf> {
     use std::os::unix::fs::PermissionsExt;
     let runs = |path: &PathBuf| {
         let about = std::fs::metadata(path);
         about.is_ok_and(|about| about.is_file() && about.permissions().mode() & 0o111 != 0)
     };
     if name.contains('/') {
-        return Some(folder.join(name)).filter(runs);
+        return Some(directory.join(name)).filter(runs);
     }
     let usual = search.split(':').map(PathBuf::from);
-    let places: Vec<PathBuf> = usual.chain(entry::postgres()).collect();
+    let places: Vec<PathBuf> = usual.chain(entry::postgres_bin_dirs()).collect();
     let names = [name.to_owned(), entry::debian_name(name)];
     let mut paths = names.iter().flat_map(|name| places.iter().map(move |place| place.join(name)));
     paths.find(runs)

@@ -1,7 +1,8 @@
-//! What stands behind a shell on a simulated host: a person at a terminal, or commands that were written down before.
+//! Input and output of a shell on a simulated host: an interactive terminal, or a script.
 //!
-//! At a terminal the shell gets a pseudoterminal, as `docker exec -it` gives one, and what is typed and printed is copied
-//! here. Other input is read to its end first, so that the same commands give the same run however fast they come.
+//! With a terminal, the shell gets a pseudoterminal as with `docker exec -it`, and this module
+//! relays the data. Any other input is read to EOF first, so that the run does not depend on how
+//! fast the commands arrive.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
@@ -14,54 +15,61 @@ use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
 use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, unlockpt};
 use rustix::termios::{OptionalActions, OutputModes, SpecialCodeIndex, Termios};
 
-/// How many bytes of output wait for us while a program runs.
-const OUTPUT: usize = 1 << 20;
-/// How often we look after a key whether it has become a signal.
-const LOOKS: u32 = 50;
-/// `/dev/tty`: whatever terminal a process has (devices.txt of the kernel).
-const OWN_TERMINAL: (u32, u32) = (5, 0);
+/// Capacity of the output pipe, in bytes.
+const OUTPUT_CAPACITY: usize = 1 << 20;
+/// Number of times to check for a signal after a key press, such as Ctrl-C.
+const SIGNAL_CHECKS: u32 = 50;
+/// Device number of `/dev/tty`, the controlling terminal (the kernel's devices.txt).
+const DEV_TTY: (u32, u32) = (5, 0);
 
-/// The input and the output of a shell.
+/// The input and output of a shell on a simulated host.
 #[derive(Debug)]
 pub struct Console {
-    /// Where the shell reads and writes.
+    /// The shell's stdin. `output` is its stdout and stderr.
     input: OwnedFd,
     output: OwnedFd,
-    /// What the shell has written comes from here, and what is typed goes there.
+    /// The simulator's end of the pipe or pseudoterminal, used to read the shell's output and write
+    /// its input.
     ours: File,
-    shown: File,
-    keyboard: Option<Keyboard>,
+    user_output: File,
+    keyboard: Option<RawTerminal>,
 }
 
-/// A terminal that passes on every key, until this is dropped.
+/// The user's terminal, in raw mode until the console is dropped.
 #[derive(Debug)]
-struct Keyboard {
+struct RawTerminal {
     file: OwnedFd,
     before: Termios,
-    looks: u32,
+    signal_checks_left: u32,
 }
 
 impl Console {
-    /// A console on an input, which may be a terminal, and an output.
+    /// Creates a console from an input, which may be a terminal, and an output.
     pub fn new(input: OwnedFd, output: OwnedFd) -> io::Result<Self> {
         if rustix::termios::isatty(&input) {
-            Self::of_terminal(input, output.into())
+            Self::from_terminal(input, output.into())
         } else {
-            Self::of_commands(input.into(), output.into())
+            Self::from_script(input.into(), output.into())
         }
     }
 
-    fn of_commands(mut given: File, shown: File) -> io::Result<Self> {
+    fn from_script(mut given: File, shown: File) -> io::Result<Self> {
         let mut commands = File::from(rustix::fs::memfd_create("commands", MemfdFlags::CLOEXEC)?);
         io::copy(&mut given, &mut commands)?;
         commands.rewind()?;
         let (ours, output) = pipe_with(PipeFlags::CLOEXEC)?;
-        fcntl_setpipe_size(&ours, OUTPUT)?;
+        fcntl_setpipe_size(&ours, OUTPUT_CAPACITY)?;
         rustix::io::ioctl_fionbio(&ours, true)?;
-        Ok(Self { input: commands.into(), output, ours: ours.into(), shown, keyboard: None })
+        Ok(Self {
+            input: commands.into(),
+            output,
+            ours: ours.into(),
+            user_output: shown,
+            keyboard: None,
+        })
     }
 
-    fn of_terminal(file: OwnedFd, shown: File) -> io::Result<Self> {
+    fn from_terminal(file: OwnedFd, shown: File) -> io::Result<Self> {
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC | OFlags::NONBLOCK;
         let ours = rustix::fs::open("/dev/ptmx", flags, Mode::empty())?;
         unlockpt(&ours)?;
@@ -69,25 +77,25 @@ impl Console {
         let theirs = ioctl_tiocgptpeer(&ours, flags)?;
         let before = rustix::termios::tcgetattr(&file)?;
         let mut own = before.clone();
-        own.special_codes[SpecialCodeIndex::VSUSP] = 0; // nobody could continue what is stopped
+        own.special_codes[SpecialCodeIndex::VSUSP] = 0; // disable Ctrl-Z: a stopped job could not be resumed
         rustix::termios::tcsetattr(&theirs, OptionalActions::Now, &own)?;
         rustix::termios::tcsetwinsize(&theirs, rustix::termios::tcgetwinsize(&file)?)?;
         let mut raw = before.clone();
         raw.make_raw();
-        // The run goes on writing its report, a line after the other.
+        // Keep newline translation, because the run continues to print its report.
         raw.output_modes |= OutputModes::OPOST | OutputModes::ONLCR;
         rustix::termios::tcsetattr(&file, OptionalActions::Now, &raw)?;
         Ok(Self {
             output: theirs.try_clone()?,
             input: theirs,
             ours: ours.into(),
-            shown,
-            keyboard: Some(Keyboard { file, before, looks: 0 }),
+            user_output: shown,
+            keyboard: Some(RawTerminal { file, before, signal_checks_left: 0 }),
         })
     }
 
-    /// Where the shell reads and writes.
-    pub(crate) fn ends(&self) -> io::Result<[OwnedFd; 2]> {
+    /// Returns duplicates of the shell's input and output fds.
+    pub(crate) fn shell_fds(&self) -> io::Result<[OwnedFd; 2]> {
         Ok([self.input.try_clone()?, self.output.try_clone()?])
     }
 
@@ -95,14 +103,14 @@ impl Console {
         self.keyboard.is_some()
     }
 
-    /// Whether a descriptor of a guest leads to the terminal.
-    pub(crate) fn is_behind(&self, file: &OwnedFd) -> bool {
+    /// Returns true if a guest's fd refers to this console's terminal.
+    pub(crate) fn is_terminal_fd(&self, file: &OwnedFd) -> bool {
         let device = |file: &OwnedFd| {
             let about = rustix::fs::fstat(file).ok()?;
             let is_device = FileType::from_raw_mode(about.st_mode) == FileType::CharacterDevice;
             is_device.then_some(about.st_rdev)
         };
-        let (major, minor) = OWN_TERMINAL;
+        let (major, minor) = DEV_TTY;
         let device_of = device(file);
         self.is_terminal()
             && device_of.is_some()
@@ -110,48 +118,49 @@ impl Console {
                 || device_of == Some(rustix::fs::makedev(major, minor)))
     }
 
-    /// Writes a line to whoever sits there.
-    pub(crate) fn say(&mut self, line: &str) {
-        let _ = writeln!(self.shown, "{line}\r"); // it may be closed, as when `head` has seen enough
+    /// Prints a line to the user.
+    pub(crate) fn print_line(&mut self, line: &str) {
+        let _ = writeln!(self.user_output, "{line}\r"); // the output may be closed, for example by `head`
     }
 
-    /// Passes on what has been written and typed: whether there was anything.
-    pub(crate) fn pass(&mut self) -> bool {
+    /// Relays pending output and input. Returns true if there was any.
+    pub(crate) fn relay(&mut self) -> bool {
         let mut piece = [0_u8; 65_536];
         let mut has_passed = false;
         while let Ok(length @ 1..) = self.ours.read(&mut piece) {
-            let _ = self.shown.write_all(&piece[..length]); // as above
+            let _ = self.user_output.write_all(&piece[..length]); // the output may be closed
             has_passed = true;
         }
         if let Some(keyboard) = &mut self.keyboard
             && is_ready(&[&keyboard.file], Some(Duration::ZERO))
         {
             let length = rustix::io::read(&keyboard.file, &mut piece).unwrap_or(0);
-            // The end of the terminal is the end of the input.
+            // Translate EOF on the terminal to Ctrl-D.
             let typed = if length == 0 { &[4][..] } else { &piece[..length] };
-            let _ = self.ours.write_all(typed); // what does not fit is lost, as on a real line
-            // The kernel makes signals of some keys, beside us. A look at the other end has it begin at once.
+            let _ = self.ours.write_all(typed); // excess input is dropped, as on a real terminal
+            // The tty layer turns some keys into signals asynchronously. Polling the slave side
+            // makes it start now.
             is_ready(&[&self.input], Some(Duration::ZERO));
-            keyboard.looks = LOOKS;
+            keyboard.signal_checks_left = SIGNAL_CHECKS;
             has_passed = true;
         }
         has_passed
     }
 
-    /// Whether a key that was typed may have become a signal since this was asked last.
+    /// Returns true if a recent key press may have raised a signal since the last call.
     pub(crate) fn may_have_signalled(&mut self) -> bool {
         self.keyboard.as_mut().is_some_and(|keyboard| {
-            let may_have = keyboard.looks > 0;
-            keyboard.looks = keyboard.looks.saturating_sub(1);
+            let may_have = keyboard.signal_checks_left > 0;
+            keyboard.signal_checks_left = keyboard.signal_checks_left.saturating_sub(1);
             may_have
         })
     }
 
-    /// Waits really until something is written or typed, or for so long.
+    /// Blocks in wall-clock time until there is input or output, or until `at_most` has elapsed.
     pub(crate) fn wait(&self, at_most: Option<Duration>) {
         if let Some(keyboard) = &self.keyboard {
             let size = rustix::termios::tcgetwinsize(&keyboard.file);
-            let _ = size.and_then(|size| rustix::termios::tcsetwinsize(&self.input, size)); // a wish
+            let _ = size.and_then(|size| rustix::termios::tcsetwinsize(&self.input, size)); // best effort
             is_ready(&[&keyboard.file, &self.ours.as_fd()], at_most);
         }
     }
@@ -159,10 +168,10 @@ impl Console {
 
 impl Drop for Console {
     fn drop(&mut self) {
-        self.pass();
+        self.relay();
         if let Some(keyboard) = &self.keyboard {
             let now = OptionalActions::Now;
-            let _ = rustix::termios::tcsetattr(&keyboard.file, now, &keyboard.before); // it may be gone
+            let _ = rustix::termios::tcsetattr(&keyboard.file, now, &keyboard.before); // the terminal may be gone
         }
     }
 }

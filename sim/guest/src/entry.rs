@@ -1,26 +1,28 @@
-//! What images do before they start their program, where its service needs it.
+//! Entrypoint scripts and other conventions of official images, for guests that run locally
+//! installed programs.
 
 use std::fs;
 use std::path::PathBuf;
 
-/// As the image's `docker-entrypoint.sh` does it, as far as others can see.
+/// Reproduces the observable behaviour of the PostgreSQL image's `docker-entrypoint.sh`.
 const POSTGRES: &str = include_str!("entry/postgres.sh");
 
-/// The same for MariaDB, and for MySQL, which it plays.
+/// Entrypoint for MariaDB, which also substitutes for MySQL.
 const MARIADB: &str = include_str!("entry/mariadb.sh");
 
 const NGINX: &str = include_str!("entry/nginx.sh");
 
 const RABBITMQ: &str = include_str!("entry/rabbitmq.sh");
 
-/// What the image of Apache has where Debian has it elsewhere.
+/// Entrypoint that recreates the httpd image's directory layout for Debian's Apache.
 const APACHE: &str = include_str!("entry/apache2.sh");
 
-/// No image has Patroni. Whoever builds one has it run by the user of PostgreSQL, which refuses to be root.
+/// Entrypoint for Patroni, which has no official image. Custom images run it as the postgres user,
+/// because PostgreSQL refuses to run as root.
 const PATRONI: &str = include_str!("entry/patroni.sh");
 
-/// The number of a signal by its name or number, of those that ask programs to stop.
-pub(crate) fn signal(name: &str) -> Option<i32> {
+/// Parses a stop signal given by name or number.
+pub(crate) fn parse_signal(name: &str) -> Option<i32> {
     let upper = name.to_ascii_uppercase();
     Some(match upper.strip_prefix("SIG").unwrap_or(&upper) {
         "HUP" => libc::SIGHUP,
@@ -31,13 +33,13 @@ pub(crate) fn signal(name: &str) -> Option<i32> {
         "USR2" => libc::SIGUSR2,
         "TERM" => libc::SIGTERM,
         "WINCH" => libc::SIGWINCH,
-        // What stops systemd: numbers from 34 on, since the C library has the first two.
+        // systemd stops on a real-time signal. SIGRTMIN is 34, because libc reserves the first two.
         name if let Some(more) = name.strip_prefix("RTMIN+") => 34 + more.parse::<i32>().ok()?,
         number => number.parse().ok().filter(|number| (1..65).contains(number))?,
     })
 }
 
-/// What stops a program gently: the `STOPSIGNAL` of its official image.
+/// Returns the `STOPSIGNAL` of a program's official image.
 pub(crate) fn stop_signal(program: &str) -> i32 {
     match program {
         "haproxy" => libc::SIGUSR1,
@@ -48,7 +50,7 @@ pub(crate) fn stop_signal(program: &str) -> i32 {
     }
 }
 
-/// What the entry point of a container does before it starts this command.
+/// Returns the entrypoint script that runs before this command, if any.
 pub(crate) fn script(command: &[String]) -> Option<&'static str> {
     match command.first()?.rsplit('/').next()? {
         "apache2" => Some(APACHE),
@@ -61,25 +63,25 @@ pub(crate) fn script(command: &[String]) -> Option<&'static str> {
     }
 }
 
-/// The programs of PostgreSQL where Debian has them, which is not a place for programs: those of the newest version first.
-pub(crate) fn postgres() -> impl Iterator<Item = PathBuf> {
+/// Returns Debian's PostgreSQL `bin` directories, which are not in `PATH`, newest version first.
+pub(crate) fn postgres_bin_dirs() -> impl Iterator<Item = PathBuf> {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
     let names = versions.flatten().map(|version| version.file_name());
     let mut numbers: Vec<u32> = names.filter_map(|name| name.to_str()?.parse().ok()).collect();
     numbers.sort_unstable_by(|one, other| other.cmp(one));
-    let folder = |number| format!("/usr/lib/postgresql/{number}/bin").into();
-    numbers.into_iter().map(folder)
+    let directory = |number| format!("/usr/lib/postgresql/{number}/bin").into();
+    numbers.into_iter().map(directory)
 }
 
-/// What Debian calls a program of Prometheus: `alertmanager` is `prometheus-alertmanager` there.
+/// Returns Debian's name for a Prometheus program: `alertmanager` is `prometheus-alertmanager`.
 pub(crate) fn debian_name(program: &str) -> String {
     format!("prometheus-{}", program.replace('_', "-"))
 }
 
-/// What installs a program that official images have, for people who lack it.
-pub(crate) fn installs(program: &str) -> Option<String> {
+/// Returns the command that installs a well-known program, for error messages.
+pub(crate) fn install_command(program: &str) -> Option<String> {
     let package = match program {
-        "squall-node" => return Some("cargo install --path services/node --features all".into()),
+        "squall-service" => return Some("cargo install --path services/bin --features all".into()),
         "alertmanager" | "postgres_exporter" => &debian_name(program),
         "apache2" | "beanstalkd" | "caddy" | "celery" | "gunicorn" | "haproxy" | "lighttpd"
         | "memcached" | "mosquitto" | "nats-server" | "nginx" | "patroni" | "pgbouncer"

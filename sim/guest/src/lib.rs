@@ -1,157 +1,168 @@
-//! Real, unmodified Linux programs as processes of a simulated machine.
+//! Runs unmodified Linux programs deterministically on a simulated host.
 //!
-//! A *guest* is a program like any other: it is loaded, and then runs on a [`Host`](squall_host::Host). Its sockets are
-//! the host's, so it meets services and doubles, and every fault of the network reaches it. Its clocks, sleeps, random
-//! numbers and the turns of its threads follow from the seed. Everything else is the real program on the real kernel.
+//! A *guest* is such a program, together with all processes that it spawns. It runs on a
+//! [`Host`](squall_host::Host) like any other service. Its sockets are relayed to the simulated
+//! network, so it can talk to emulators and other guests and is subject to network faults. Its
+//! clocks, sleeps, random numbers and thread schedule are determined by the seed. Everything else
+//! runs on the real kernel.
 //!
-//! How: the program runs under `ptrace`, one thread at a time, from one system call that we play to the next. A seccomp
-//! filter lets all other calls pass at full speed. When all threads wait, so does the guest, in virtual time.
+//! Each guest has a *sandbox*: its own namespaces and an overlayfs root. The lower layer is either
+//! its unpacked container image (see `squall-image`) or selected directories of the local machine.
 //!
-//! | module | idea |
+//! The guest runs under `ptrace`, one thread at a time, from one intercepted syscall to the next. A
+//! seccomp filter lets all other syscalls through at full speed, and a patched vDSO serves clock
+//! reads. Threads are also preempted between syscalls, using `mprotect` and hardware watchpoints.
+//! When all threads are blocked, virtual time advances.
+//!
+//! | module | contents |
 //! |---|---|
-//! | [`settings`], `config` | what a scenario says, and what was found for it on this machine |
-//! | `entry` | what official images do before they start their program |
-//! | `image` | a guest whose files are those of its container's image |
-//! | `program` | the same, as code says it |
-//! | `package` | the version of a program |
-//! | `run` | a guest beside the rest of the simulation |
-//! | `machine` | threads and processes: who runs, who waits for what, signals, ends |
-//! | `calls` | the system calls that are played, one function for each |
-//! | `sockets`, `netlink` | a guest's sockets, and the host's behind them |
-//! | `clock`, `processor` | time without a stop; one processor for all |
-//! | `shown` | which files of this machine a guest sees |
-//! | `room`, `birth` | its root, its devices and its /proc; how its first process comes to be |
-//! | `spawn` | other programs that this process starts |
-//! | `store` | its files, which share the fate of the host's disk |
-//! | `kept` | the same, kept from one run for others |
-//! | `inside` | how we open these without falling for a link |
-//! | `tracee`, `proc` | a thread as a debugger sees it, and as /proc shows it |
-//! | `shell`, `console` | a shell on a simulated host; who sits there |
-//! | `exec` | a command beside a guest, as `docker exec` runs one |
+//! | [`settings`], `program` | guest settings in a scenario file, and their builder for Rust tests |
+//! | `config`, `image` | resolving the command and user on the local machine, or in an image |
+//! | `entry`, `package` | entrypoint scripts and versions of locally installed programs |
+//! | `run` | the task that drives a sandbox within the simulation |
+//! | `sandbox` | the scheduler: threads, processes, blocking, signals, preemption |
+//! | `syscalls` | the seccomp filter and the syscall handlers |
+//! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
+//! | `clock` | the virtual clock and the vDSO patch |
+//! | `affinity` | CPU pinning and the TSC mode |
+//! | `mounts` | which local files a guest can see |
+//! | `rootfs`, `spawn` | the root file system, /dev and /proc; spawning the first process |
+//! | `userns` | subordinate uids for rootless operation |
+//! | `filesystem` | the writable layer, and its behaviour under disk faults and power loss |
+//! | `snapshot` | saving and restoring that layer across runs |
+//! | `safe_open` | symlink-safe access to guest files |
+//! | `tracee`, `proc`, `symbols` | ptrace wrappers, /proc parsing and symbol lookup |
+//! | `sys` | all unsafe code: raw syscalls, assembly, and the interposed `fork` and `posix_spawnp` |
+//! | `exec`, `shell`, `console` | commands and shells in a sandbox, like `docker exec` |
 //!
-//! Deliberately absent: images from registries (programs and libraries are those of this machine), io_uring,
-//! processors other than x86-64.
+//! Out of scope: fetching and unpacking images, io_uring, and architectures other than x86-64.
 //!
 //! # Simplified
 //!
-//! - A real program's computing takes time by its system calls, the bytes that it sends and receives, and its looks at the
-//!   clock, not by its instructions. Say `computes: 5ms` if a request takes more.
-//! - A thread of a real program that computes loses the processor only at some places, which the seed chooses. So a race is found
-//!   with some seeds, and not with each. Not found are races that need two processors at the same time, such as `n++` where the
-//!   compiler makes one instruction of it.
-//! - While a disk is slow or fails, a real program notices it where it reads, writes, syncs, renames or removes a file, not
-//!   in memory that it has mapped, nor with `sendfile` and `copy_file_range`. The log of its machine names mapped files then.
-//! - After a loss of power a real program's files are as they were at their last sync, never torn.
-//! - A real program's first write after a reset fails with EPIPE, not with ECONNRESET, and polls do not show POLLERR.
-//! - A real program gets a file lock up to a millisecond late if the file is on a volume that machines share.
-//! - Real programs can share a TCP port (`SO_REUSEPORT`), and not a UDP port.
-//! - A real program that sends datagrams never learns that nobody listens at their port, or that it has named none. It cannot
+//! - A guest's CPU time is estimated from its syscalls, the bytes it sends and receives, and its
+//!   clock reads, not from instructions. Set `cpu_per_request: 5ms` if a request costs more.
+//! - A guest thread is preempted only at some points, which the seed selects, so a data race
+//!   appears only with some seeds. Races that need two CPUs at once never appear, such as `n++`
+//!   compiled to a single instruction.
+//! - Disk faults affect a guest's reads, writes, syncs, renames and removals, but not memory-mapped
+//!   files, `sendfile` or `copy_file_range`. The host's log lists the mapped files when such a
+//!   fault starts.
+//! - After a power loss, a guest's files are as of their last sync. Writes are never torn.
+//! - A guest's first write after a connection reset fails with EPIPE instead of ECONNRESET, and
+//!   polling does not report POLLERR.
+//! - A guest acquires a file lock up to a millisecond late if the file is on a shared volume.
+//! - Guests can share a TCP port with `SO_REUSEPORT`, but not a UDP port.
+//! - A guest gets no error for a datagram sent to a closed port or without a destination. It cannot
 //!   join a multicast group.
-//! - A real program that asks how long the next datagram is (`FIONREAD`) learns how long all are that wait.
-//! - A real program's connection begins at a free port, also if it has chosen one (`bind` before `connect`).
-//! - A real program can set each option of a socket that Linux has. Those for keepalive, timeouts, shared addresses, broadcasts
-//!   and a close that resets (`SO_LINGER` of 0) act. The others change nothing, and read as this machine's kernel has them, so
-//!   that a program which looks at them can behave otherwise on another machine. `TCP_INFO` tells the state of a connection, and
-//!   otherwise what a new one has.
-//! - What a real program sends to its own machine, or a connection that it makes there, arrives some microseconds later. If it
-//!   looks at once and does not wait, it finds nothing yet.
-//! - Up to eight connections more than a real program has asked for (`listen`) wait until it accepts them.
-//! - What a real program gets after `shutdown(SHUT_RD)` is lost, and so is urgent data (`MSG_OOB`).
-//! - A real program that writes to a TCP socket which was never connected gets ENOTCONN, not EPIPE.
-//! - A real program that waits for a semaphore or a queue of System V or POSIX (`semtimedop`, `mq_timedreceive`) with a timeout
-//!   waits that long in real time, while simulated time goes on.
-//! - There is only IPv4. Real programs may listen on `::` and meet each other there, but no other host has an IPv6 address.
-//! - What a real program writes with `O_SYNC` or `O_DSYNC` is not safe before its next `fsync`.
-//! - Numbers that C++'s `std::random_device` or a library takes from the processor itself do not follow from the seed.
-//! - Real programs have one processor, however many the scenario gives the machine.
-//! - To a real program its project, `/usr`, `/etc` and the rest are different file systems: it cannot rename a file from one
-//!   to another (EXDEV), as it could in an image.
+//! - `FIONREAD` on a guest's UDP socket returns the total size of all queued datagrams, not that of
+//!   the next one.
+//! - A guest's outgoing connection uses an ephemeral port, even after `bind`.
+//! - A guest can set every Linux socket option, but only keepalive, timeouts, address reuse,
+//!   broadcast and `SO_LINGER` of 0 take effect. The others read back the local kernel's defaults,
+//!   so a program that inspects them may behave differently on another machine. `TCP_INFO` reports
+//!   the connection state, and otherwise the values of a new socket.
+//! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
+//!   non-blocking check finds nothing.
+//! - A guest's accept queue holds up to eight connections more than its `listen` backlog.
+//! - Data that a guest receives after `shutdown(SHUT_RD)` is dropped, as is urgent data
+//!   (`MSG_OOB`).
+//! - A guest's write to a TCP socket that was never connected fails with ENOTCONN instead of EPIPE.
+//! - A guest's timeouts on System V or POSIX semaphores and message queues (`semtimedop`,
+//!   `mq_timedreceive`) run in wall-clock time, while virtual time continues.
+//! - The network is IPv4-only. Guests can listen on `::` and connect to it locally, but no other
+//!   host has an IPv6 address.
+//! - A guest's writes with `O_SYNC` or `O_DSYNC` are not durable until its next `fsync`.
+//! - Random numbers that a guest reads directly from the CPU, as C++'s `std::random_device` does,
+//!   are not determined by the seed.
+//! - A guest sees one CPU, regardless of how many the scenario gives its host.
+//! - For a guest without an image, its project, `/usr`, `/etc` and the rest are separate file
+//!   systems, so renaming a file between them fails with EXDEV.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 macro_rules! numbers {
     ($($name:ident)*) => { &[$(libc::$name),*] };
 }
 
-mod birth;
-mod calls;
+mod affinity;
 mod clock;
 mod config;
 mod console;
 mod entry;
 mod exec;
+mod filesystem;
 mod image;
-mod inside;
-mod kept;
-mod machine;
+mod mounts;
 mod netlink;
 mod package;
 mod proc;
-mod processor;
 mod program;
-mod room;
+mod rootfs;
 mod run;
+mod safe_open;
+mod sandbox;
 pub mod settings;
 mod shell;
-mod shown;
+mod snapshot;
 mod sockets;
 mod spawn;
-mod store;
-mod subordinate;
 mod symbols;
+mod sys;
+mod syscalls;
 mod tracee;
+mod userns;
 
 use std::path::Path;
 use std::time::Duration;
 
-use squall_host::{Diagnostics, Facts, Launch, Loaded};
+use squall_host::{Diagnostics, ProcessSpec, Program, ProgramInfo};
 
-pub use birth::BirthError;
 pub use config::Config;
 pub use console::Console;
 pub use exec::exec;
-pub use kept::{bring, keep};
-pub use machine::{choose_switches, switches_by_host};
+pub use mounts::VisibleFiles;
 pub use package::InstalledPackages;
 pub use run::{Error, run};
 pub use settings::Guest;
 pub use shell::{ShellError, shell};
-pub use shown::VisibleFiles;
-pub use subordinate::become_root;
+pub use snapshot::{restore, save};
+pub use spawn::SpawnError;
+pub use userns::become_root;
 
 pub fn schema() -> serde_json::Value {
     let mut schema = squall_yaml::schema::<settings::GuestSettings>();
     schema["description"] =
-        "A real program of this machine: `[PROGRAM, ARGUMENT]`, or more about it. Without settings it is the container's."
+        "Runs a locally installed program: `[PROGRAM, ARGUMENT]`, or a map of settings. Default: the container's command."
             .into();
     schema
 }
 
-/// Finds the program that a scenario names, or that the container of the process runs.
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads a guest from its container's image, from the scenario's settings, or from the container's
+/// command, in that order of preference.
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = match (&launch.image, &launch.settings) {
-        (Some(image), _) => Config::in_image(launch, image)?,
+        (Some(image), _) => Config::from_image(launch, image)?,
         (None, Some(text)) => {
             let config = Config::read(text, launch)?;
             let program = config.args.first().cloned();
-            let mut loaded = loaded(config);
-            loaded.facts.program = program;
+            let mut loaded = program_from_config(config);
+            loaded.info.program = program;
             return Ok(loaded);
         }
         (None, None) => {
-            let folder = launch.built_in.as_deref().unwrap_or("/");
-            Config::of(&launch.args, Path::new(folder), launch)?.entered()
+            let directory = launch.build_context.as_deref().unwrap_or("/");
+            Config::from_command(&launch.args, Path::new(directory), launch)?.with_entrypoint()
         }
     };
-    Ok(loaded(config))
+    Ok(program_from_config(config))
 }
 
-pub fn loaded(config: Config) -> Loaded {
-    let computes = match config.computes {
-        Duration::ZERO => "takes next to no time here".to_owned(),
-        time => format!("takes {time:?} a request"),
+pub fn program_from_config(config: Config) -> Program {
+    let computes = match config.cpu_per_request {
+        Duration::ZERO => "is simulated as almost zero".to_owned(),
+        time => format!("is {time:?} per request"),
     };
-    let about = format!("what it computes {computes}");
-    let taken_for = [&[about], &config.remarks[..]].concat();
-    let facts = Facts { taken_for, ..Facts::default() };
-    Loaded::new(facts, move |host, shutdown| run(config.clone(), host, shutdown))
+    let about = format!("its CPU time {computes}");
+    let taken_for = [&[about], &config.notes[..]].concat();
+    let facts = ProgramInfo { assumptions: taken_for, ..ProgramInfo::default() };
+    Program::new(facts, move |host, shutdown| run(config.clone(), host, shutdown))
 }

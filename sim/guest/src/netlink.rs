@@ -1,6 +1,6 @@
-//! Messages of netlink(7) as bytes.
+//! Encoding of netlink(7) messages.
 
-/// The length of `struct nlmsghdr`.
+/// Size of `struct nlmsghdr`, in bytes.
 pub(crate) const HEADER: usize = 16;
 
 pub(crate) fn message(kind: u16, flags: i32, (sequence, port): (u32, u32), body: &[u8]) -> Vec<u8> {
@@ -13,7 +13,7 @@ pub(crate) fn message(kind: u16, flags: i32, (sequence, port): (u32, u32), body:
     message
 }
 
-/// What follows the fixed part of a message of rtnetlink(7).
+/// Encodes an rtnetlink(7) attribute (`struct rtattr`), with padding.
 pub(crate) fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     let mut bytes = (value.len() as u16 + 4).to_ne_bytes().to_vec();
     bytes.extend(kind.to_ne_bytes());

@@ -1,27 +1,27 @@
-//! The version of a program, as this machine's package manager knows it. Nothing is started for that: a program that is
-//! asked for its version may do something else.
+//! Looks up a program's version in the dpkg database. The program is not executed, because a
+//! version flag may have side effects.
 
 use std::fs;
 use std::path::Path;
 
 use crate::entry;
 
-/// Where dpkg keeps what it has installed.
+/// The dpkg database directory.
 const DPKG: &str = "/var/lib/dpkg";
 
-/// Where programs of packages are.
-const FOLDERS: [&str; 4] = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+/// Directories in which packages install programs.
+const DIRECTORIES: [&str; 4] = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
-/// What the package manager has installed. Nothing, if this machine has another one.
+/// The packages that dpkg has installed on the local machine. Empty on systems without dpkg.
 pub struct InstalledPackages {
-    /// The text with an entry for each.
+    /// Contents of dpkg's `status` file, with one entry per package.
     status: String,
-    /// Their names, some with an architecture: `libc6:amd64`.
+    /// Package names, some with an architecture: `libc6:amd64`.
     names: Vec<String>,
 }
 
 impl InstalledPackages {
-    /// Takes some milliseconds, so read it once for all programs.
+    /// Reads the dpkg database. This takes a few milliseconds, so reuse the result.
     #[must_use]
     pub fn read() -> Self {
         let lists = fs::read_dir(Path::new(DPKG).join("info")).into_iter().flatten().flatten();
@@ -33,7 +33,8 @@ impl InstalledPackages {
         Self { status, names: names.collect() }
     }
 
-    /// The version of the package that has the program of this name; `None` if it comes from elsewhere.
+    /// Returns the upstream version of the package that provides a program, or `None` if no package
+    /// does.
     #[must_use]
     pub fn version(&self, program: &str) -> Option<String> {
         let first = format!("Package: {}\n", self.owner(program.rsplit('/').next()?)?);
@@ -42,11 +43,12 @@ impl InstalledPackages {
         version.map(|version| upstream(version).to_owned())
     }
 
-    /// The package that has this program.
+    /// Returns the name of the package that provides a program.
     fn owner(&self, program: &str) -> Option<&str> {
-        let own = entry::postgres().map(|folder| folder.to_string_lossy().into_owned());
-        let folders = FOLDERS.map(str::to_owned).into_iter().chain(own);
-        let paths = folders.map(|folder| format!("\n{folder}/{program}\n"));
+        let own =
+            entry::postgres_bin_dirs().map(|directory| directory.to_string_lossy().into_owned());
+        let directories = DIRECTORIES.map(str::to_owned).into_iter().chain(own);
+        let paths = directories.map(|directory| format!("\n{directory}/{program}\n"));
         let (paths, ending): (Vec<String>, _) = (paths.collect(), format!("/{program}\n"));
         let has = |package: &&String| {
             let files = fs::read_to_string(format!("{DPKG}/info/{package}.list"));
@@ -55,7 +57,7 @@ impl InstalledPackages {
             };
             files.is_ok_and(has)
         };
-        // Most packages begin as their programs do: `postgres` is in postgresql-15.
+        // Check packages with a similar name first: `postgres` is in postgresql-15.
         let start: String = program.chars().take(4).collect();
         let (likely, others): (Vec<_>, Vec<_>) =
             self.names.iter().partition(|name| name.starts_with(&start));
@@ -63,7 +65,7 @@ impl InstalledPackages {
     }
 }
 
-/// `5:7.0.15-1~deb12u10` is 7.0.15 for everybody but Debian.
+/// Strips the Debian epoch and revision: `5:7.0.15-1~deb12u10` becomes `7.0.15`.
 fn upstream(version: &str) -> &str {
     let version = version.split_once(':').map_or(version, |(_, version)| version);
     version.rsplit_once('-').map_or(version, |(version, _)| version)
@@ -74,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_is_what_its_authors_call_it() {
+    fn upstream_version_strips_debian_epoch_and_revision() {
         assert_eq!(upstream("5:7.0.15-1~deb12u10"), "7.0.15");
         assert_eq!(upstream("1.22.1-9+deb12u12"), "1.22.1");
         assert_eq!(upstream("2.0"), "2.0");

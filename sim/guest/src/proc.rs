@@ -1,32 +1,33 @@
-//! What the kernel tells of a process in /proc (proc(5)).
+//! Reads process information from /proc (proc(5)).
 
 use std::fmt::Display;
 use std::fs;
 
-/// A file below /proc; `None` when its process is gone. The name of a program that stands there may end in half a letter.
+/// Reads a file under /proc, or returns `None` if the process is gone. Decoding is lossy, because a
+/// truncated process name may be invalid UTF-8.
 pub(crate) fn read(path: impl Display) -> Option<String> {
     let text = fs::read(format!("/proc/{path}")).ok()?;
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// What stands behind a name at the beginning of a line.
+/// Returns the value on the line that starts with `name`.
 pub(crate) fn field<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
     Some(value.trim())
 }
 
-/// What is told of an open file. `process` may be `self`.
-pub(crate) fn about_file(process: impl Display, descriptor: impl Display) -> String {
+/// Reads /proc/[pid]/fdinfo for an fd. `process` may be `self`.
+pub(crate) fn fdinfo(process: impl Display, descriptor: impl Display) -> String {
     read(format_args!("{process}/fdinfo/{descriptor}")).unwrap_or_default()
 }
 
-/// What a thread does, as a letter: `R` runs, `S` sleeps, `t` is traced.
+/// Returns a thread's state: `R` for running, `S` for sleeping, `t` for a ptrace stop.
 pub(crate) fn state(tid: i32) -> Option<char> {
     let stat = read(format_args!("{tid}/stat"))?;
     stat.rsplit_once(") ")?.1.chars().next()
 }
 
-/// How many bytes a process has in memory for itself, and together with others or with files.
+/// Returns a process's resident memory in bytes, as (private, shared or file-backed).
 pub(crate) fn memory(pid: i32) -> (u64, u64) {
     const PAGE_BYTES: u64 = 4_096; // on x86-64
     let text = read(format_args!("{pid}/statm")).unwrap_or_default();
@@ -35,7 +36,8 @@ pub(crate) fn memory(pid: i32) -> (u64, u64) {
     (all.saturating_sub(shared) * PAGE_BYTES, shared * PAGE_BYTES)
 }
 
-/// The same without mapped files, which takes longer to find out.
+/// Returns a process's anonymous and shmem resident memory in bytes. Slower than [`memory`], but
+/// excludes the page cache.
 pub(crate) fn memory_without_files(pid: i32) -> (u64, u64) {
     let status = read(format_args!("{pid}/status")).unwrap_or_default();
     let bytes = |name| {
@@ -49,15 +51,15 @@ pub(crate) fn memory_without_files(pid: i32) -> (u64, u64) {
 pub(crate) struct Mapping {
     pub(crate) start: u64,
     pub(crate) end: u64,
-    /// Such as `rw-s`; the last letter says whether others see what is written.
-    pub(crate) rights: String,
+    /// Permissions such as `rw-s`. The last character is `s` for shared or `p` for private.
+    pub(crate) permissions: String,
     pub(crate) offset: u64,
     pub(crate) inode: u64,
-    /// The file that is there; empty if there is none.
+    /// Path of the mapped file, or empty for an anonymous mapping.
     pub(crate) path: String,
 }
 
-/// All memory of a process, in the order of addresses.
+/// Returns a process's memory mappings, in address order.
 pub(crate) fn mappings(pid: i32) -> Vec<Mapping> {
     let number = |text: &str| u64::from_str_radix(text, 16).ok();
     let mapping = |line: &str| {
@@ -66,7 +68,7 @@ pub(crate) fn mappings(pid: i32) -> Vec<Mapping> {
         Some(Mapping {
             start: number(start)?,
             end: number(end)?,
-            rights: fields.next()?.to_owned(),
+            permissions: fields.next()?.to_owned(),
             offset: number(fields.next()?)?,
             inode: fields.nth(1)?.parse().ok()?,
             path: fields.next().unwrap_or_default().to_owned(),

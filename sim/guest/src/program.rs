@@ -1,4 +1,4 @@
-//! A real program as a test in Rust names it.
+//! Builder methods for defining a guest in a Rust test.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,14 +10,14 @@ use squall_yaml::Located;
 use crate::config::Config;
 use crate::settings::Guest;
 
-/// What code says, which has no line in a file.
+/// Wraps a value from Rust code, which has no line in a scenario file.
 fn located(value: &str) -> Located<String> {
     Located { line: 0, value: value.to_owned() }
 }
 
 impl Guest {
-    /// A real program of this machine by its path, or by a name that is looked for as a shell does. The folder from which
-    /// relative paths start is that of the package, where `cargo test` runs tests.
+    /// Creates a guest from a locally installed program, given as a path or as a name to look up in
+    /// `PATH`. Relative paths start at the package directory, where `cargo test` runs tests.
     ///
     /// ```
     /// use squall_guest::Guest;
@@ -34,7 +34,7 @@ impl Guest {
         self
     }
 
-    /// With a variable beside those that its container has.
+    /// Sets an environment variable in addition to the container's.
     #[must_use]
     pub fn env(mut self, name: &str, value: &str) -> Self {
         self.env.insert(name.to_owned(), value.to_owned());
@@ -42,19 +42,19 @@ impl Guest {
     }
 
     #[must_use]
-    pub fn current_dir(mut self, folder: &str) -> Self {
-        self.folder = Some(located(folder));
+    pub fn current_dir(mut self, directory: &str) -> Self {
+        self.directory = Some(located(directory));
         self
     }
 
-    /// Computing for so long for each request that it answers.
+    /// Sets the simulated CPU time for each request that the guest serves.
     #[must_use]
-    pub fn computes(mut self, time: Duration) -> Self {
-        self.computes = Time(time);
+    pub fn cpu_per_request(mut self, time: Duration) -> Self {
+        self.cpu_per_request = Time(time);
         self
     }
 
-    /// Run by this user; by root of its own container unless said otherwise.
+    /// Sets the user to run as, by name or uid. Default: the container's root.
     #[must_use]
     pub fn user(mut self, user: &str) -> Self {
         self.user = Some(located(user));
@@ -64,8 +64,8 @@ impl Guest {
 
 impl From<Guest> for ProgramLoader {
     fn from(guest: Guest) -> Self {
-        Self::from(move |launch: &squall_host::Launch| {
-            Config::find_in(guest.clone(), Path::new(""), launch).map(crate::loaded)
+        Self::from(move |launch: &squall_host::ProcessSpec| {
+            Config::resolve_in(guest.clone(), Path::new(""), launch).map(crate::program_from_config)
         })
     }
 }

@@ -1,4 +1,5 @@
-//! A guest beside the rest of the simulation: it runs until all of its threads wait, then time goes on.
+//! The task that drives a guest: it runs until all its threads are blocked, then waits in virtual
+//! time.
 
 use std::future::{pending, poll_fn};
 use std::io;
@@ -10,89 +11,89 @@ use squall_host::{Host, Shutdown};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use crate::birth::BirthError;
 use crate::config::Config;
-use crate::machine::{GuestMachine, GuestVisitor, TurnEnd};
-use crate::subordinate::is_administrator;
+use crate::sandbox::{BatchResult, ExecSession, Sandbox};
+use crate::spawn::SpawnError;
+use crate::userns::is_real_root;
 
-/// Timers of the simulation are not finer.
+/// Resolution of the simulation's timers.
 const TICK: Duration = Duration::from_millis(1);
 
-/// Why a guest ended, or never began.
+/// An error that prevented a guest from starting, or its non-zero exit.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{0}")]
     Ended(#[from] ExitError),
-    #[error("cannot make the files of a real program")]
+    #[error("cannot create the guest's file system")]
     Files(#[from] io::Error),
     #[error("{0}{hint}", hint = hint(.0))]
-    Start(#[source] BirthError),
+    Start(#[source] SpawnError),
 }
 
-/// What a machine must allow, when it does not.
-fn hint(error: &BirthError) -> &'static str {
+/// Returns advice on enabling namespaces, if the spawn failed for lack of permission.
+fn hint(error: &SpawnError) -> &'static str {
     if !is_forbidden(error) {
         ""
-    } else if is_administrator() {
-        " (real programs need namespaces: in a container, start it with `--privileged`)"
+    } else if is_real_root() {
+        " (guests need namespaces: in a container, start it with `--privileged`)"
     } else {
-        " (real programs need user namespaces: `sysctl kernel.unprivileged_userns_clone=1`, \
+        " (guests need user namespaces: `sysctl kernel.unprivileged_userns_clone=1`, \
              `sysctl kernel.apparmor_restrict_unprivileged_userns=0` or `sysctl user.max_user_namespaces=10000`; \
              or run as root)"
     }
 }
 
-fn is_forbidden(error: &BirthError) -> bool {
-    let (BirthError::Process(cause) | BirthError::Step(_, cause)) = error;
-    // The last two: a limit says that there may be none.
+fn is_forbidden(error: &SpawnError) -> bool {
+    let (SpawnError::Process(cause) | SpawnError::Step(_, cause)) = error;
+    // ENOSPC and EUSERS mean that a namespace limit was reached.
     let forbidden = [libc::EPERM, libc::EACCES, libc::ENOSPC, libc::EUSERS];
     cause.raw_os_error().is_some_and(|errno| forbidden.contains(&errno))
 }
 
-/// Runs a guest until it ends by itself or by the request to stop.
+/// Runs a guest until it exits. On a shutdown request, the guest receives its stop signal.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), Error> {
     run_with(None, config, host, shutdown).await
 }
 
-/// The same with somebody who comes in at once.
+/// Like [`run`], with an optional exec session that starts immediately.
 pub(crate) async fn run_with(
-    first: Option<GuestVisitor>,
+    first: Option<ExecSession>,
     config: Config,
     host: Host,
     shutdown: Shutdown,
 ) -> Result<(), Error> {
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
-    let mut machine = GuestMachine::start(&config, &host, addresses.first().copied())?;
+    let mut sandbox = Sandbox::start(&config, &host, addresses.first().copied())?;
     let (door, mut visitors) = mpsc::channel(1);
     if let Some(visitor) = first {
-        let _ = door.try_send(visitor); // there is room for one
+        let _ = door.try_send(visitor); // the channel has capacity for one
     }
-    *machine.store.door.lock() = Some(door);
+    *sandbox.files.exec_sender.lock() = Some(door);
     let mut is_asked = false;
     loop {
         if let Ok(visitor) = visitors.try_recv() {
-            machine.let_in(visitor);
+            sandbox.start_exec_session(visitor);
         }
-        let rest = poll_fn(|cx| Poll::Ready(machine.attended_turn(cx))).await;
-        let debt = machine.debt();
+        let rest = poll_fn(|cx| Poll::Ready(sandbox.run_batch_with_consoles(cx))).await;
+        let debt = sandbox.uncharged_cpu_time();
         match rest {
-            TurnEnd::Ended(0) => return Ok(()),
-            TurnEnd::Ended(status) => {
-                let said = machine.last_words.clone();
-                return Err(ExitError { status, said }.into());
+            BatchResult::Exited(0) => return Ok(()),
+            BatchResult::Exited(status) => {
+                let output = sandbox.output.exit_message.clone();
+                return Err(ExitError { status, message: output }.into());
             }
-            TurnEnd::Waits(time) if debt < TICK => tokio::select! {
+            BatchResult::Idle(time) if debt < TICK => tokio::select! {
                 biased;
-                () = shutdown.requested(), if !is_asked => {} // see below
-                Some(visitor) = visitors.recv() => machine.let_in(visitor),
-                () = news() => {}
-                () = after(time) => {}
+                () = shutdown.requested(), if !is_asked => {} // handled below
+                Some(visitor) = visitors.recv() => sandbox.start_exec_session(visitor),
+                () = next_wakeup() => {}
+                () = sleep_or_pending(time) => {}
             },
-            TurnEnd::Busy | TurnEnd::Waits(_) => {
+            BatchResult::Busy | BatchResult::Idle(_) => {
                 host.cpu.charge(debt);
                 tokio::task::yield_now().await;
-                // Where computing costs the machine nothing, it still takes time.
-                let ahead = machine.ahead();
+                // Even if the host has no CPU model, the guest's CPU time must elapse.
+                let ahead = sandbox.ahead();
                 if ahead >= TICK {
                     sleep(ahead).await;
                 }
@@ -100,20 +101,20 @@ pub(crate) async fn run_with(
         }
         if !is_asked && shutdown.is_requested() {
             is_asked = true;
-            machine.terminate();
+            sandbox.terminate();
         }
     }
 }
 
-async fn after(time: Option<Duration>) {
+async fn sleep_or_pending(time: Option<Duration>) {
     match time {
         Some(time) => sleep(time).await,
         None => pending().await,
     }
 }
 
-/// Returns when the task is woken, by a socket or a disk that the last turn asked.
-async fn news() {
+/// Completes the next time the task is woken by a pending socket or disk operation of the guest.
+async fn next_wakeup() {
     let mut is_first = true;
     poll_fn(
         |_| {

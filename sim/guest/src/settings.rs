@@ -1,4 +1,4 @@
-//! What a scenario can say of a guest: `programs: {api: {run: [python3, app.py]}}`.
+//! Guest settings in a scenario file: `programs: {api: {run: [python3, app.py]}}`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -8,36 +8,39 @@ use serde::Deserialize;
 use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
 
-/// The command as a list, or with more about it.
+/// The value of `run`: the command as a list, or a map of settings.
 pub type GuestSettings = Either<Vec<Located<String>>, Guest>;
 
-/// A real program of this machine, run in the simulation.
+/// A locally installed program that runs unmodified in the simulation.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 pub struct Guest {
     /// The program and its arguments.
     pub command: Vec<Located<String>>,
-    /// The folder in which it starts, from that of the scenario file, which it is unless said otherwise.
-    #[serde(default, rename = "in")]
-    pub folder: Option<Located<String>>,
-    /// Who it runs as, by name or number; root of its own container unless said otherwise.
+    /// Working directory, relative to the scenario file. Default: the scenario file's directory.
+    #[serde(default, rename = "workdir")]
+    pub directory: Option<Located<String>>,
+    /// User to run as, by name or uid. Default: the container's root.
     #[serde(default)]
     pub user: Option<Located<String>>,
-    /// Variables beside those that the files of the system give it.
+    /// Environment variables in addition to those from the Compose file or manifest.
     #[serde(default)]
     pub env: BTreeMap<String, String>,
-    /// What it computes for each request that it answers, which nobody can measure exactly: `5ms`.
+    /// Simulated CPU time per request served, such as `5ms`. Real CPU time cannot be measured
+    /// deterministically.
     #[serde(default)]
-    pub computes: Time,
-    /// Files and folders of this machine that it sees beside its own: `[../models]`.
+    pub cpu_per_request: Time,
+    /// Additional local files and directories to make visible to the program: `[../models]`.
     #[serde(default)]
-    pub sees: Vec<Located<String>>,
-    /// How much memory all of its processes may have together, which is what its machine has; the limit of its container, or 8 GiB, unless said otherwise.
+    pub mounts: Vec<Located<String>>,
+    /// Memory limit for all of the program's processes together, also reported as total RAM.
+    /// Default: the container's limit, or 8 GiB.
     #[serde(default)]
     pub memory: Option<Bytes>,
-    /// How much it may write to its disk, which is in the memory of this machine; 4 GiB unless said otherwise.
+    /// Size of the program's writable disk, which is kept in the local machine's memory. Default: 4
+    /// GiB.
     #[serde(default)]
     pub disk: Option<Bytes>,
-    /// How many processes and threads it may have at once; 4096 unless said otherwise.
+    /// Maximum number of concurrent processes and threads. Default: 4096.
     #[serde(default)]
     pub processes: Option<u32>,
 }
@@ -73,11 +76,11 @@ pub struct GuestUser {
 }
 
 impl GuestUser {
-    /// Who may do everything in his container.
+    /// The container's root user.
     pub const ROOT: Self = Self { uid: 0, gid: 0 };
 }
 
-/// The users and groups of this machine.
+/// The contents of /etc/passwd and /etc/group.
 pub(crate) struct UserAccounts {
     passwd: String,
     groups: String,
@@ -85,16 +88,16 @@ pub(crate) struct UserAccounts {
 
 impl UserAccounts {
     pub(crate) fn read() -> Self {
-        Self::of(|path| std::fs::read_to_string(path).ok())
+        Self::from_reader(|path| std::fs::read_to_string(path).ok())
     }
 
-    /// Those whom other files have, of which `read` gives the text.
-    pub(crate) fn of(read: impl Fn(&str) -> Option<String>) -> Self {
+    /// Loads the accounts through `read`, which returns the contents of a path.
+    pub(crate) fn from_reader(read: impl Fn(&str) -> Option<String>) -> Self {
         let read = |path| read(path).unwrap_or_default();
         Self { passwd: read("/etc/passwd"), groups: read("/etc/group") }
     }
 
-    /// A user by number or name, perhaps with `:` and a group, as containers are told it.
+    /// Resolves `USER` or `USER:GROUP`, by name or numeric ID, as in a container's `user` setting.
     pub(crate) fn find(&self, name: &str) -> Option<GuestUser> {
         let (name, group) = match name.split_once(':') {
             Some((name, group)) => (name, Some(group)),
@@ -132,8 +135,8 @@ impl UserAccounts {
         })
     }
 
-    /// Groups that name a user as their member, beside his own.
-    pub(crate) fn further_groups(&self, user: GuestUser) -> Vec<u32> {
+    /// Returns a user's supplementary groups.
+    pub(crate) fn supplementary_groups(&self, user: GuestUser) -> Vec<u32> {
         let name = self.name(user.uid);
         let groups = self.groups.lines().filter_map(|line| {
             let mut fields = line.split(':').skip(2);
@@ -144,7 +147,8 @@ impl UserAccounts {
         groups.collect()
     }
 
-    /// The home folders of people. Programs have users, too, whose folders may well be a project.
+    /// Returns the home directories of root and human users. Those of system users are excluded,
+    /// because they may be application directories.
     pub(crate) fn homes(&self) -> Vec<PathBuf> {
         let own = std::env::var_os("HOME").map(PathBuf::from);
         let of_people = self.passwd.lines().filter_map(|line| {
@@ -156,7 +160,7 @@ impl UserAccounts {
         of_people.chain(own).collect()
     }
 
-    /// The home folder of a user; `/` for one without an entry, as Docker has it.
+    /// Returns a user's home directory, or `/` for a user without an entry, as Docker does.
     pub(crate) fn home(&self, user: GuestUser) -> String {
         let uid = user.uid.to_string();
         let mut entries = self.passwd.lines().map(|line| line.split(':'));
@@ -171,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_are_found_by_name_and_by_number() {
+    fn users_resolve_by_name_and_uid() {
         let accounts = UserAccounts {
             passwd: "root:x:0:0:root:/root:/bin/bash\npostgres:x:106:113::/var/lib/postgresql:/bin/bash\n".into(),
             groups: "root:x:0:\nssl-cert:x:112:postgres\n".into(),
@@ -186,7 +190,7 @@ mod tests {
         assert_eq!(found("postgres:nobody"), None);
         let home = |name| accounts.home(accounts.find(name).unwrap());
         assert_eq!([home("postgres"), home("1000")], ["/var/lib/postgresql", "/"]);
-        let groups = |name| accounts.further_groups(accounts.find(name).unwrap());
+        let groups = |name| accounts.supplementary_groups(accounts.find(name).unwrap());
         assert_eq!(groups("postgres"), [112]);
         assert_eq!([groups("root"), groups("1000")], [[0; 0]; 2]);
     }

@@ -1,106 +1,111 @@
-//! A shell on a simulated host, as `docker exec -it HOST bash` opens one.
+//! Opens a shell on a simulated host, like `docker exec -it HOST bash`.
 //!
-//! It runs beside a real program, in its namespaces: it sees its processes and its files. A host whose program is not a
-//! real one gets a process that does nothing, beside which the shell runs, with the files that its program has now.
+//! If the host runs a guest, the shell joins its namespaces and sees its processes and files.
+//! Otherwise the shell runs in a new sandbox with an idle init process and a copy of the files on
+//! the host's disk.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use squall_host::{Diagnostics, Host, Launch, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Shutdown};
 use tokio::sync::oneshot;
 
 use crate::config::Config;
 use crate::console::Console;
-use crate::machine::GuestVisitor;
+use crate::filesystem::GuestFiles;
 use crate::run::{Error, run_with};
+use crate::sandbox::ExecSession;
 use crate::settings::Guest;
-use crate::store::GuestFiles;
 
-/// What a shell says of a program that it does not find.
-const NOT_FOUND: &str = "() { echo \"$1: this machine has no such program. A shell on a simulated host finds what is \
-                         installed here, not what is in the image\" >&2; return 127; }";
+/// Bash's `command_not_found_handle` function for the shell.
+const NOT_FOUND: &str = "() { echo \"$1: command not found. A shell on a simulated host uses the programs \
+                         installed on the local machine, not those in the image\" >&2; return 127; }";
 
-/// Why there was no shell, or why it ended.
+/// An error that prevented the shell from starting, or that terminated it.
 #[derive(Debug, thiserror::Error)]
 pub enum ShellError {
     #[error(transparent)]
     Missing(#[from] Diagnostics),
     #[error(transparent)]
     Start(#[from] Error),
-    /// The program of the host ended, and everything beside it.
-    #[error("it ended with the program of its host")]
-    Gone,
+    /// The host's guest exited, which killed all processes in its sandbox.
+    #[error("the shell was terminated because the host's program exited")]
+    HostExited,
 }
 
-/// Runs a shell on `host` until it ends, with the environment and the image of its container.
-pub async fn shell(host: Host, launch: Launch, mut console: Console) -> Result<(), ShellError> {
+/// Runs a shell on `host` until it exits, with the environment and image of the host's container.
+pub async fn shell(
+    host: Host,
+    launch: ProcessSpec,
+    mut console: Console,
+) -> Result<(), ShellError> {
     let config = shell_config(launch, console.is_terminal())?;
     if console.is_terminal() {
         let name = host.name();
-        console.say(&format!(
-            "This is {name}. Time stands still while you type. `exit` lets the run go on."
+        console.print_line(&format!(
+            "Shell on {name}. Virtual time is paused while you type. `exit` resumes the run."
         ));
     }
-    let store = GuestFiles::of(host.disk.annex(&|| Arc::new(GuestFiles::new())));
+    let store = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
     let (left, leaves) = oneshot::channel();
-    let door = store.door.lock().clone();
+    let door = store.exec_sender.lock().clone();
     let door = door.filter(|door| !door.is_closed());
     let files = match door {
         Some(_) => Vec::new(),
-        None => files_of(&host).await,
+        None => read_disk_files(&host).await,
     };
-    let visitor = GuestVisitor { config, files, console, left };
+    let visitor = ExecSession { config, files, console, exit_sender: left };
     if let Some(door) = door {
-        let _ = door.try_send(visitor); // who is gone by now lets nobody in, and that is told below
-        leaves.await.map_err(|_| ShellError::Gone)??;
+        let _ = door.try_send(visitor); // a failed send is reported below
+        leaves.await.map_err(|_| ShellError::HostExited)??;
         return Ok(());
     }
-    // A process that is there and does nothing.
+    // An idle init process for the sandbox.
     let nothing = Guest::new("sleep").arg("infinity");
-    let nothing = Config::find_in(nothing, Path::new("/"), &Launch::default())?;
+    let nothing = Config::resolve_in(nothing, Path::new("/"), &ProcessSpec::default())?;
     tokio::select! {
         biased;
-        left = leaves => Ok(left.map_err(|_| ShellError::Gone)?.map(drop)?),
+        left = leaves => Ok(left.map_err(|_| ShellError::HostExited)?.map(drop)?),
         ended = run_with(Some(visitor), nothing, host, Shutdown::never()) => {
             ended?;
-            Err(ShellError::Gone)
+            Err(ShellError::HostExited)
         }
     }
 }
 
-/// Bash, which lets people edit a line, or what there is.
-fn shell_config(mut launch: Launch, is_terminal: bool) -> Result<Config, Diagnostics> {
+/// Resolves the shell: `bash` for line editing, or else `sh`.
+fn shell_config(mut launch: ProcessSpec, is_terminal: bool) -> Result<Config, Diagnostics> {
     let mut set = |name: &str, value: &str| launch.env.insert(name.to_owned(), value.to_owned());
     set("BASH_FUNC_command_not_found_handle%%", NOT_FOUND);
     if is_terminal {
         let terminal = std::env::var("TERM").unwrap_or_default();
         set("TERM", &terminal);
         set("PS1", r"\h \t \w \$ ");
-        // Commands stay in the group of the shell: a program that is stopped would never go on.
+        // Disable job control, because a stopped job could never be resumed.
         set("PROMPT_COMMAND", "set +m");
     }
     if let Some(image) = launch.image.take() {
         let mut found = |words: &[&str]| {
             launch.args = words.iter().map(|word| (*word).to_owned()).collect();
-            Config::in_image(&launch, &image)
+            Config::from_image(&launch, &image)
         };
         return found(&["bash", "--norc"]).or_else(|_| found(&["sh"]));
     }
-    let found = |guest| Config::find_in(guest, Path::new("/"), &launch);
+    let found = |guest| Config::resolve_in(guest, Path::new("/"), &launch);
     found(Guest::new("bash").arg("--norc")).or_else(|_| found(Guest::new("sh")))
 }
 
-/// The files that a service or a double has on its disk, as they are now.
-async fn files_of(host: &Host) -> Vec<(String, Bytes)> {
-    let (mut files, mut folders) = (Vec::new(), vec![String::new()]);
-    while let Some(folder) = folders.pop() {
-        let listed = host.disk.list(&format!("{folder}/")).await;
+/// Returns the current files on the simulated disk of a service or emulator.
+async fn read_disk_files(host: &Host) -> Vec<(String, Bytes)> {
+    let (mut files, mut directories) = (Vec::new(), vec![String::new()]);
+    while let Some(directory) = directories.pop() {
+        let listed = host.disk.list(&format!("{directory}/")).await;
         for name in listed.unwrap_or_default() {
-            let path = format!("{folder}/{name}");
+            let path = format!("{directory}/{name}");
             match host.disk.read(&path).await {
                 Ok(content) => files.push((path, content)),
-                Err(_) => folders.push(path),
+                Err(_) => directories.push(path),
             }
         }
     }

@@ -1,21 +1,21 @@
-//! A guest's TCP and UDP sockets. Each is in truth a Unix socket whose other end is ours.
+//! Emulated TCP and UDP sockets. Each is a Unix socket whose peer end we hold.
 //!
-//! So `read`, `write`, `sendfile`, `dup`, `fork` and `epoll` on it are the kernel's own work, and only calls that name
-//! addresses are played. What a guest writes we read, and write it to a socket of the host; what comes there is written
-//! to the guest.
+//! The kernel therefore handles `read`, `write`, `sendfile`, `dup`, `fork` and `epoll`, and only
+//! syscalls that involve addresses need emulation. We relay data between our end and a socket of
+//! the simulated host.
 //!
-//! What a TCP socket tells by being ready is told like this: a connection that is being made is not writable, because
-//! its buffer is full of junk; a listener is readable, because there is a byte for each connection that waits.
+//! TCP readiness is reproduced as follows. A connecting socket is not writable because we fill its
+//! send buffer with padding. A listener is readable because we write one byte per pending
+//! connection.
 
-mod exchange;
+pub(crate) mod events;
 pub(crate) mod interface;
 mod listen;
 pub(crate) mod listing;
-mod meeting;
-pub(crate) mod news;
 pub(crate) mod options;
+mod relay;
+mod rendezvous;
 pub(crate) mod route;
-pub(crate) mod sample;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -30,30 +30,30 @@ use rustix::fs::{FileType, Stat};
 use rustix::net::RecvFlags;
 use squall_host::net::{ListedSocket, Net, TcpListener, TcpStream, UdpSocket};
 
-use crate::calls::address::LOCALHOST_V6;
-use exchange::StreamRelay;
-use listen::take;
-use meeting::SocketMeeting;
-use news::ReadySockets;
+use crate::syscalls::address::LOCALHOST_V6;
+use events::ReadySockets;
+use listen::bind_listener;
 use options::OptionValues;
+use relay::StreamRelay;
+use rendezvous::SocketRendezvous;
 
 pub(crate) type SocketId = u64;
 
-/// Broken connections of which a guest may still ask why.
+/// Maximum number of failed sockets retained so that the guest can still query their error.
 const FAILED_MAX: usize = 1_024;
 
 pub(crate) struct GuestSocket {
     pub(crate) state: SocketState,
     pub(crate) local: SocketAddrV4,
     pub(crate) peer: Option<SocketAddrV4>,
-    /// What `SO_ERROR` tells, once.
+    /// The pending error, which `SO_ERROR` returns once.
     pub(crate) errno: i32,
     pub(crate) options: OptionValues,
-    /// The guest takes it for one of IPv6.
+    /// Whether the guest created the socket as `AF_INET6`.
     pub(crate) is_ipv6: bool,
     ours: Option<OwnedFd>,
-    /// The guest has closed it, and something may still be on its way.
-    is_gone: bool,
+    /// Whether the guest has closed the socket. Data may still be in flight.
+    is_closed_by_guest: bool,
     inode: u64,
     waker: Waker,
 }
@@ -63,26 +63,27 @@ impl GuestSocket {
         matches!(self.state, SocketState::Udp { .. })
     }
 
-    /// What is written to it stays apart.
+    /// Returns true if the socket preserves message boundaries.
     fn has_datagrams(&self) -> bool {
         matches!(self.state, SocketState::Udp { .. } | SocketState::Route(_))
     }
 
-    /// The other end, as long as there is one.
+    /// Returns the peer address while the socket is connected.
     pub(crate) fn connected_to(&self) -> Option<SocketAddrV4> {
         match &self.state {
             SocketState::Connecting { .. } | SocketState::Failed(_) | SocketState::Closed => None,
-            SocketState::Open(exchange) if exchange.is_over() => None,
+            SocketState::Open(exchange) if exchange.is_finished() => None,
             _ => self.peer,
         }
     }
 }
 
 pub(crate) enum SocketState {
-    /// A TCP socket with which nothing has been done, or that is bound.
+    /// A TCP socket that is fresh or only bound.
     New(Option<TcpListener>),
     Listening {
-        /// `None` if another socket at this address has it.
+        /// The simulated host's listener, or `None` if it is owned by another socket that shares
+        /// this address.
         listener: Option<TcpListener>,
         /// Connections that the guest has not accepted yet.
         backlog: VecDeque<TcpStream>,
@@ -94,50 +95,51 @@ pub(crate) enum SocketState {
     Open(StreamRelay),
     Udp {
         socket: Option<UdpSocket>,
-        /// Who sent the datagrams that the guest has not read yet.
+        /// Source addresses of the datagrams that the guest has not read yet.
         senders: VecDeque<SocketAddrV4>,
     },
-    /// One of rtnetlink(7), at this port: its other end is the kernel, which is played.
+    /// An rtnetlink(7) socket with this port ID. We emulate the kernel side.
     Route(u32),
-    /// Broken, and the guest still has it.
-    Failed(ReconnectReport),
+    /// A failed connection whose fd the guest may still hold.
+    Failed(ReconnectBehavior),
     Closed,
 }
 
 impl SocketState {
-    /// A UDP socket without an address.
+    /// Returns the state of an unbound UDP socket.
     pub(crate) fn udp() -> Self {
         Self::Udp { socket: None, senders: VecDeque::new() }
     }
 }
 
-/// What a broken socket says when it is to connect again.
-pub(crate) enum ReconnectReport {
-    /// That it is connected, since it was.
-    Never,
-    /// Why it failed, or at least that it did.
-    Later,
-    Now,
+/// What the next `connect` on a failed socket does.
+pub(crate) enum ReconnectBehavior {
+    /// `connect` fails with EISCONN, because the socket had been connected.
+    AlreadyConnected,
+    /// `connect` returns the pending error or ECONNABORTED. A further `connect` starts a new
+    /// attempt.
+    ReportError,
+    Retry,
 }
 
 pub(crate) struct GuestSockets {
     net: Net,
-    pub(crate) own: Ipv4Addr,
-    /// The number of the file system in which the kernel has all sockets.
-    pub(crate) system: u64,
+    pub(crate) host_address: Ipv4Addr,
+    /// Device number of the kernel's sockfs.
+    pub(crate) sockfs_device: u64,
     all: BTreeMap<SocketId, GuestSocket>,
-    /// By the number of the guest's inode.
+    /// Socket IDs, keyed by the inode number of the guest's end of the Unix socket pair.
     by_inode: BTreeMap<u64, SocketId>,
     next: SocketId,
-    meeting: SocketMeeting,
-    news: ReadySockets,
-    piece: Vec<u8>,
+    rendezvous: SocketRendezvous,
+    ready: ReadySockets,
+    buffer: Vec<u8>,
 }
 
-/// What fits into an IPv4 packet.
+/// Maximum UDP payload of an IPv4 packet, in bytes.
 const DATAGRAM_MAX: usize = 65_507;
 
-fn errno(error: &io::Error) -> i32 {
+pub(crate) fn errno(error: &io::Error) -> i32 {
     error.raw_os_error().unwrap_or(libc::EIO)
 }
 
@@ -148,7 +150,7 @@ fn v4(address: SocketAddr) -> SocketAddrV4 {
     }
 }
 
-/// The number by which a socket is known; `None` for another file.
+/// Returns the inode number of a socket, or `None` for other file types.
 fn inode(about: &Stat) -> Option<u64> {
     let is_socket = FileType::from_raw_mode(about.st_mode).is_socket();
     is_socket.then_some(about.st_ino)
@@ -157,31 +159,31 @@ fn inode(about: &Stat) -> Option<u64> {
 const ANY: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
 
 impl GuestSockets {
-    pub(crate) fn new(net: Net, own: Option<IpAddr>, folder: &Path) -> io::Result<Self> {
-        let meeting = SocketMeeting::new(folder)?;
+    pub(crate) fn new(net: Net, own: Option<IpAddr>, directory: &Path) -> io::Result<Self> {
+        let meeting = SocketRendezvous::new(directory)?;
         Ok(Self {
-            system: meeting.system(),
+            sockfs_device: meeting.sockfs_device(),
             net,
-            own: match own {
+            host_address: match own {
                 Some(IpAddr::V4(own)) => own,
                 _ => Ipv4Addr::LOCALHOST,
             },
             all: BTreeMap::new(),
             by_inode: BTreeMap::new(),
             next: 0,
-            meeting,
-            news: ReadySockets::new()?,
-            piece: vec![0; exchange::PIECE],
+            rendezvous: meeting,
+            ready: ReadySockets::new()?,
+            buffer: vec![0; relay::BUFFER_SIZE],
         })
     }
 
-    /// The socket behind a descriptor, if it is one of these.
+    /// Returns the emulated socket behind an fd, if any.
     pub(crate) fn find(&self, file: &OwnedFd) -> Option<SocketId> {
-        self.known(&rustix::fs::fstat(file).ok()?)
+        self.find_by_stat(&rustix::fs::fstat(file).ok()?)
     }
 
-    /// The same by what the kernel says of the descriptor.
-    pub(crate) fn known(&self, about: &Stat) -> Option<SocketId> {
+    /// Returns the emulated socket with this `fstat` result, if any.
+    pub(crate) fn find_by_stat(&self, about: &Stat) -> Option<SocketId> {
         self.by_inode.get(&inode(about)?).copied()
     }
 
@@ -189,8 +191,8 @@ impl GuestSockets {
         self.all.get_mut(&id)
     }
 
-    /// One that is there, or the error of the call that names it.
-    fn at(&mut self, id: SocketId) -> Result<&mut GuestSocket, i32> {
+    /// Returns a socket by ID, or EBADF.
+    fn get_or_ebadf(&mut self, id: SocketId) -> Result<&mut GuestSocket, i32> {
         self.get(id).ok_or(libc::EBADF)
     }
 
@@ -201,18 +203,18 @@ impl GuestSockets {
         is_ipv6: bool,
     ) -> io::Result<()> {
         let id = self.insert(file, state, is_ipv6);
-        if self.at(id).is_ok_and(|socket| socket.has_datagrams()) {
+        if self.get_or_ebadf(id).is_ok_and(|socket| socket.has_datagrams()) {
             self.pair(id, file)
         } else {
             Ok(())
         }
     }
 
-    /// A port of rtnetlink(7) that nobody has: the number of the process, or one that no process can have.
+    /// Picks a free netlink port ID: the pid if available, or else a value outside the pid range.
     pub(crate) fn route_port(&mut self, pid: i32) -> u32 {
         const OTHERS: u32 = u32::MAX - 4_096;
-        // Whoever had it may have closed it just now.
-        self.exchange(&mut Context::from_waker(Waker::noop()));
+        // Process pending closes, which may free a port ID.
+        self.relay_all(&mut Context::from_waker(Waker::noop()));
         let ports = self.all.values().filter_map(|socket| match socket.state {
             SocketState::Route(port) => Some(port),
             _ => None,
@@ -222,13 +224,13 @@ impl GuestSockets {
         ports.find(|port| !taken.contains(port)).unwrap_or(0)
     }
 
-    /// Asks the kernel that is played about the network.
-    pub(crate) fn ask(&mut self, id: SocketId, requests: &[u8]) {
+    /// Handles rtnetlink requests and queues the replies on the socket.
+    pub(crate) fn handle_netlink_requests(&mut self, id: SocketId, requests: &[u8]) {
         if let Some(GuestSocket { state: SocketState::Route(port), ours: Some(ours), .. }) =
             self.all.get(&id)
         {
-            for answer in route::answers(self.own, *port, requests) {
-                let _ = rustix::net::send(ours, &answer, meeting::AT_ONCE); // what finds no room is lost
+            for answer in route::replies(self.host_address, *port, requests) {
+                let _ = rustix::net::send(ours, &answer, rendezvous::NONBLOCKING); // replies that do not fit are dropped
             }
         }
     }
@@ -252,28 +254,29 @@ impl GuestSockets {
             options: OptionValues::default(),
             is_ipv6,
             ours: None,
-            is_gone: false,
+            is_closed_by_guest: false,
             inode: rustix::fs::fstat(file).map_or(0, |about| about.st_ino),
-            waker: self.news.waker(id),
+            waker: self.ready.waker(id),
         };
         self.by_inode.insert(socket.inode, id);
         self.all.insert(id, socket);
         id
     }
 
-    /// Connects the guest's Unix socket with an end of ours.
+    /// Connects the guest's Unix socket to a socket held by the simulator, unless it is already
+    /// connected.
     fn pair(&mut self, id: SocketId, theirs: &OwnedFd) -> io::Result<()> {
         let Some(socket) = self.all.get_mut(&id).filter(|socket| socket.ours.is_none()) else {
             return Ok(());
         };
         let has_datagrams = socket.has_datagrams();
-        let ours = self.meeting.meet(theirs.as_fd(), has_datagrams)?;
-        self.news.watch(&ours, id)?;
+        let ours = self.rendezvous.connect_peer(theirs.as_fd(), has_datagrams)?;
+        self.ready.watch(&ours, id)?;
         socket.ours = Some(ours);
         Ok(())
     }
 
-    /// An address is taken at once, although nobody listens there yet.
+    /// Binds a socket. The address is reserved immediately, before `listen`.
     pub(crate) fn bind(
         &mut self,
         id: SocketId,
@@ -281,28 +284,31 @@ impl GuestSockets {
         mut address: SocketAddrV4,
     ) -> Result<(), i32> {
         const IPV6_ONLY: options::OptionName = (libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
-        let own = self.at(id)?;
+        let own = self.get_or_ebadf(id)?;
         if address.ip().is_unspecified() && own.options.is_set(IPV6_ONLY) {
-            address.set_ip(LOCALHOST_V6); // nobody has another address of IPv6
+            address.set_ip(LOCALHOST_V6); // `::1` is the only IPv6 address
         }
         if own.local.port() != 0 {
-            return Err(libc::EINVAL); // it has one
+            return Err(libc::EINVAL); // already bound
         }
-        // So that its end is seen.
+        // Pair it now, so that we notice when it is closed.
         self.pair(id, theirs).map_err(|error| errno(&error))?;
-        let taken = self.try_twice(|own| own.take_address(id, address));
+        let taken = self.retry_if_addr_in_use(|own| own.take_address(id, address));
         if taken == Err(libc::EADDRINUSE) && self.may_share(id, address) {
-            self.at(id)?.local = address;
+            self.get_or_ebadf(id)?.local = address;
             return Ok(());
         }
         taken
     }
 
-    /// An address is in use: whoever had it may have closed it just now.
-    fn try_twice<T>(&mut self, take: impl Fn(&mut Self) -> Result<T, i32>) -> Result<T, i32> {
+    /// Runs `take`. On EADDRINUSE, processes pending closes and tries once more.
+    fn retry_if_addr_in_use<T>(
+        &mut self,
+        take: impl Fn(&mut Self) -> Result<T, i32>,
+    ) -> Result<T, i32> {
         match take(self) {
             Err(libc::EADDRINUSE) => {
-                self.exchange(&mut Context::from_waker(Waker::noop()));
+                self.relay_all(&mut Context::from_waker(Waker::noop()));
                 take(self)
             }
             taken => taken,
@@ -311,20 +317,21 @@ impl GuestSockets {
 
     fn take_address(&mut self, id: SocketId, address: SocketAddrV4) -> Result<(), i32> {
         let net = self.net.clone();
-        let socket = self.at(id)?;
+        let socket = self.get_or_ebadf(id)?;
         let local = match &mut socket.state {
             SocketState::New(bound) => {
-                // A connection has its port until TIME_WAIT is over, for all who do not say that they do not mind.
+                // Without SO_REUSEADDR or SO_REUSEPORT, a connection occupies its port until
+                // TIME_WAIT ends.
                 let minds = !socket.options.reuses_address() && !socket.options.shares_port();
                 let (ip, port) = (IpAddr::from(*address.ip()), address.port());
                 let has_it = |other: &ListedSocket| {
                     let is_here = ip.is_unspecified() || other.local.ip() == ip;
                     other.remote.is_some() && other.local.port() == port && is_here
                 };
-                if minds && net.listed().iter().any(has_it) {
+                if minds && net.tcp_sockets().iter().any(has_it) {
                     return Err(libc::EADDRINUSE);
                 }
-                let (listener, local) = take(address, |address| net.bind(address))?;
+                let (listener, local) = bind_listener(address, |address| net.bind(address))?;
                 *bound = Some(listener);
                 Ok(local.into())
             }
@@ -332,7 +339,7 @@ impl GuestSockets {
                 let open =
                     |address: SocketAddrV4| net.udp(address.into()).map_err(|error| errno(&error));
                 match open(address) {
-                    // The port is free for IPv6, as in [`take`].
+                    // On Linux the port would be free for IPv6, as in [`bind_listener`].
                     Err(libc::EADDRINUSE) if *address.ip() == LOCALHOST_V6 => {
                         *socket = Some(open(SocketAddrV4::new(LOCALHOST_V6, 0))?);
                         Ok(address.into())
@@ -343,11 +350,11 @@ impl GuestSockets {
             _ => return Err(libc::EINVAL),
         };
         socket.local = local.map_or(address, v4);
-        self.news.tell(id); // so that it is polled
+        self.ready.mark_ready(id); // schedule a poll
         Ok(())
     }
 
-    /// Begins to connect; UDP only notes the address.
+    /// Starts a TCP connection. For UDP, only records the peer address.
     pub(crate) fn connect(
         &mut self,
         id: SocketId,
@@ -360,8 +367,8 @@ impl GuestSockets {
             peer
         };
         let net = self.net.clone();
-        let own = if peer.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { self.own };
-        let socket = self.at(id)?;
+        let own = if peer.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { self.host_address };
+        let socket = self.get_or_ebadf(id)?;
         socket.peer = Some(peer);
         socket.local.set_ip(own);
         if socket.is_udp() {
@@ -371,25 +378,25 @@ impl GuestSockets {
             };
         }
         self.pair(id, &theirs).map_err(|error| errno(&error))?;
-        meeting::fill(theirs.as_fd());
-        self.at(id)?.state = SocketState::Connecting {
+        rendezvous::make_unwritable(theirs.as_fd());
+        self.get_or_ebadf(id)?.state = SocketState::Connecting {
             connection: Box::pin(async move { net.connect(peer.into()).await }),
             theirs,
         };
-        self.news.tell(id);
+        self.ready.mark_ready(id);
         Ok(())
     }
 
-    /// Gives a UDP socket a port.
+    /// Binds a UDP socket to an ephemeral port.
     fn bind_any(&mut self, id: SocketId) -> Result<(), i32> {
-        let ip = *self.at(id)?.local.ip();
+        let ip = *self.get_or_ebadf(id)?.local.ip();
         self.take_address(id, ANY)?;
-        self.at(id)?.local.set_ip(ip);
+        self.get_or_ebadf(id)?.local.set_ip(ip);
         Ok(())
     }
 
-    /// The next connection of a listener becomes the socket that the guest has made for it: its peer, and whether that is
-    /// written as an address of IPv6.
+    /// Attaches a listener's next pending connection to the guest's new socket. Returns the peer
+    /// address and whether to encode it as IPv6.
     pub(crate) fn accept(
         &mut self,
         listener: SocketId,
@@ -402,17 +409,17 @@ impl GuestSockets {
             return None;
         };
         let stream = backlog.pop_front()?;
-        self.news.tell(listener); // there is room for the next
-        // The byte that stood for it.
+        self.ready.mark_ready(listener); // the backlog has space again
+        // Consume the readiness byte of this connection.
         let _ = rustix::net::recv(file, &mut [0_u8; 1], RecvFlags::DONTWAIT);
         let (local, peer) = (stream.local_addr().ok()?, stream.peer_addr().ok()?);
         let mut exchange = StreamRelay::accepted(stream);
-        exchange.set(&options);
+        exchange.apply_options(&options);
         let id = self.insert(theirs, SocketState::Open(exchange), is_ipv6);
         let socket = self.all.get_mut(&id)?;
         (socket.local, socket.peer, socket.options) = (v4(local), Some(v4(peer)), options);
         self.pair(id, theirs).ok()?;
-        self.news.tell(id);
+        self.ready.mark_ready(id);
         Some((v4(peer), is_ipv6))
     }
 
@@ -429,58 +436,64 @@ impl GuestSockets {
         if to.port() == 0 {
             return Err(libc::EINVAL);
         }
-        if to.ip().is_broadcast() && !self.at(id)?.options.is_set(BROADCAST) {
+        if to.ip().is_broadcast() && !self.get_or_ebadf(id)?.options.is_set(BROADCAST) {
             return Err(libc::EACCES);
         }
-        if self.at(id)?.local.port() == 0 {
+        if self.get_or_ebadf(id)?.local.port() == 0 {
             self.bind_any(id)?;
         }
-        let SocketState::Udp { socket: Some(udp), .. } = &self.at(id)?.state else {
+        let SocketState::Udp { socket: Some(udp), .. } = &self.get_or_ebadf(id)?.state else {
             return Err(libc::EINVAL);
         };
         let sending = pin!(udp.send_to(bytes, to.into()));
         match sending.poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(Err(error)) => Err(errno(&error)),
-            Poll::Ready(Ok(_)) | Poll::Pending => Ok(()), // a full queue loses it, as networks do
+            Poll::Ready(Ok(_)) | Poll::Pending => Ok(()), // a full queue drops the datagram
         }
     }
 
-    /// Whether what has come for the guest is a new request: it has answered the one before.
+    /// Returns true if the incoming data starts a new request, meaning that the guest has replied
+    /// to the previous one.
     pub(crate) fn has_request(&mut self, id: SocketId) -> bool {
-        match self.at(id).map(|socket| &mut socket.state) {
+        match self.get_or_ebadf(id).map(|socket| &mut socket.state) {
             Ok(SocketState::Open(exchange)) => std::mem::take(&mut exchange.awaits_request),
             _ => false,
         }
     }
 
-    /// Passes on what guests have written, and what has come for them: so many bytes.
-    pub(crate) fn exchange(&mut self, cx: &mut Context<'_>) -> u64 {
+    /// Relays pending data between guest sockets and the simulated network. Returns the number of
+    /// TCP bytes relayed.
+    pub(crate) fn relay_all(&mut self, cx: &mut Context<'_>) -> u64 {
         let mut bytes = 0;
-        for (id, is_gone) in self.news.take(cx) {
+        for (id, is_gone) in self.ready.take(cx) {
             let Some(socket) = self.all.get_mut(&id) else {
                 continue;
             };
-            socket.is_gone |= is_gone;
+            socket.is_closed_by_guest |= is_gone;
             if matches!(socket.state, SocketState::Listening { .. }) {
-                if socket.is_gone { self.bequeath(id) } else { self.welcome(id) }
+                if socket.is_closed_by_guest {
+                    self.close_listener(id)
+                } else {
+                    self.queue_connections(id)
+                }
             }
             let Some(socket) = self.all.get_mut(&id) else {
                 continue;
             };
-            let datagrams = socket.exchange(&mut self.piece);
+            let datagrams = socket.relay(&mut self.buffer);
             if let SocketState::Open(exchange) = &mut socket.state {
                 bytes += std::mem::take(&mut exchange.bytes);
             }
             let is_over = match socket.state {
                 SocketState::Closed => true,
-                SocketState::Udp { .. } | SocketState::Route(_) => socket.is_gone, // what it has sent before still goes
+                SocketState::Udp { .. } | SocketState::Route(_) => socket.is_closed_by_guest, // datagrams already written are still sent
                 _ => false,
             };
             let peer = socket.peer;
             for datagram in datagrams {
-                self.ask(id, &datagram);
+                self.handle_netlink_requests(id, &datagram);
                 if let Some(peer) = peer {
-                    let _ = self.send_datagram(id, &datagram, peer); // networks lose some
+                    let _ = self.send_datagram(id, &datagram, peer); // UDP may drop datagrams
                 }
             }
             if is_over {

@@ -1,139 +1,167 @@
-//! Other programs that this process starts, as [`std::process::Command`] does in tests. Until such a one has begun, it has
-//! copies of all open files, as in [`birth`](crate::birth), so that guests wait meanwhile.
-#![allow(unsafe_code)]
+//! Spawns a guest. Between `clone` and `execve` the child runs a precomputed list of syscalls.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::pipe::{PipeFlags, pipe_with};
 
-use libc::{c_char, c_int, pid_t, posix_spawn_file_actions_t, posix_spawnattr_t};
+pub(crate) use crate::sys::fork::ProcessNamespaces;
+use crate::sys::fork::{Step, fork_child, pad_args};
+use crate::sys::signal;
+use crate::tracee;
 
-type Spawn = unsafe extern "C" fn(
-    *mut pid_t,
-    *const c_char,
-    *const posix_spawn_file_actions_t,
-    *const posix_spawnattr_t,
-    *const *mut c_char,
-    *const *mut c_char,
-) -> c_int;
+/// Keeps guests from running while a new child holds inherited fds. The child inherits the sockets
+/// of guests on other simulator threads, which would otherwise observe a close late.
+static FORK_LOCK: RwLock<()> = RwLock::new(()); // process-wide: so is the fd table
 
-/// Stands before libc's function, which returns when the program has begun.
-#[unsafe(no_mangle)]
-unsafe extern "C" fn posix_spawnp(
-    pid: *mut pid_t,
-    file: *const c_char,
-    actions: *const posix_spawn_file_actions_t,
-    attributes: *const posix_spawnattr_t,
-    args: *const *mut c_char,
-    env: *const *mut c_char,
-) -> c_int {
-    let _copied = crate::birth::copied();
-    // SAFETY: libc's function of this name and type, with the caller's own arguments.
-    unsafe {
-        let real = libc::dlsym(libc::RTLD_NEXT, c"posix_spawnp".as_ptr());
-        let real = std::mem::transmute::<*mut libc::c_void, Option<Spawn>>(real);
-        real.map_or(libc::ENOSYS, |real| real(pid, file, actions, attributes, args, env))
-    }
+/// Returns a guard that guarantees that no new child holds copies of our fds. Guests run under it.
+pub(crate) fn block_forks() -> RwLockReadGuard<'static, ()> {
+    FORK_LOCK.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How many guests this process has. Without any, a fork needs no care.
-static GUESTS: AtomicUsize = AtomicUsize::new(0); // process-wide: as open files are
-
-/// Counts a guest for as long as it is there.
-pub(crate) struct CountedGuest(());
-
-impl CountedGuest {
-    pub(crate) fn new() -> Self {
-        GUESTS.fetch_add(1, Ordering::Relaxed);
-        Self(())
-    }
+/// Returns the exclusive guard under which a new child may hold copies of our fds.
+pub(crate) fn lock_for_fork() -> RwLockWriteGuard<'static, ()> {
+    FORK_LOCK.write().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Drop for CountedGuest {
-    fn drop(&mut self) {
-        GUESTS.fetch_sub(1, Ordering::Relaxed);
-    }
+/// The syscalls that a new child runs before it becomes the guest, and the buffers they point to.
+#[derive(Default)]
+pub(crate) struct SpawnPlan {
+    steps: Vec<Step>,
+    data: Vec<Vec<u8>>,
+    files: Vec<OwnedFd>,
 }
 
-/// Stands before libc's function. `Command` calls it where the program has another user or code of the caller's before it,
-/// and the new process has its copies until it becomes the program.
-#[unsafe(no_mangle)]
-unsafe extern "C" fn fork() -> pid_t {
-    // Who forks for something else keeps them anyway.
-    const LONGEST: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
-    // SAFETY: libc's function of this name and type.
-    let real = unsafe {
-        let real = libc::dlsym(libc::RTLD_NEXT, c"fork".as_ptr());
-        std::mem::transmute::<*mut libc::c_void, Option<unsafe extern "C" fn() -> pid_t>>(real)
-    };
-    // SAFETY: the caller's own wish.
-    let fork = || real.map_or(-1, |real| unsafe { real() });
-    if GUESTS.load(Ordering::Relaxed) == 0 {
-        return fork();
-    }
-    let _copied = crate::birth::copied();
-    let Ok((begun, begins)) = pipe_with(PipeFlags::CLOEXEC) else {
-        return fork();
-    };
-    let process = fork();
-    if process == 0 {
-        std::mem::forget(begins); // closed when it becomes the program
-        return process;
-    }
-    drop(begins);
-    let _ = poll(&mut [PollFd::new(&begun, PollFlags::IN)], Some(&LONGEST));
-    process
+/// An error from creating the guest process, or from a setup step up to `execve`.
+#[derive(Debug, thiserror::Error)]
+pub enum SpawnError {
+    #[error("cannot spawn a traced process")]
+    Process(#[source] io::Error),
+    #[error("cannot {0}")]
+    Step(String, #[source] io::Error),
 }
 
-#[cfg(test)]
-mod tests {
-    use std::os::unix::process::CommandExt;
-    use std::process::Command;
-    use std::thread::{sleep, spawn};
-    use std::time::{Duration, Instant};
-
-    use super::*;
-
-    const MOMENT: Duration = Duration::from_millis(50);
-
-    #[test]
-    #[allow(clippy::disallowed_methods)]
-    fn a_program_begins_while_no_guest_runs() {
-        let _counted = CountedGuest::new();
-        let own = rustix::process::geteuid().as_raw();
-        for is_forked in [false, true] {
-            let guest = crate::birth::uncopied();
-            let mut program = Command::new("true");
-            if is_forked {
-                program.uid(own);
-            }
-            let starting = spawn(move || program.status());
-            sleep(MOMENT);
-            assert!(!starting.is_finished());
-            drop(guest);
-            assert!(starting.join().unwrap().unwrap().success());
-        }
+impl SpawnPlan {
+    pub(crate) fn add_c_string(&mut self, text: &str) -> u64 {
+        // The kernel ignores everything after a NUL too.
+        let bytes = text.bytes().take_while(|byte| *byte != 0);
+        self.add_bytes(bytes.chain([0]).collect())
     }
 
-    #[test]
-    #[allow(clippy::disallowed_methods)]
-    fn no_guest_runs_before_a_forked_program_has_begun() {
-        let _counted = CountedGuest::new();
-        let (forked, forks) = pipe_with(PipeFlags::CLOEXEC).unwrap();
-        let mut program = Command::new("true");
-        let before = move || {
-            rustix::io::write(&forks, b"!")?;
-            sleep(2 * MOMENT);
-            Ok(())
+    pub(crate) fn add_bytes(&mut self, bytes: Vec<u8>) -> u64 {
+        let address = bytes.as_ptr() as u64;
+        self.data.push(bytes);
+        address
+    }
+
+    /// Stores a NULL-terminated array of C strings, as for execve(2), and returns its address.
+    pub(crate) fn add_c_string_array(&mut self, texts: impl IntoIterator<Item = String>) -> u64 {
+        let mut pointers: Vec<u64> =
+            texts.into_iter().map(|text| self.add_c_string(&text)).collect();
+        pointers.push(0);
+        let bytes = pointers.iter().flat_map(|word| word.to_ne_bytes());
+        self.add_bytes(bytes.collect())
+    }
+
+    /// Keeps an fd that the steps refer to open for the lifetime of the plan.
+    pub(crate) fn keep_open(mut self, file: OwnedFd) -> Self {
+        self.files.push(file);
+        self
+    }
+
+    /// Appends a syscall that must succeed. `what` completes the error message "cannot …".
+    pub(crate) fn require<const N: usize>(
+        &mut self,
+        what: impl Into<String>,
+        number: i64,
+        args: [u64; N],
+    ) {
+        self.push(Some(what.into()), number, pad_args(args), false);
+    }
+
+    pub(crate) fn attempt<const N: usize>(&mut self, number: i64, args: [u64; N]) {
+        self.push(None, number, pad_args(args), false);
+    }
+
+    /// Appends a syscall that may fail and whose first argument is the most recently created fd.
+    pub(crate) fn attempt_on_last_fd<const N: usize>(&mut self, number: i64, args: [u64; N]) {
+        self.push(None, number, pad_args(args), true);
+    }
+
+    fn push(&mut self, what: Option<String>, number: i64, args: [u64; 6], uses_last_fd: bool) {
+        self.steps.push(Step { what, number, args, uses_last_fd });
+    }
+
+    /// Clones a traced child into the namespaces selected by `kinds`, waits for its `execve`, and
+    /// returns its pid in our namespace. `prepare` is called with that pid before the child runs
+    /// its first step.
+    pub(crate) fn start(
+        &self,
+        home: ProcessNamespaces<'_>,
+        kinds: i32,
+        prepare: impl FnOnce(i32) -> io::Result<()>,
+    ) -> Result<i32, SpawnError> {
+        let pipe =
+            || pipe_with(PipeFlags::CLOEXEC).map_err(|error| SpawnError::Process(error.into()));
+        let (go_out, go_in) = pipe()?;
+        let (news_out, news_in) = pipe()?;
+        let others = self.fd_ranges_to_close([go_out.as_raw_fd(), news_in.as_raw_fd()]);
+        let copied = lock_for_fork();
+        let process =
+            fork_child(home, kinds, &self.steps, [go_out.as_fd(), news_in.as_fd()], &others)
+                .map_err(SpawnError::Process)?;
+        drop((go_out, news_in));
+        // Wait until the child has closed its inherited fds or has exited.
+        let _ = rustix::io::retry_on_intr(|| rustix::io::read(&news_out, &mut [0_u8]));
+        drop(copied);
+        let begun = tracee::seize(process).and_then(|()| prepare(process));
+        let result = match begun {
+            Ok(()) => self.wait_for_exec(&go_in, &news_out),
+            Err(error) => Err(SpawnError::Process(error)),
         };
-        // SAFETY: a write and a sleep are allowed after a fork.
-        unsafe { program.pre_exec(before) };
-        let starting = spawn(move || program.status());
-        rustix::io::read(&forked, &mut [0]).unwrap();
-        let since = Instant::now();
-        drop(crate::birth::uncopied());
-        assert!(since.elapsed() > MOMENT);
-        assert!(starting.join().unwrap().unwrap().success());
+        if result.is_err() {
+            signal::kill(process, libc::SIGKILL);
+            while !matches!(
+                tracee::wait(process, false),
+                Some(tracee::ThreadStop::Exited { .. } | tracee::ThreadStop::Vanished)
+            ) {}
+        }
+        result.map(|()| process)
+    }
+
+    /// Returns the ranges of fds that the child must close: all except those it needs.
+    fn fd_ranges_to_close(&self, own: [RawFd; 2]) -> Vec<[u64; 2]> {
+        let given = self.files.iter().map(AsRawFd::as_raw_fd);
+        let mut needed: Vec<u64> = given.chain(own).map(|file| file as u64).collect();
+        needed.sort_unstable();
+        let mut ranges = Vec::new();
+        let mut next = 3; // after stdin, stdout and stderr
+        for file in needed {
+            if file > next {
+                ranges.push([next, file - 1]);
+            }
+            next = file + 1;
+        }
+        ranges.push([next, u32::MAX.into()]);
+        ranges
+    }
+
+    /// Releases the child and waits until it calls `execve` or reports a failed step.
+    fn wait_for_exec(&self, go: &OwnedFd, news: &OwnedFd) -> Result<(), SpawnError> {
+        let process = |error: rustix::io::Errno| SpawnError::Process(error.into());
+        rustix::io::write(go, b"!").map_err(process)?;
+        let mut failed = [0_u8; 16];
+        let length =
+            rustix::io::retry_on_intr(|| rustix::io::read(news, &mut failed)).map_err(process)?;
+        if length == 0 {
+            return Ok(());
+        }
+        let (words, _) = failed.as_chunks::<8>();
+        let [index, errno] = [0, 1].map(|at| u64::from_ne_bytes(words[at]));
+        let step = &self.steps[index as usize];
+        let error = io::Error::from_raw_os_error(errno as i32);
+        let what = step.what.clone().unwrap_or_default();
+        Err(SpawnError::Step(what, error))
     }
 }

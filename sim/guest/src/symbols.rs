@@ -1,11 +1,11 @@
-//! The functions of programs, by their names.
+//! Resolves code addresses in a guest to function names.
 
 use object::{Object, ObjectSegment, ObjectSymbol, SymbolKind};
 
 use crate::proc::{self, Mapping};
 
-/// The function at an address of a process, if its program or library says so.
-pub(crate) fn function(pid: i32, address: u64) -> Option<String> {
+/// Returns the demangled name of the function at an address, if its ELF file has a symbol for it.
+pub(crate) fn function_name(pid: i32, address: u64) -> Option<String> {
     let mappings = proc::mappings(pid).into_iter();
     let is_there = |one: &Mapping| (one.start..one.end).contains(&address);
     let code = mappings.into_iter().find(is_there)?;

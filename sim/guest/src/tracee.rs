@@ -1,25 +1,29 @@
-//! One thread of a guest as a debugger sees it: its registers, its memory, and how it is let go.
+//! ptrace wrappers for one guest thread: registers, memory, resuming and waiting.
 //!
-//! A thread that has just been killed answers nothing any more. So reads of memory are short then and writes are lost;
-//! the next wait for the thread says that it is gone.
-#![allow(unsafe_code)]
+//! Requests fail for a thread that has just been killed. Reads then return short and writes are
+//! dropped, and the next wait reports the exit.
 
 use std::io;
 
-pub(crate) use libc::user_regs_struct as Registers;
-use libc::{c_long, c_void};
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, waitpid};
 
-use crate::birth::six;
+use crate::sys::fork::pad_args;
+use crate::sys::ptrace::{self, Request, signal_info};
+pub(crate) use crate::sys::ptrace::{
+    Registers, blocked_signals, fp_registers, read, registers, set_registers, words, write,
+};
+use crate::sys::signal::tkill;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SystemCall {
+pub(crate) struct Syscall {
     pub(crate) number: i64,
     pub(crate) args: [u64; 6],
 }
 
-impl SystemCall {
-    /// The one at whose entry these registers were.
-    pub(crate) fn at(registers: &Registers) -> Self {
+impl Syscall {
+    /// Decodes the syscall from the registers at its entry.
+    pub(crate) fn from_registers(registers: &Registers) -> Self {
         let at = registers;
         Self { number: at.orig_rax as i64, args: [at.rdi, at.rsi, at.rdx, at.r10, at.r8, at.r9] }
     }
@@ -29,44 +33,44 @@ impl SystemCall {
     }
 }
 
-/// How far a thread runs by itself.
+/// The next ptrace stop to which a thread is resumed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunUntil {
-    /// To the next call that is played.
-    PlayedCall,
-    /// To the end of the call at which it stands, or to the entry of the next one.
-    AnyCall,
+    /// To the next seccomp stop (`PTRACE_CONT`).
+    SeccompStop,
+    /// To the next syscall-entry or syscall-exit stop (`PTRACE_SYSCALL`).
+    SyscallStop,
 }
 
-/// Why a thread stands still, or that it is gone.
+/// The result of waiting for a thread: a ptrace stop or its exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadStop {
-    /// At the entry of a call that is played.
-    PlayedCall,
-    /// At the entry or the end of a call that it was let go to.
-    AnyCall,
-    /// It made a thread or a process, which stands still, too.
+    /// A seccomp stop at the entry of an intercepted syscall.
+    Seccomp,
+    /// A syscall-entry or syscall-exit stop.
+    Syscall,
+    /// The thread has created a thread or process, which starts out stopped.
     Clone {
         child: i32,
         is_vfork: bool,
     },
     Exec,
-    /// This signal is about to be delivered.
+    /// A signal-delivery stop for this signal.
     Signal(i32),
-    /// Its process has got a signal such as SIGSTOP, and stands still until SIGCONT.
-    Halted,
-    /// A stop of the kernel's own that means nothing here.
+    /// A group-stop, caused by a signal such as SIGSTOP and lasting until SIGCONT.
+    GroupStop,
+    /// Any other stop, such as one from `PTRACE_INTERRUPT`. It has no effect on the simulation.
     Other,
-    /// There is no thread of this number.
+    /// No thread with this tid exists.
     Vanished,
-    /// It ended: an exit status, or 128 and the signal.
-    Ended {
+    /// The thread has exited. `status` is its exit code, or 128 plus the signal number.
+    Exited {
         status: i32,
         by_signal: bool,
     },
 }
 
-/// After a single step, or at an `int3`.
+/// The stop after a single step or an `int3`.
 const TRAP: ThreadStop = ThreadStop::Signal(libc::SIGTRAP);
 
 const OPTIONS: i32 = libc::PTRACE_O_TRACESYSGOOD
@@ -77,53 +81,18 @@ const OPTIONS: i32 = libc::PTRACE_O_TRACESYSGOOD
     | libc::PTRACE_O_TRACESECCOMP
     | libc::PTRACE_O_EXITKILL;
 
-/// `PTRACE_O_TRACESYSGOOD` marks the stops at calls with this bit.
-const CALL_STOP: i32 = libc::SIGTRAP | 0x80;
+/// The stop signal of syscall stops under `PTRACE_O_TRACESYSGOOD`.
+const SYSCALL_STOP_SIGNAL: i32 = libc::SIGTRAP | 0x80;
 
-fn ptrace(request: u32, thread: i32, address: usize, data: usize) -> io::Result<c_long> {
-    // SAFETY: the callers below pass addresses of live values where the request wants one.
-    match unsafe { libc::ptrace(request, thread, address, data) } {
-        -1 => Err(io::Error::last_os_error()),
-        value => Ok(value),
-    }
-}
-
-/// Begins to trace a process that was just made, with all that it will make itself.
+/// Attaches to a new process and, automatically, to all its descendants.
 pub(crate) fn seize(thread: i32) -> io::Result<()> {
-    ptrace(libc::PTRACE_SEIZE, thread, 0, OPTIONS as usize).map(drop)
+    ptrace::send(thread, Request::Seize { options: OPTIONS })
 }
 
-pub(crate) fn registers(thread: i32) -> io::Result<Registers> {
-    // SAFETY: plain integers, filled by the kernel.
-    let mut registers: Registers = unsafe { std::mem::zeroed() };
-    let place = (&raw mut registers) as usize;
-    ptrace(libc::PTRACE_GETREGS, thread, 0, place)?;
-    Ok(registers)
-}
-
-/// Registers as numbers, which can be compared.
-pub(crate) fn words(registers: &Registers) -> [u64; size_of::<Registers>() / 8] {
-    // SAFETY: a structure of such numbers and nothing else.
-    unsafe { std::mem::transmute(*registers) }
-}
-
-/// The floating-point registers, as the kernel writes them.
-pub(crate) fn floats(thread: i32) -> [u64; size_of::<libc::user_fpregs_struct>() / 8] {
-    let mut floats = [0; _];
-    let place = (&raw mut floats) as usize;
-    let _ = ptrace(libc::PTRACE_GETFPREGS, thread, 0, place);
-    floats
-}
-
-pub(crate) fn set_registers(thread: i32, registers: &Registers) {
-    let place = std::ptr::from_ref(registers) as usize;
-    let _ = ptrace(libc::PTRACE_SETREGS, thread, 0, place);
-}
-
-/// Has a thread that stood at a call with these registers make it once more.
-pub(crate) fn make_again(thread: i32, at: &Registers) {
+/// Rewinds a thread so that it executes the syscall in `at` again.
+pub(crate) fn restart_syscall(thread: i32, at: &Registers) {
     let again = Registers {
-        rip: at.rip - 2, // `syscall` has two bytes
+        rip: at.rip - 2, // `syscall` is two bytes long
         rax: at.orig_rax,
         orig_rax: u64::MAX,
         ..*at
@@ -131,31 +100,27 @@ pub(crate) fn make_again(thread: i32, at: &Registers) {
     set_registers(thread, &again);
 }
 
-/// Lets a thread that stands still go on; a `signal` other than 0 is delivered.
-pub(crate) fn go_on(thread: i32, until: RunUntil, signal: i32) {
+/// Resumes a stopped thread, delivering `signal` unless it is 0.
+pub(crate) fn resume(thread: i32, until: RunUntil, signal: i32) {
     let request = match until {
-        RunUntil::PlayedCall => libc::PTRACE_CONT,
-        RunUntil::AnyCall => libc::PTRACE_SYSCALL,
+        RunUntil::SeccompStop => Request::Continue { signal },
+        RunUntil::SyscallStop => Request::Syscall { signal },
     };
-    let _ = ptrace(request, thread, 0, signal as usize);
+    let _ = ptrace::send(thread, request);
 }
 
-/// Waits for a thread's next stop. `None` if it `must_not_wait` and there is none yet, or if a signal came.
+/// Waits for a thread's next stop. Returns `None` if the wait is interrupted, or if `must_not_wait`
+/// is set and there is no stop yet.
 pub(crate) fn wait(thread: i32, must_not_wait: bool) -> Option<ThreadStop> {
-    let mut status = 0;
     let flags = libc::__WALL | if must_not_wait { libc::WNOHANG } else { 0 };
-    // SAFETY: an int of ours.
-    match unsafe { libc::waitpid(thread, &raw mut status, flags) } {
-        0 => None,
-        -1 => match io::Error::last_os_error().raw_os_error() {
-            Some(libc::EINTR) => None,
-            _ => Some(ThreadStop::Vanished),
-        },
-        _ => Some(stop(thread, status)),
+    match waitpid(Pid::from_raw(thread), WaitOptions::from_bits_retain(flags as u32)) {
+        Ok(Some((_, status))) => Some(decode_wait_status(thread, status.as_raw())),
+        Ok(None) | Err(Errno::INTR) => None,
+        Err(_) => Some(ThreadStop::Vanished),
     }
 }
 
-/// The next stop of a thread that runs.
+/// Waits for a running thread's next stop, retrying on EINTR.
 fn next_stop(thread: i32) -> ThreadStop {
     loop {
         if let Some(stop) = wait(thread, false) {
@@ -164,8 +129,8 @@ fn next_stop(thread: i32) -> ThreadStop {
     }
 }
 
-/// The number and the architecture of a call, if a thread gets this signal since the filter refuses the call.
-pub(crate) fn refused_call(thread: i32, signal: i32) -> Option<(u32, u32)> {
+/// Returns the syscall number and architecture if this signal is a SIGSYS from the seccomp filter.
+pub(crate) fn seccomp_trap(thread: i32, signal: i32) -> Option<(u32, u32)> {
     const SYS_SECCOMP: u32 = 1;
     if signal != libc::SIGSYS {
         return None;
@@ -175,7 +140,7 @@ pub(crate) fn refused_call(thread: i32, signal: i32) -> Option<(u32, u32)> {
     (code as u32 == SYS_SECCOMP).then_some((call as u32, (call >> 32) as u32))
 }
 
-/// The memory that a thread has asked for in vain, if it is about to get SIGSEGV for the rights of that mapping.
+/// Returns the faulting address if the thread is stopped for a SIGSEGV caused by page protection.
 pub(crate) fn fault_address(thread: i32) -> Option<u64> {
     const SEGV_ACCERR: u32 = 2;
     // struct siginfo: `si_code` at 8, `si_addr` at 16.
@@ -183,28 +148,21 @@ pub(crate) fn fault_address(thread: i32) -> Option<u64> {
     (code as u32 == SEGV_ACCERR).then_some(address)
 }
 
-/// What the kernel tells of the signal for which a thread stands still.
-fn signal_info(thread: i32) -> Option<[u64; size_of::<libc::siginfo_t>() / 8]> {
-    let mut about = [0; _];
-    ptrace(libc::PTRACE_GETSIGINFO, thread, 0, (&raw mut about) as usize).ok()?;
-    Some(about)
+/// Leaves a thread in group-stop with `PTRACE_LISTEN`. SIGCONT causes its next ptrace stop.
+pub(crate) fn listen(thread: i32) {
+    let _ = ptrace::send(thread, Request::Listen);
 }
 
-/// Leaves a thread where SIGSTOP has stopped it. SIGCONT brings it to its next stop.
-pub(crate) fn halt(thread: i32) {
-    let _ = ptrace(libc::PTRACE_LISTEN, thread, 0, 0);
-}
-
-/// Stops a thread that runs. It is [`ThreadStop::Other`], unless something else was faster.
+/// Interrupts a running thread. Returns [`ThreadStop::Other`] unless another stop came first.
 pub(crate) fn interrupt(thread: i32) -> ThreadStop {
-    let _ = ptrace(libc::PTRACE_INTERRUPT, thread, 0, 0);
+    let _ = ptrace::send(thread, Request::Interrupt);
     next_stop(thread)
 }
 
-/// Has a thread make one instruction. `Some` if something else stopped it.
-pub(crate) fn step(thread: i32) -> Option<ThreadStop> {
+/// Single-steps one instruction. Returns `Some` if the thread stopped for another reason.
+pub(crate) fn single_step(thread: i32) -> Option<ThreadStop> {
     loop {
-        let _ = ptrace(libc::PTRACE_SINGLESTEP, thread, 0, 0);
+        let _ = ptrace::send(thread, Request::SingleStep);
         match next_stop(thread) {
             TRAP => return None,
             ThreadStop::Other => {}
@@ -213,99 +171,88 @@ pub(crate) fn step(thread: i32) -> Option<ThreadStop> {
     }
 }
 
-/// How many words a processor watches.
-pub(crate) const WATCHED_MAX: usize = 4;
+/// Number of hardware watchpoints on x86-64.
+pub(crate) const WATCHPOINTS_MAX: usize = 4;
 
-/// Has a thread stop after each use of one of these words, which have eight bytes, and at no others any more.
-pub(crate) fn watch(thread: i32, words: &[u64]) {
-    const USE_OF_8_BYTES: usize = 0b1011; // Intel's manual, volume 3, "Debug Control Register (DR7)"
+/// Sets hardware watchpoints that trap after each read or write of these 8-byte words, replacing
+/// any previous ones.
+pub(crate) fn set_watchpoints(thread: i32, words: &[u64]) {
+    const USE_OF_8_BYTES: usize = 0b1011; // Intel SDM, volume 3, "Debug Control Register (DR7)"
     let set = |register: usize, value| {
-        let place = std::mem::offset_of!(libc::user, u_debugreg) + register * 8;
-        let _ = ptrace(libc::PTRACE_POKEUSER, thread, place, value);
+        let offset = std::mem::offset_of!(libc::user, u_debugreg) + register * 8;
+        let _ = ptrace::send(thread, Request::PokeUser { offset, value });
     };
     set(7, 0);
     let mut control = 0;
-    for (register, word) in words.iter().enumerate().take(WATCHED_MAX) {
+    for (register, word) in words.iter().enumerate().take(WATCHPOINTS_MAX) {
         set(register, *word as usize);
         control |= 1 << (2 * register) | USE_OF_8_BYTES << (16 + 4 * register);
     }
     set(7, control);
 }
 
-fn stop(thread: i32, status: i32) -> ThreadStop {
+fn decode_wait_status(thread: i32, status: i32) -> ThreadStop {
     if libc::WIFEXITED(status) {
-        return ThreadStop::Ended { status: libc::WEXITSTATUS(status), by_signal: false };
+        return ThreadStop::Exited { status: libc::WEXITSTATUS(status), by_signal: false };
     }
     if libc::WIFSIGNALED(status) {
-        return ThreadStop::Ended { status: 128 + libc::WTERMSIG(status), by_signal: true };
+        return ThreadStop::Exited { status: 128 + libc::WTERMSIG(status), by_signal: true };
     }
     let signal = libc::WSTOPSIG(status);
     match status >> 16 {
-        libc::PTRACE_EVENT_SECCOMP => ThreadStop::PlayedCall,
+        libc::PTRACE_EVENT_SECCOMP => ThreadStop::Seccomp,
         libc::PTRACE_EVENT_EXEC => ThreadStop::Exec,
         event @ (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK) => {
-            let mut child = 0_u64;
-            let place = (&raw mut child) as usize;
-            let _ = ptrace(libc::PTRACE_GETEVENTMSG, thread, 0, place);
+            let child = ptrace::event_message(thread).unwrap_or(0);
             ThreadStop::Clone { child: child as i32, is_vfork: event == libc::PTRACE_EVENT_VFORK }
         }
-        libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => ThreadStop::Halted,
-        0 if signal == CALL_STOP => ThreadStop::AnyCall,
+        libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => ThreadStop::GroupStop,
+        0 if signal == SYSCALL_STOP_SIGNAL => ThreadStop::Syscall,
         0 => ThreadStop::Signal(signal),
         _ => ThreadStop::Other,
     }
 }
 
-/// Lets a thread run to the entry or the end of its next call, whatever it is.
-pub(crate) fn to_next_call(thread: i32) -> io::Result<()> {
-    run_to(thread, RunUntil::AnyCall, ThreadStop::AnyCall)
+/// Runs a thread to its next syscall-entry or syscall-exit stop.
+pub(crate) fn run_to_syscall_stop(thread: i32) -> io::Result<()> {
+    run_to(thread, RunUntil::SyscallStop, ThreadStop::Syscall)
 }
 
-/// Lets a thread run to such a stop. Signals on the way are sent once more.
+/// Runs a thread until the `wanted` stop. Signals that arrive meanwhile are sent again afterwards.
 fn run_to(thread: i32, until: RunUntil, wanted: ThreadStop) -> io::Result<()> {
     let mut signals = Vec::new();
     loop {
-        go_on(thread, until, 0);
+        resume(thread, until, 0);
         match next_stop(thread) {
             stop if stop == wanted => break,
-            ThreadStop::Ended { .. } | ThreadStop::Vanished => {
-                return Err(io::Error::other("the program ended"));
+            ThreadStop::Exited { .. } | ThreadStop::Vanished => {
+                return Err(io::Error::other("the guest exited"));
             }
-            // If it were sent at once, the thread would stop for it again and get no further.
+            // Resending now would stop the thread again before it makes progress.
             ThreadStop::Signal(signal) => signals.push(signal),
             _ => {}
         }
     }
     for signal in signals {
-        // SAFETY: plain integers.
-        unsafe { libc::syscall(libc::SYS_tkill, thread, signal) };
+        tkill(thread, signal);
     }
     Ok(())
 }
 
-/// The signals of a thread that stands still, a bit for each: pending for itself and for its process, and blocked.
+/// Returns a stopped thread's signal masks: thread-pending, process-pending and blocked.
 pub(crate) fn signals(thread: i32) -> Option<[u64; 3]> {
     let (own, shared) = (pending(thread, 0)?, pending(thread, libc::PTRACE_PEEKSIGINFO_SHARED)?);
     Some([own, shared, blocked_signals(thread).ok()?])
 }
 
-pub(crate) fn blocked_signals(thread: i32) -> io::Result<u64> {
-    let mut blocked = 0_u64;
-    ptrace(libc::PTRACE_GETSIGMASK, thread, 8, (&raw mut blocked) as usize)?;
-    Ok(blocked)
-}
-
 fn pending(thread: i32, flags: u32) -> Option<u64> {
-    const INFO: usize = size_of::<libc::siginfo_t>() / 4;
     const AT_ONCE: usize = 8;
     let mut signals = 0;
-    for off in (0..).step_by(AT_ONCE) {
-        let mut found = [[0_u32; INFO]; AT_ONCE];
-        let asked = libc::ptrace_peeksiginfo_args { off, flags, nr: AT_ONCE as i32 };
-        let (asked, place) = ((&raw const asked) as usize, (&raw mut found) as usize);
-        let count = ptrace(libc::PTRACE_PEEKSIGINFO, thread, asked, place).ok()? as usize;
-        // struct siginfo begins with the number of the signal.
-        signals = found[..count].iter().fold(signals, |all, info| all | 1 << (info[0] - 1));
+    for offset in (0..).step_by(AT_ONCE) {
+        let mut found = [[0; _]; AT_ONCE];
+        let count = ptrace::peek_signals(thread, offset, flags, &mut found).ok()?;
+        // `si_signo` is the first field of struct siginfo.
+        signals = found[..count].iter().fold(signals, |all, info| all | 1 << (info[0] as u32 - 1));
         if count < AT_ONCE {
             break;
         }
@@ -313,80 +260,70 @@ fn pending(thread: i32, flags: u32) -> Option<u64> {
     Some(signals)
 }
 
-/// Has a thread that stands between two calls make one of ours. There is a `syscall` instruction at `gate`.
+/// Injects a syscall into a stopped thread and returns its result. `gate` is the address of a
+/// `syscall` instruction.
 pub(crate) fn inject<const N: usize>(
     thread: i32,
     gate: u64,
     number: i64,
     args: [u64; N],
 ) -> io::Result<i64> {
-    undisturbed(thread, u64::MAX, || make_call(thread, gate, number, six(args)))?
+    with_signal_mask(thread, u64::MAX, || execute_syscall(thread, gate, number, pad_args(args)))?
 }
 
-/// Has a thread run code of ours that ends with `int3`, with the registers that `at` makes of its own. Afterwards it stands where it
-/// stood, but outside of any call.
-pub(crate) fn run_aside(thread: i32, at: impl FnOnce(Registers) -> Registers) -> io::Result<()> {
+/// Runs injected code that ends with `int3`, with the registers that `at` derives from the
+/// thread's. Afterwards the registers are restored, but the thread is no longer in a syscall.
+pub(crate) fn run_injected_code(
+    thread: i32,
+    at: impl FnOnce(Registers) -> Registers,
+) -> io::Result<()> {
     let before = registers(thread)?;
     set_registers(thread, &Registers { orig_rax: u64::MAX, ..at(before) });
-    run_to(thread, RunUntil::PlayedCall, TRAP)?;
+    run_to(thread, RunUntil::SeccompStop, TRAP)?;
     set_registers(thread, &before);
     Ok(())
 }
 
-/// Lets `act` have a thread [`run_aside`]. Signals wait meanwhile, and one that it was about to get can still be delivered.
-pub(crate) fn keeping_signals(thread: i32, act: impl FnOnce()) -> io::Result<()> {
+/// Runs `act`, which may call [`run_injected_code`], with signals blocked. A signal that was about
+/// to be delivered is preserved.
+pub(crate) fn preserving_signals(thread: i32, act: impl FnOnce()) -> io::Result<()> {
     let signal = signal_info(thread);
     let all_but_trap = !(1 << (libc::SIGTRAP - 1));
-    undisturbed(thread, all_but_trap, act)?;
+    with_signal_mask(thread, all_but_trap, act)?;
     if let Some(signal) = signal {
-        ptrace(libc::PTRACE_SETSIGINFO, thread, 0, (&raw const signal) as usize)?;
+        ptrace::set_signal_info(thread, &signal)?;
     }
     Ok(())
 }
 
-/// Does something with a thread while these signals have to wait.
-fn undisturbed<T>(thread: i32, waiting: u64, act: impl FnOnce() -> T) -> io::Result<T> {
+/// Runs `act` with the thread's signal mask temporarily set to `waiting`.
+fn with_signal_mask<T>(thread: i32, waiting: u64, act: impl FnOnce() -> T) -> io::Result<T> {
     let blocked = blocked_signals(thread)?;
-    ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const waiting) as usize)?;
+    ptrace::set_blocked_signals(thread, waiting)?;
     let result = act();
-    ptrace(libc::PTRACE_SETSIGMASK, thread, 8, (&raw const blocked) as usize)?;
+    ptrace::set_blocked_signals(thread, blocked)?;
     Ok(result)
 }
 
-fn make_call(thread: i32, gate: u64, number: i64, args: [u64; 6]) -> io::Result<i64> {
+fn execute_syscall(thread: i32, gate: u64, number: i64, args: [u64; 6]) -> io::Result<i64> {
     let before = registers(thread)?;
     let mut asked = before;
     (asked.rip, asked.rax, asked.orig_rax) = (gate, number as u64, u64::MAX);
     [asked.rdi, asked.rsi, asked.rdx, asked.r10, asked.r8, asked.r9] = args;
     set_registers(thread, &asked);
-    to_next_call(thread)?;
+    run_to_syscall_stop(thread)?;
     if registers(thread)?.orig_rax != number as u64 {
-        to_next_call(thread)?; // that was the end of the call at which it stood
+        run_to_syscall_stop(thread)?; // that was the exit stop of the original syscall
     }
-    to_next_call(thread)?;
+    run_to_syscall_stop(thread)?;
     let result = registers(thread)?.rax as i64;
     let after = Registers { orig_rax: u64::MAX, ..before };
     set_registers(thread, &after);
     Ok(result)
 }
 
-fn memory(address: u64, length: usize) -> libc::iovec {
-    libc::iovec { iov_base: address as *mut c_void, iov_len: length }
-}
-
-/// Up to `length` bytes; fewer where the mapping ends.
-pub(crate) fn read(thread: i32, address: u64, length: usize) -> Vec<u8> {
-    let mut out = vec![0_u8; length];
-    let [local, remote] = [out.as_mut_ptr() as u64, address].map(|at| memory(at, length));
-    // SAFETY: `local` is ours and as long as it says.
-    let got =
-        unsafe { libc::process_vm_readv(thread, &raw const local, 1, &raw const remote, 1, 0) };
-    out.truncate(usize::try_from(got).unwrap_or(0));
-    out
-}
-
-/// A text that ends with a zero, such as a path.
-pub(crate) fn read_text(thread: i32, address: u64) -> String {
+/// Reads a NUL-terminated string, such as a path.
+pub(crate) fn read_c_string(thread: i32, address: u64) -> String {
     const FIRST: usize = 256;
     let mut bytes = read(thread, address, FIRST);
     if bytes.len() == FIRST && !bytes.contains(&0) {
@@ -397,26 +334,16 @@ pub(crate) fn read_text(thread: i32, address: u64) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Writes to writable memory; at address 0 nothing is meant.
-pub(crate) fn write(thread: i32, address: u64, data: &[u8]) {
-    if address == 0 || data.is_empty() {
-        return;
-    }
-    let [local, remote] = [data.as_ptr() as u64, address].map(|at| memory(at, data.len()));
-    // SAFETY: `local` is only read.
-    unsafe { libc::process_vm_writev(thread, &raw const local, 1, &raw const remote, 1, 0) };
-}
-
-/// Writes whole words, also to code.
+/// Writes whole words with `PTRACE_POKEDATA`, which also works on read-only pages.
 pub(crate) fn poke(thread: i32, address: u64, words: &[u8]) -> io::Result<()> {
     for (index, word) in words.as_chunks::<8>().0.iter().enumerate() {
-        let (at, word) = (address as usize + index * 8, usize::from_le_bytes(*word));
-        ptrace(libc::PTRACE_POKEDATA, thread, at, word)?;
+        let (address, value) = (address as usize + index * 8, usize::from_le_bytes(*word));
+        ptrace::send(thread, Request::PokeData { address, value })?;
     }
     Ok(())
 }
 
-/// `N` words; zeros where nothing can be read.
+/// Reads `N` 64-bit words. Unreadable words are returned as zero.
 pub(crate) fn read_words<const N: usize>(thread: i32, address: u64) -> [u64; N] {
     let bytes = read(thread, address, N * 8);
     let words = bytes.as_chunks::<8>().0;

@@ -1,9 +1,10 @@
-//! How much an image may take. A few kilobytes of an archive can unpack to more than any disk has.
+//! Limits on an image's unpacked size and file count. A few kilobytes of archive can expand to fill
+//! any disk.
 
 use std::cell::Cell;
 use std::io;
 
-use crate::error::refuse;
+use crate::error::invalid_data;
 
 pub(crate) struct Budget {
     bytes_max: u64,
@@ -20,7 +21,7 @@ impl Budget {
     pub(crate) fn take_bytes(&self, bytes: u64) -> io::Result<()> {
         self.bytes.set(self.bytes.get().saturating_add(bytes));
         if self.bytes.get() > self.bytes_max {
-            return Err(refuse(format!(
+            return Err(invalid_data(format!(
                 "the image is larger than {} MB",
                 self.bytes_max / 1_000_000
             )));
@@ -31,7 +32,7 @@ impl Budget {
     pub(crate) fn take_file(&self) -> io::Result<()> {
         self.files.set(self.files.get() + 1);
         if self.files.get() > self.files_max {
-            return Err(refuse(format!("the image has more than {} files", self.files_max)));
+            return Err(invalid_data(format!("the image has more than {} files", self.files_max)));
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! Which images an archive has: by `index.json` (OCI image layout), and by the `manifest.json` of `docker save`. Newer
-//! archives have both.
+//! Lists the images in an archive, from `index.json` (OCI image layout) and from the
+//! `manifest.json` of `docker save`. Newer archives have both.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,31 +10,32 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
 use crate::archive::Archive;
-use crate::error::{Refusal, refuse};
+use crate::error::{ArchiveError, invalid_data};
 use crate::name::{ImageName, is_digest};
 
-/// Indexes name indexes, and a few of them could name more than anybody can read.
-const TEXTS_MAX: usize = 2000;
+/// Maximum number of manifests read per archive. Nested image indexes could otherwise cause an
+/// unbounded number of reads.
+const MANIFESTS_MAX: usize = 2000;
 
 pub(crate) struct Catalogue {
     pub(crate) archive: Archive,
     images: Listed,
 }
 
-/// An image as its archive describes it, before anybody has looked at its configuration.
+/// An image as listed in its archive, before its config is read.
 #[derive(Default)]
 pub(crate) struct ListedImage {
     names: Vec<ImageName>,
-    /// Of its manifest, and of the indexes that lead there.
+    /// Digests of the image's manifest and of the indexes that refer to it.
     pub(crate) digests: Vec<String>,
     config: String,
     pub(crate) layers: Vec<String>,
 }
 
-/// By their configurations: an image with two names can stand there twice.
+/// Images keyed by config path, because an image with two names can be listed twice.
 type Listed = BTreeMap<String, ListedImage>;
 
-/// The configuration of an image, as far as it matters here.
+/// The fields of an image config that Squall uses.
 #[derive(Deserialize)]
 pub(crate) struct ImageConfig {
     #[serde(default)]
@@ -56,7 +57,7 @@ struct RootFs {
 /// An entry of `manifest.json`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Saved {
+struct DockerManifestEntry {
     config: String,
     #[serde(default, deserialize_with = "or_empty")]
     repo_tags: Vec<String>,
@@ -65,7 +66,7 @@ struct Saved {
 }
 
 #[derive(Deserialize)]
-struct Node {
+struct IndexOrManifest {
     #[serde(default, deserialize_with = "or_empty")]
     manifests: Vec<Descriptor>,
     config: Option<Descriptor>,
@@ -88,31 +89,31 @@ struct Platform {
 }
 
 impl Catalogue {
-    pub(crate) fn of(archive: Archive) -> Result<Self, Refusal> {
+    pub(crate) fn from_archive(archive: Archive) -> Result<Self, ArchiveError> {
         let index = optional(&archive, "index.json")?;
         let manifest = optional(&archive, "manifest.json")?;
         if index.is_none() && manifest.is_none() {
             let reason =
-                "it has neither index.json nor manifest.json, so it is not of `docker save`";
-            return Err(Refusal::at("its top folder")(refuse(reason)));
+                "no index.json or manifest.json: expected an OCI layout or `docker save` output";
+            return Err(ArchiveError::at("archive root")(invalid_data(reason)));
         }
         let mut images = Listed::new();
         if let Some(index) = index {
             read_index(&archive, &index, &mut images)?;
         }
-        let saved: Vec<Saved> = match manifest {
-            Some(manifest) => json(&manifest).map_err(Refusal::at("manifest.json"))?,
+        let saved: Vec<DockerManifestEntry> = match manifest {
+            Some(manifest) => json(&manifest).map_err(ArchiveError::at("manifest.json"))?,
             None => Vec::new(),
         };
         for one in saved {
             let image = listed(&mut images, one.config);
             image.names.extend(names(&one.repo_tags));
-            image.layers = one.layers; // which Docker 25.0 forgets in the index
+            image.layers = one.layers; // Docker 25.0 omits them from the index
         }
         Ok(Self { archive, images })
     }
 
-    /// The images of this name; there is one for each platform.
+    /// Returns the images with this name, one per platform.
     pub(crate) fn named<'a>(
         &'a self,
         name: &'a ImageName,
@@ -127,22 +128,23 @@ impl Catalogue {
         self.images.values()
     }
 
-    pub(crate) fn config(&self, image: &ListedImage) -> Result<ImageConfig, Refusal> {
+    pub(crate) fn config(&self, image: &ListedImage) -> Result<ImageConfig, ArchiveError> {
         let place = || format!("{:?}", image.config);
-        let text = self.archive.text(&image.config).map_err(Refusal::at(place()))?;
-        let mut config: ImageConfig = json(&text).map_err(Refusal::at(place()))?;
+        let text =
+            self.archive.read_metadata_file(&image.config).map_err(ArchiveError::at(place()))?;
+        let mut config: ImageConfig = json(&text).map_err(ArchiveError::at(place()))?;
         config.digest = digest(&text);
         let (named, there) = (image.layers.len(), config.rootfs.diff_ids.len());
         if named != there {
-            let reason = format!("it has {there} layers, and its manifest {named}");
-            return Err(Refusal::at(place())(refuse(reason)));
+            let reason = format!("the config lists {there} layers, but the manifest lists {named}");
+            return Err(ArchiveError::at(place())(invalid_data(reason)));
         }
         Ok(config)
     }
 }
 
 impl ListedImage {
-    /// How much there is to unpack, as it is in the archive.
+    /// Returns the total size of the image's layers as stored in the archive.
     pub(crate) fn size_bytes(&self, archive: &Archive) -> u64 {
         let sizes = self.layers.iter().map(|layer| archive.file(layer).map_or(0, |it| it.length()));
         sizes.sum()
@@ -154,66 +156,67 @@ impl ImageConfig {
         format!("{}/{}", self.os, self.architecture)
     }
 
-    /// The `config` object, as JSON.
-    pub(crate) fn how_to_run(&self) -> &str {
+    /// Returns the `config` object (entrypoint, environment and so on) as JSON.
+    pub(crate) fn runtime_config(&self) -> &str {
         self.config.as_ref().map_or("{}", |config| config.get())
     }
 
-    /// The digest of each layer as a plain tar file.
+    /// Returns the digest of each uncompressed layer (`diff_ids`).
     pub(crate) fn layers(&self) -> &[String] {
         &self.rootfs.diff_ids
     }
 }
 
 pub(crate) fn digest(text: &[u8]) -> String {
-    shown_digest(&Sha256::digest(text))
+    format_digest(&Sha256::digest(text))
 }
 
-pub(crate) fn shown_digest(hash: &[u8]) -> String {
+pub(crate) fn format_digest(hash: &[u8]) -> String {
     let hex: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("sha256:{hex}")
 }
 
-fn read_index(archive: &Archive, index: &[u8], images: &mut Listed) -> Result<(), Refusal> {
-    let index: Node = json(index).map_err(Refusal::at("index.json"))?;
+fn read_index(archive: &Archive, index: &[u8], images: &mut Listed) -> Result<(), ArchiveError> {
+    let index: IndexOrManifest = json(index).map_err(ArchiveError::at("index.json"))?;
     let top = |one| (one, Vec::new(), Vec::new());
     let mut waiting: Vec<_> = index.manifests.into_iter().map(top).collect();
     waiting.reverse();
     let mut texts = 0;
     while let Some((one, mut names_of, mut digests)) = waiting.pop() {
-        // `unknown/unknown` is a statement on how the image was built.
-        let is_playable =
+        // This also skips `unknown/unknown` entries, which are build attestations.
+        let is_supported =
             |it: &Platform| (it.os.as_str(), it.architecture.as_str()) == ("linux", "amd64");
-        if !one.platform.as_ref().is_none_or(is_playable) {
+        if !one.platform.as_ref().is_none_or(is_supported) {
             continue;
         }
         texts += 1;
-        if texts > TEXTS_MAX {
-            let reason = refuse(format!("it leads to more than {TEXTS_MAX} manifests"));
-            return Err(Refusal::at("index.json")(reason));
+        if texts > MANIFESTS_MAX {
+            let reason =
+                invalid_data(format!("the index refers to more than {MANIFESTS_MAX} manifests"));
+            return Err(ArchiveError::at("index.json")(reason));
         }
-        let place = blob(&one.digest).map_err(Refusal::at("index.json"))?;
-        // Docker lists the images of all platforms, and saves those that it has.
+        let place = blob(&one.digest).map_err(ArchiveError::at("index.json"))?;
+        // Docker lists the manifests of all platforms but saves only those it has.
         let Some(text) = optional(archive, &place)? else {
             continue;
         };
         if digest(&text) != one.digest {
-            return Err(Refusal::at(place)(refuse("it is damaged: its digest is another")));
+            return Err(ArchiveError::at(place)(invalid_data("corrupt manifest: digest mismatch")));
         }
-        // The second alone is often a tag without a name.
+        // The second annotation is often a bare tag, so prefer the first.
         let keys = ["io.containerd.image.name", "org.opencontainers.image.ref.name"];
         if names_of.is_empty() {
             names_of = names(keys.iter().find_map(|key| one.annotations.get(*key)));
         }
         digests.push(one.digest);
-        let node: Node = json(&text).map_err(Refusal::at(&place))?;
+        let node: IndexOrManifest = json(&text).map_err(ArchiveError::at(&place))?;
         for inner in node.manifests.into_iter().rev() {
             waiting.push((inner, names_of.clone(), digests.clone()));
         }
         if let Some(config) = node.config {
             let layers = node.layers.iter().map(|layer| blob(&layer.digest));
-            let layers = layers.collect::<io::Result<_>>().map_err(Refusal::at(&place))?;
-            let config = blob(&config.digest).map_err(Refusal::at(place))?;
+            let layers = layers.collect::<io::Result<_>>().map_err(ArchiveError::at(&place))?;
+            let config = blob(&config.digest).map_err(ArchiveError::at(place))?;
             let image = listed(images, config);
             image.names.extend(names_of);
             image.digests.extend(digests);
@@ -234,19 +237,19 @@ fn names<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<ImageName> {
 
 fn blob(digest: &str) -> io::Result<String> {
     if !is_digest(digest) {
-        return Err(refuse(format!("{digest:?} is not a SHA-256 digest")));
+        return Err(invalid_data(format!("{digest:?} is not a SHA-256 digest")));
     }
     Ok(format!("blobs/{}", digest.replace(':', "/")))
 }
 
-fn optional(archive: &Archive, name: &str) -> Result<Option<Vec<u8>>, Refusal> {
-    match archive.text(name) {
+fn optional(archive: &Archive, name: &str) -> Result<Option<Vec<u8>>, ArchiveError> {
+    match archive.read_metadata_file(name) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        text => text.map(Some).map_err(Refusal::at(name)),
+        text => text.map(Some).map_err(ArchiveError::at(name)),
     }
 }
 
-/// Go writes an empty list as `null`.
+/// Deserializes `null` as the default value, because Go encodes an empty list that way.
 fn or_empty<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
     value: D,
 ) -> Result<T, D::Error> {
@@ -254,5 +257,5 @@ fn or_empty<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(
 }
 
 fn json<T: DeserializeOwned>(text: &[u8]) -> io::Result<T> {
-    serde_json::from_slice(text).map_err(|error| refuse(error.to_string()))
+    serde_json::from_slice(text).map_err(|error| invalid_data(error.to_string()))
 }

@@ -1,4 +1,5 @@
-//! The local engine by its command line, which knows where the engine is and who may talk to it.
+//! Access to the local Docker or Podman engine through its CLI, which handles connection and
+//! authentication.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -9,18 +10,18 @@ use serde::Deserialize;
 
 use crate::ImageError;
 use crate::name::is_digest;
-use crate::program::run;
+use crate::subprocess::run;
 
-const LOOK_UP_MAX: Duration = Duration::from_secs(10);
-const SAVE_MAX: Duration = Duration::from_secs(30 * 60);
-const BUILD_MAX: Duration = Duration::from_secs(2 * 60 * 60);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 #[derive(Debug)]
 pub(crate) struct Engine {
     program: PathBuf,
 }
 
-/// What the engine says of an image.
+/// The output of `docker image inspect` or `podman image inspect`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct EngineImage {
@@ -34,13 +35,13 @@ pub(crate) struct EngineImage {
 }
 
 impl Engine {
-    /// The first of these programs that answers.
+    /// Returns the first of these programs whose `version` command succeeds.
     pub(crate) fn first(programs: &[PathBuf]) -> Option<Self> {
         let engines = programs.iter().map(|program| Self { program: program.clone() });
         engines.into_iter().find(|engine| {
-            // Docker's fails if its daemon does not answer.
+            // `docker version` fails if the daemon is unreachable.
             let mut command = engine.command(&["version"]);
-            run(&mut command, None, LOOK_UP_MAX).is_ok_and(|ended| ended.status.success())
+            run(&mut command, None, QUERY_TIMEOUT).is_ok_and(|ended| ended.status.success())
         })
     }
 
@@ -50,28 +51,29 @@ impl Engine {
 
     pub(crate) fn image(&self, name: &str) -> Result<Option<EngineImage>, ImageError> {
         let mut command = self.command(&["image", "inspect", "--format", "{{json .}}", name]);
-        let ended = run(&mut command, None, LOOK_UP_MAX)?;
-        let errors = ended.errors.to_lowercase();
+        let ended = run(&mut command, None, QUERY_TIMEOUT)?;
+        let errors = ended.stderr.to_lowercase();
         if ["no such image", "image not known"].iter().any(|error| errors.contains(error)) {
             return Ok(None);
         }
         let ended = ended.check(&command)?;
         let failed = |reason| ImageError::Program {
             command: format!("{} image inspect {name}", self.name()),
-            reason: format!("its answer is not understood: {reason}"),
+            reason: format!("cannot parse its output: {reason}"),
         };
         let image: EngineImage =
-            serde_json::from_str(&ended.printed).map_err(|error| failed(error.to_string()))?;
+            serde_json::from_str(&ended.stdout).map_err(|error| failed(error.to_string()))?;
         if !is_digest(&image.digest()) {
             return Err(failed(format!("{:?} is not a digest", image.id)));
         }
         Ok(Some(image))
     }
 
-    /// Writes an archive. By name: not every engine saves an image by what it says is its `Id`.
+    /// Saves an image to an archive. The image is selected by name, because not every container
+    /// engine accepts the `Id` that it reports.
     pub(crate) fn save(&self, name: &str, archive: &File) -> Result<(), ImageError> {
         let mut command = self.command(&["save", name]);
-        run(&mut command, Some(archive), SAVE_MAX)?.check(&command).map(drop)
+        run(&mut command, Some(archive), SAVE_TIMEOUT)?.check(&command).map(drop)
     }
 
     pub(crate) fn build(
@@ -85,10 +87,10 @@ impl Engine {
             command.arg("-f").arg(file);
         }
         command.args(["-p", project, "build", service]);
-        run(&mut command, None, BUILD_MAX)?.check(&command).map(drop)
+        run(&mut command, None, BUILD_TIMEOUT)?.check(&command).map(drop)
     }
 
-    /// `docker compose`, or `docker-compose`.
+    /// Returns the Compose command: `docker compose`, or else `docker-compose`.
     fn compose(&self) -> Result<Command, ImageError> {
         let mut older = self.program.clone().into_os_string();
         older.push("-compose");
@@ -98,7 +100,7 @@ impl Engine {
                 command.args(args);
                 command
             };
-            let version = run(compose().arg("version"), None, LOOK_UP_MAX);
+            let version = run(compose().arg("version"), None, QUERY_TIMEOUT);
             if version.is_ok_and(|ended| ended.status.success()) {
                 return Ok(compose());
             }
@@ -117,9 +119,10 @@ impl Engine {
 }
 
 impl EngineImage {
-    /// Of its configuration, of its manifest or of its index: that depends on how the engine stores images.
+    /// Returns the image ID. Depending on the engine's image store, it is the digest of the config,
+    /// the manifest or the index.
     pub(crate) fn digest(&self) -> String {
-        // Podman leaves out the kind.
+        // Podman omits the algorithm prefix.
         format!("sha256:{}", self.id.trim_start_matches("sha256:"))
     }
 

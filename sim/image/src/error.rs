@@ -1,58 +1,59 @@
-//! Why an image cannot be had. That it is nowhere is not an error.
+//! Errors from finding and unpacking images. An image that is not found is not an error.
 
 use std::io;
 use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ImageError {
-    #[error("`{0}` is not the name of an image. Write one such as redis:7")]
+    #[error("invalid image name `{0}`: expected a name such as redis:7")]
     Name(String),
     #[error(
-        "{image} is for {platform}; Squall plays linux/amd64. Get it with --platform linux/amd64"
+        "{image} is for {platform}; Squall supports only linux/amd64. Pull it with --platform linux/amd64"
     )]
     Platform { image: String, platform: String },
-    /// What the archive says is damaged, too large, or would reach out of the image.
+    /// The archive is corrupt, too large, or tries to escape the image directory.
     #[error("{image}: {place}: {reason}")]
-    Refused { image: String, place: String, reason: io::Error },
-    /// A program failed, or did not end in time.
+    InvalidArchive { image: String, place: String, reason: io::Error },
+    /// A `docker` or `podman` command failed or timed out.
     #[error("`{command}` failed: {reason}")]
     Program { command: String, reason: String },
-    /// A folder or a file of this machine: the store, or an archive that the user has named.
+    /// An I/O error on the store or on an archive that the user specified.
     #[error("{}: {reason}", path.display())]
     File { path: PathBuf, reason: io::Error },
 }
 
-/// Something in an archive that cannot be taken. [`ImageError::Refused`] says in which image.
+/// An invalid part of an archive. [`ImageError::InvalidArchive`] adds the image name.
 #[derive(Debug)]
-pub(crate) struct Refusal {
-    /// What of the archive: a file, a layer, an entry of a layer.
-    pub(crate) place: String,
+pub(crate) struct ArchiveError {
+    /// The location in the archive: a file, a layer, or an entry of a layer.
+    pub(crate) location: String,
     pub(crate) reason: io::Error,
 }
 
-impl Refusal {
+impl ArchiveError {
     pub(crate) fn at(place: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let place = place.into();
-        move |reason| Self { place, reason }
+        move |reason| Self { location: place, reason }
     }
 
     pub(crate) fn within(self, outer: &str) -> Self {
-        Self { place: format!("{outer}, {}", self.place), ..self }
+        Self { location: format!("{outer}, {}", self.location), ..self }
     }
 
-    pub(crate) fn of(self, image: impl ToString) -> ImageError {
-        let Self { place, reason } = self;
-        ImageError::Refused { image: image.to_string(), place, reason }
+    pub(crate) fn for_image(self, image: impl ToString) -> ImageError {
+        let Self { location: place, reason } = self;
+        ImageError::InvalidArchive { image: image.to_string(), place, reason }
     }
 }
 
-impl From<io::Error> for Refusal {
-    /// Of the store and not of the archive.
+impl From<io::Error> for ArchiveError {
+    /// Converts a plain I/O error, which is reported as an image cache error rather than an invalid
+    /// archive.
     fn from(reason: io::Error) -> Self {
-        Self::at("the store of images")(reason)
+        Self::at("image store")(reason)
     }
 }
 
-pub(crate) fn refuse(reason: impl Into<String>) -> io::Error {
+pub(crate) fn invalid_data(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }

@@ -1,4 +1,5 @@
-//! Where an image is looked for: in what the user has named, then in the local engine. Never in a registry.
+//! Looks up images in the archives that the user specified, then in the local engine. Registries
+//! are never contacted.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,38 +9,39 @@ use crate::archive::Archive;
 use crate::budget::Budget;
 use crate::catalogue::{Catalogue, ImageConfig, ListedImage};
 use crate::engine::Engine;
-use crate::error::Refusal;
+use crate::error::ArchiveError;
 use crate::name::ImageName;
 use crate::unpack::unpack;
 use crate::{ImageError, ImageStore, UnpackedImage};
 
 const PLATFORM: &str = "linux/amd64";
-/// Large images have a few hundred thousand. An archive could ask for as many as the disk has numbers for.
+/// Maximum number of files per image, so that an archive cannot exhaust the disk's inodes. Large
+/// images have a few hundred thousand.
 const FILES_MAX: u64 = 5_000_000;
 
-type Say = Box<dyn Fn(&str) + Send + Sync>;
+type ProgressFn = Box<dyn Fn(&str) + Send + Sync>;
 
-/// Finds images, and unpacks each once.
+/// Finds images and unpacks each one once.
 pub struct ImageFinder {
     store: ImageStore,
     sources: Vec<PathBuf>,
-    /// The engines to ask, in this order.
+    /// The container engine programs to try, in order.
     engines: Vec<PathBuf>,
     engine: OnceLock<Option<Engine>>,
-    known: Mutex<Known>,
+    known: Mutex<LookupCache>,
     files_max: u64,
-    say: Say,
+    progress: ProgressFn,
 }
 
 #[derive(Default)]
-struct Known {
+struct LookupCache {
     sources: BTreeMap<PathBuf, Catalogue>,
     images: BTreeMap<ImageName, Option<UnpackedImage>>,
 }
 
 impl ImageFinder {
-    /// A source is an archive of `docker save` or `podman save`, also compressed, or an OCI image layout, each as a file or
-    /// as a folder.
+    /// Creates a finder. Each source is a `docker save` or `podman save` archive, optionally
+    /// compressed, or an OCI image layout, as a file or a directory.
     pub fn new(store: ImageStore, sources: Vec<PathBuf>) -> Self {
         Self {
             store,
@@ -48,28 +50,28 @@ impl ImageFinder {
             engine: OnceLock::new(),
             known: Mutex::default(),
             files_max: FILES_MAX,
-            say: Box::new(|_| {}),
+            progress: Box::new(|_| {}),
         }
     }
 
-    /// Asks these programs in place of `docker` and `podman`.
+    /// Uses these engine programs instead of `docker` and `podman`.
     #[must_use]
-    pub fn asking(mut self, engines: Vec<PathBuf>) -> Self {
+    pub fn with_engines(mut self, engines: Vec<PathBuf>) -> Self {
         self.engines = engines;
         self
     }
 
-    /// Has `say` told in a sentence what is being done, whenever it can take a while.
+    /// Sets a callback that receives a progress message before each slow operation.
     #[must_use]
-    pub fn saying(mut self, say: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        self.say = Box::new(say);
+    pub fn with_progress(mut self, say: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.progress = Box::new(say);
         self
     }
 
-    /// An image by its name, as Compose files and manifests have it. It is looked for once, and the answer is remembered.
+    /// Finds and unpacks an image by its name in a Compose file or manifest. The result is cached.
     ///
     /// # Errors
-    /// There is such an image, and it cannot be unpacked.
+    /// Fails if the name is invalid, or if the image exists but cannot be unpacked.
     pub fn find(&self, reference: &str) -> Result<Option<UnpackedImage>, ImageError> {
         let name = ImageName::parse(reference)?;
         let mut known = self.known();
@@ -84,22 +86,22 @@ impl ImageFinder {
         Ok(image)
     }
 
-    /// Has the engine build the image of a service that has `build:` in its Compose files.
+    /// Builds the image of a Compose service that has `build:`, using the local engine.
     ///
     /// # Errors
-    /// There is no engine, or it fails.
+    /// Fails if no engine is available or the build fails.
     pub fn build(&self, files: &[PathBuf], project: &str, service: &str) -> Result<(), ImageError> {
         let engine = self.reach_engine().ok_or_else(|| ImageError::Program {
             command: format!("docker compose build {service}"),
-            reason: "neither Docker nor Podman answers on this machine".to_owned(),
+            reason: "neither Docker nor Podman is available on this machine".to_owned(),
         })?;
-        (self.say)(&format!("building {service} with {}", engine.name()));
+        (self.progress)(&format!("building {service} with {}", engine.name()));
         let built = engine.build(files, project, service);
-        self.known().images.clear(); // names can mean other images from here on
+        self.known().images.clear(); // names may now refer to different images
         built
     }
 
-    /// The engine that answers: `docker` or `podman`.
+    /// Returns the name of the available engine: `docker` or `podman`.
     pub fn engine(&self) -> Option<&str> {
         self.reach_engine().map(Engine::name)
     }
@@ -108,7 +110,7 @@ impl ImageFinder {
         self.engine.get_or_init(|| Engine::first(&self.engines)).as_ref()
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, LookupCache> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -122,7 +124,7 @@ impl ImageFinder {
                 known.insert(source.clone(), self.read_source(source)?);
             }
             let catalogue = &known[source];
-            if let Some(image) = self.take(name, catalogue, catalogue.named(name))? {
+            if let Some(image) = self.unpack_for_platform(name, catalogue, catalogue.named(name))? {
                 return Ok(Some(image));
             }
         }
@@ -132,10 +134,11 @@ impl ImageFinder {
     fn read_source(&self, source: &Path) -> Result<Catalogue, ImageError> {
         let archive = Archive::open(source, self.store.size_max_bytes(), || self.store.scratch());
         let archive = archive.map_err(|reason| ImageError::File { path: source.into(), reason })?;
-        Catalogue::of(archive).map_err(|refusal| refusal.of(source.display()))
+        Catalogue::from_archive(archive).map_err(|refusal| refusal.for_image(source.display()))
     }
 
-    /// By the name as it is written, since to an engine `localhost/redis` is another image than `redis`.
+    /// Looks up an image in the engine by its reference as written, since engines distinguish
+    /// `localhost/redis` from `redis`.
     fn in_engine(
         &self,
         name: &ImageName,
@@ -153,18 +156,18 @@ impl ImageFinder {
             return Ok(Some(unpacked));
         }
         let size = megabytes(image.size);
-        (self.say)(&format!("saving {name} ({size}) from {}, once", engine.name()));
+        (self.progress)(&format!("saving {name} ({size}) from {}, first use only", engine.name()));
         let archive = self.store.scratch().map_err(failed)?;
         engine.save(reference, &archive)?;
-        let of_engine = |refusal: Refusal| refusal.of(name);
+        let of_engine = |refusal: ArchiveError| refusal.for_image(name);
         let archive =
-            Archive::tar(archive).map_err(Refusal::at("its archive")).map_err(of_engine)?;
-        let catalogue = Catalogue::of(archive).map_err(of_engine)?;
-        self.take(name, &catalogue, catalogue.all())
+            Archive::tar(archive).map_err(ArchiveError::at("saved archive")).map_err(of_engine)?;
+        let catalogue = Catalogue::from_archive(archive).map_err(of_engine)?;
+        self.unpack_for_platform(name, &catalogue, catalogue.all())
     }
 
-    /// Unpacks the image for our platform, unless it is in the store.
-    fn take<'a>(
+    /// Picks the linux/amd64 image and unpacks it, unless it is already in the store.
+    fn unpack_for_platform<'a>(
         &self,
         name: &ImageName,
         catalogue: &Catalogue,
@@ -172,9 +175,9 @@ impl ImageFinder {
     ) -> Result<Option<UnpackedImage>, ImageError> {
         let mut other_platform = None;
         for image in images {
-            let config = catalogue.config(image).map_err(|refusal| refusal.of(name))?;
+            let config = catalogue.config(image).map_err(|refusal| refusal.for_image(name))?;
             if config.platform() == PLATFORM {
-                return self.take_one(name, catalogue, image, config).map(Some);
+                return self.unpack_image(name, catalogue, image, config).map(Some);
             }
             other_platform = Some(config.platform());
         }
@@ -182,7 +185,7 @@ impl ImageFinder {
         Ok(None)
     }
 
-    fn take_one(
+    fn unpack_image(
         &self,
         name: &ImageName,
         catalogue: &Catalogue,
@@ -194,19 +197,19 @@ impl ImageFinder {
             Some(unpacked) => unpacked,
             None => {
                 let size = megabytes(image.size_bytes(&catalogue.archive));
-                (self.say)(&format!("unpacking {name} ({size}), once"));
+                (self.progress)(&format!("unpacking {name} ({size}), first use only"));
                 let fill = |root: &Path| {
                     let budget = Budget::new(self.store.size_max_bytes(), self.files_max);
                     unpack(&catalogue.archive, &image.layers, config.layers(), root, &budget)
                 };
-                let (digest, how_to_run) = (&config.digest, config.how_to_run());
+                let (digest, how_to_run) = (&config.digest, config.runtime_config());
                 let unpacked = self.store.add(digest, &name.to_string(), how_to_run, fill);
-                unpacked.map_err(|refusal| refusal.of(name))?
+                unpacked.map_err(|refusal| refusal.for_image(name))?
             }
         };
-        // An engine may know the image by one of these.
+        // An engine may identify the image by any of these digests.
         for digest in &image.digests {
-            self.store.remember(digest, &unpacked).map_err(failed)?;
+            self.store.add_alias(digest, &unpacked).map_err(failed)?;
         }
         Ok(unpacked)
     }

@@ -1,32 +1,34 @@
-//! Container images, unpacked once into a store: [`ImageFinder`] takes them from archives that the user names, and from the
-//! local engine. It asks no registry, and knows nothing of the simulator.
+//! Unpacks container images into a local store. [`ImageFinder`] takes them from archives that the
+//! user specifies, or from the local Docker or Podman engine. This crate never contacts a registry
+//! and does not depend on the simulator.
 //!
-//! An archive may be hostile. Whatever it says, nothing outside of the image's own folder is read or changed: `tree` alone
-//! makes the files of an image, `archive` alone reads what an archive names, and both open every path by `inside`.
+//! Archives are untrusted: nothing outside an image's own directory is read or modified. Only
+//! `tree` creates an image's files, only `archive` reads paths that an archive names, and both open
+//! every path through `safe_open`.
 //!
-//! | module | for |
+//! | module | contents |
 //! |---|---|
-//! | `finder` | where an image is looked for, in which order |
-//! | `name` | the one normal form of `redis:7` |
-//! | `engine`, `program` | Docker or Podman by its command line, and programs with a deadline |
-//! | `archive`, `packed`, `catalogue` | what `docker save` and the OCI image layout have, and which images are in there |
-//! | `unpack`, `layer`, `tree`, `budget` | layers as files, and how much an image may take |
-//! | `store` | where unpacked images lie, and who uses them |
+//! | `finder` | the lookup order for images |
+//! | `name` | normalization of names such as `redis:7` |
+//! | `engine`, `subprocess` | the Docker or Podman CLI, and subprocesses with a timeout |
+//! | `archive`, `compression`, `catalogue` | reading `docker save` archives and OCI layouts, and listing their images |
+//! | `unpack`, `layer`, `tree`, `budget` | applying layers, and size limits |
+//! | `store` | the cache of unpacked images, with locking and eviction |
 
 mod archive;
 mod budget;
 mod catalogue;
+mod compression;
 mod engine;
 mod error;
 mod finder;
-mod inside;
-mod layer;
 #[cfg(test)]
-mod made;
+mod fixtures;
+mod layer;
 mod name;
-mod packed;
-mod program;
+mod safe_open;
 mod store;
+mod subprocess;
 mod tree;
 mod unpack;
 

@@ -1,4 +1,4 @@
-//! The one normal form of an image's name.
+//! Parsing and normalization of image names.
 
 use std::fmt;
 
@@ -6,12 +6,13 @@ use crate::ImageError;
 
 const HUB: &str = "docker.io";
 
-/// `redis:7` is `docker.io/library/redis:7`. Podman calls what it has built `localhost/…`, which is the same name here, so
-/// that an image can be built by one engine and deployed by another.
+/// A normalized image name: `redis:7` is `docker.io/library/redis:7`. Podman's `localhost/` prefix
+/// for local builds is treated like Docker Hub, so that one engine can build an image and another
+/// deploy it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ImageName {
     repository: String,
-    /// Beside a digest it says nothing.
+    /// The tag, which is ignored if there is a digest.
     tag: String,
     digest: Option<String>,
 }
@@ -27,7 +28,7 @@ impl ImageName {
             None => (text, None),
         };
         let (path, tag) = match name.rsplit_once(':') {
-            // Otherwise it is the registry's port.
+            // A colon before a slash introduces the registry's port.
             Some((path, tag)) if !tag.contains('/') => (path, tag),
             _ => (name, "latest"),
         };
@@ -60,7 +61,7 @@ impl ImageName {
 }
 
 impl fmt::Display for ImageName {
-    /// As people write it, and as every engine takes it.
+    /// Formats the short image name, which every container engine accepts.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let short = self.repository.strip_prefix("docker.io/").unwrap_or(&self.repository);
         write!(f, "{}", short.strip_prefix("library/").unwrap_or(short))?;
@@ -100,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_mean_the_same_are_the_same() {
+    fn equivalent_names_normalize_identically() {
         let digest = format!("sha256:{}", "0a".repeat(32));
         let pinned = format!("redis@{digest}");
         let pinned_with_tag = format!("docker.io/library/redis:7@{digest}");
@@ -122,13 +123,13 @@ mod tests {
         ] {
             let name = ImageName::parse(written).unwrap();
             assert_eq!((name.to_string().as_str(), name.repository.as_str()), (shown, repository));
-            // What is shown means the same again.
+            // The displayed name round-trips.
             assert_eq!(ImageName::parse(shown).unwrap().to_string(), shown);
         }
     }
 
     #[test]
-    fn what_is_not_a_name_is_refused() {
+    fn invalid_names_are_rejected() {
         let long_tag = format!("a:{}", "x".repeat(129));
         for text in [
             "",

@@ -1,12 +1,12 @@
-//! Where unpacked images lie. A folder for each, by the digest of its configuration, with a lock beside it: whoever uses the
-//! image shares the lock, and whoever makes or removes it has it alone.
+//! The cache of unpacked images. Each image has a directory named after its config digest, and a
+//! lock file. Using an image takes a shared lock; creating or removing it takes an exclusive one.
 //!
-//! | in the store | |
+//! | entry | contents |
 //! |---|---|
 //! | `DIGEST` | an image: its files in `root`, and `image.json` |
-//! | `DIGEST.lock` | its lock, which is as old as the last use. It stays when the image goes |
-//! | `DIGEST.part` | an image that is being unpacked or removed, or a rest of it if nobody holds the lock |
-//! | `DIGEST.is` | another name of an image, by which an engine knows it: a link |
+//! | `DIGEST.lock` | its lock file, whose mtime is the last use. It is never removed |
+//! | `DIGEST.part` | an image being unpacked or removed, or a leftover if the lock is free |
+//! | `DIGEST.is` | a symlink from another digest by which an engine identifies the image |
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
@@ -18,43 +18,43 @@ use std::time::{Duration, Instant, SystemTime};
 use serde::{Deserialize, Serialize};
 
 use crate::ImageError;
-use crate::error::refuse;
+use crate::error::invalid_data;
 
-/// Somebody else unpacks the same image, or removes it.
+/// Maximum wait for another process that is unpacking or removing the same image.
 const LOCK_MAX: Duration = Duration::from_secs(30 * 60);
 const LOCK_POLL: Duration = Duration::from_millis(50);
 
-/// An image whose files lie on this machine, for as long as this value or a clone of it lives.
+/// An image unpacked on the local machine. It is not evicted while this value or a clone exists.
 #[derive(Clone, Debug)]
 pub struct UnpackedImage {
-    /// `sha256:…` of its configuration.
+    /// The digest of the image config: `sha256:…`.
     pub digest: String,
-    /// The folder that is `/` in its containers. Nobody may change it. Links in it are the container's: `/etc/passwd` in
-    /// here may lead to that of this machine for who opens it by its path.
+    /// The image's root directory, which must not be modified. Resolve symlinks relative to this
+    /// root: otherwise a link such as `etc/passwd` may lead to the local machine's file.
     pub root: PathBuf,
     /// The `config` object of the OCI image specification as JSON: `Entrypoint`, `Cmd`, `Env`, `User` and so on.
     pub config: String,
     _in_use: Arc<File>,
 }
 
-/// Where unpacked images lie. Several processes can share it.
+/// A cache directory of unpacked images. Several processes can share it.
 #[derive(Debug)]
 pub struct ImageStore {
-    folder: PathBuf,
+    directory: PathBuf,
     size_max_bytes: u64,
 }
 
-/// What [`ImageStore::clean`] has done.
+/// The result of [`ImageStore::clean`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Cleaned {
     pub freed_bytes: u64,
-    /// The names of images that are there still, because somebody uses them.
+    /// Names of the images that were kept because they are in use.
     pub in_use: Vec<String>,
 }
 
-/// `image.json`.
+/// The contents of `image.json`.
 #[derive(Serialize, Deserialize)]
-struct About {
+struct ImageMetadata {
     name: String,
     size_bytes: u64,
     config: String,
@@ -62,42 +62,42 @@ struct About {
 
 struct Stored {
     hex: String,
-    about: About,
+    metadata: ImageMetadata,
     last_used: SystemTime,
 }
 
 impl ImageStore {
-    /// How large it is unless somebody says otherwise: 20 GiB.
+    /// The default size limit of a store: 20 GiB.
     pub const SIZE_MAX_BYTES: u64 = 20 << 30;
 
-    /// The folder is made if it is not there. Once images take more than `size_max_bytes`, those that were unused for longest
-    /// go. No single image can be larger.
+    /// Opens a store, creating its directory if needed. When the images exceed `size_max_bytes`,
+    /// the least recently used are evicted. No single image may exceed that size.
     ///
     /// # Errors
-    /// The folder cannot be made, or others could change what is in it.
-    pub fn open(folder: impl Into<PathBuf>, size_max_bytes: u64) -> Result<Self, ImageError> {
-        let folder = folder.into();
-        match make_private(&folder) {
-            Ok(()) => Ok(Self { folder, size_max_bytes }),
-            Err(reason) => Err(ImageError::File { path: folder, reason }),
+    /// Fails if the directory cannot be created, or if other users have access to it.
+    pub fn open(directory: impl Into<PathBuf>, size_max_bytes: u64) -> Result<Self, ImageError> {
+        let directory = directory.into();
+        match make_private(&directory) {
+            Ok(()) => Ok(Self { directory, size_max_bytes }),
+            Err(reason) => Err(ImageError::File { path: directory, reason }),
         }
     }
 
-    /// `SQUALL_IMAGES`, or `squall/images` in the user's folder for caches.
-    pub fn default_folder() -> PathBuf {
+    /// Returns `$SQUALL_IMAGES`, or else `squall/images` in the user's cache directory.
+    pub fn default_directory() -> PathBuf {
         let set = |name| std::env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
         let cache = || {
-            let cache = set("XDG_CACHE_HOME").filter(|folder| folder.is_absolute());
+            let cache = set("XDG_CACHE_HOME").filter(|directory| directory.is_absolute());
             cache.or_else(|| std::env::home_dir().map(|home| home.join(".cache")))
         };
-        let folder = || cache().unwrap_or_else(std::env::temp_dir).join("squall/images");
-        set("SQUALL_IMAGES").unwrap_or_else(folder)
+        let directory = || cache().unwrap_or_else(std::env::temp_dir).join("squall/images");
+        set("SQUALL_IMAGES").unwrap_or_else(directory)
     }
 
-    /// Removes all images that nobody uses.
+    /// Removes all images that are not in use.
     ///
     /// # Errors
-    /// The folder cannot be read, or a file in it not removed.
+    /// Fails if the directory cannot be read or a file cannot be removed.
     pub fn clean(&self) -> Result<Cleaned, ImageError> {
         self.remove_until(|_| false).map_err(|reason| self.failed(reason))
     }
@@ -107,45 +107,46 @@ impl ImageStore {
     }
 
     pub(crate) fn failed(&self, reason: io::Error) -> ImageError {
-        ImageError::File { path: self.folder.clone(), reason }
+        ImageError::File { path: self.directory.clone(), reason }
     }
 
-    /// A file without a name, for what is large and soon over.
+    /// Creates an unnamed temporary file in the store, for large intermediate data.
     pub(crate) fn scratch(&self) -> io::Result<File> {
-        tempfile::tempfile_in(&self.folder)
+        tempfile::tempfile_in(&self.directory)
     }
 
-    /// By its own digest, or another one that [`remember`](Self::remember) was told.
+    /// Returns an image by its config digest or by an alias from [`add_alias`](Self::add_alias).
     pub(crate) fn get(&self, digest: &str) -> io::Result<Option<UnpackedImage>> {
         let mut hex = hex(digest).to_owned();
-        if let Ok(other) = fs::read_link(self.place(&hex, ".is")) {
+        if let Ok(other) = fs::read_link(self.entry_path(&hex, ".is")) {
             hex = other.to_string_lossy().into_owned();
         }
-        if self.about(&hex).is_none() {
+        if self.read_metadata(&hex).is_none() {
             return Ok(None);
         }
         let lock = self.lock(&hex)?;
-        // Otherwise somebody is about to remove it.
+        // If the lock is unavailable, another process is removing the image.
         let is_ours = is_locked(lock.try_lock_shared())?;
         if is_ours { self.use_image(&hex, lock) } else { Ok(None) }
     }
 
-    pub(crate) fn remember(&self, other: &str, image: &UnpackedImage) -> io::Result<()> {
+    pub(crate) fn add_alias(&self, other: &str, image: &UnpackedImage) -> io::Result<()> {
         let (other, own) = (hex(other), hex(&image.digest));
         if other == own {
             return Ok(());
         }
-        match symlink(own, self.place(other, ".is")) {
+        match symlink(own, self.entry_path(other, ".is")) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
             made => made,
         }
     }
 
-    /// The image of this digest; one that is new gets its files and tells their size by `fill`. If another process makes the
-    /// same at the same time, one of them waits for the other.
+    /// Returns the image with this digest, creating it if needed. `fill` writes its files and
+    /// returns their size in bytes. Concurrent processes that add the same image wait for each
+    /// other.
     ///
     /// # Errors
-    /// Those of `fill`; the store cannot be read or written.
+    /// Returns the error of `fill`, or an I/O error from the store.
     pub fn add<E: From<io::Error>>(
         &self,
         digest: &str,
@@ -162,21 +163,21 @@ impl ImageStore {
             }
             let lock = self.lock(hex)?;
             if is_locked(lock.try_lock())? {
-                if self.about(hex).is_none() {
-                    self.make(hex, name, config, &fill)?;
+                if self.read_metadata(hex).is_none() {
+                    self.create_image(hex, name, config, &fill)?;
                     lock.set_modified(SystemTime::now())?;
                 }
             } else if Instant::now() > end {
                 let reason = "another process has held its lock for too long";
                 return Err(io::Error::new(io::ErrorKind::TimedOut, reason).into());
             } else {
-                #[allow(clippy::disallowed_methods)] // nothing is simulated yet
+                #[allow(clippy::disallowed_methods)] // the simulation has not started yet
                 std::thread::sleep(LOCK_POLL);
             }
         }
     }
 
-    fn make<E: From<io::Error>>(
+    fn create_image<E: From<io::Error>>(
         &self,
         hex: &str,
         name: &str,
@@ -184,12 +185,13 @@ impl ImageStore {
         fill: impl Fn(&Path) -> Result<u64, E>,
     ) -> Result<(), E> {
         self.discard(hex)?;
-        let part = self.place(hex, ".part");
+        let part = self.entry_path(hex, ".part");
         let made = make_root(&part).map_err(E::from).and_then(|root| fill(&root));
         let finish = |size_bytes| {
-            let about = About { name: name.to_owned(), size_bytes, config: config.to_owned() };
+            let about =
+                ImageMetadata { name: name.to_owned(), size_bytes, config: config.to_owned() };
             fs::write(part.join("image.json"), serde_json::to_vec(&about)?)?;
-            fs::rename(&part, self.place(hex, ""))
+            fs::rename(&part, self.entry_path(hex, ""))
         };
         let made = made.and_then(|size_bytes| Ok(finish(size_bytes)?));
         if made.is_err() {
@@ -199,58 +201,58 @@ impl ImageStore {
     }
 
     fn use_image(&self, hex: &str, lock: File) -> io::Result<Option<UnpackedImage>> {
-        let Some(about) = self.about(hex) else {
+        let Some(about) = self.read_metadata(hex) else {
             return Ok(None);
         };
         lock.set_modified(SystemTime::now())?;
         Ok(Some(UnpackedImage {
             digest: format!("sha256:{hex}"),
-            root: self.place(hex, "").join("root"),
+            root: self.entry_path(hex, "").join("root"),
             config: about.config,
             _in_use: Arc::new(lock),
         }))
     }
 
-    /// Written last, so an image without it is not whole.
-    fn about(&self, hex: &str) -> Option<About> {
-        let text = fs::read(self.place(hex, "").join("image.json")).ok()?;
+    /// Reads `image.json`. It is written last, so an image without it is incomplete.
+    fn read_metadata(&self, hex: &str) -> Option<ImageMetadata> {
+        let text = fs::read(self.entry_path(hex, "").join("image.json")).ok()?;
         serde_json::from_slice(&text).ok()
     }
 
-    /// Removes images that nobody uses, first those that were unused for longest, until the size of all is good. What an
-    /// interrupted process has left goes, too.
+    /// Evicts unused images in LRU order until `is_good` accepts the total size. Also removes the
+    /// leftovers of interrupted processes.
     fn remove_until(&self, is_good: impl Fn(u64) -> bool) -> io::Result<Cleaned> {
         let mut images = Vec::new();
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name().to_string_lossy().into_owned();
             let Some(hex) = name.strip_suffix(".lock") else {
                 continue;
             };
-            if let Some(about) = self.about(hex) {
-                let last_used = fs::metadata(self.place(hex, ".lock"))?.modified()?;
-                images.push(Stored { hex: hex.to_owned(), about, last_used });
+            if let Some(about) = self.read_metadata(hex) {
+                let last_used = fs::metadata(self.entry_path(hex, ".lock"))?.modified()?;
+                images.push(Stored { hex: hex.to_owned(), metadata: about, last_used });
             } else {
                 self.remove_unused(hex)?;
             }
         }
         images.sort_by_key(|image| image.last_used);
-        let mut size_bytes = images.iter().map(|image| image.about.size_bytes).sum();
+        let mut size_bytes = images.iter().map(|image| image.metadata.size_bytes).sum();
         let mut cleaned = Cleaned::default();
         for image in images {
             if is_good(size_bytes) {
                 break;
             }
             if self.remove_unused(&image.hex)? {
-                size_bytes -= image.about.size_bytes;
-                cleaned.freed_bytes += image.about.size_bytes;
+                size_bytes -= image.metadata.size_bytes;
+                cleaned.freed_bytes += image.metadata.size_bytes;
             } else {
-                cleaned.in_use.push(image.about.name);
+                cleaned.in_use.push(image.metadata.name);
             }
         }
         Ok(cleaned)
     }
 
-    /// Whether nobody used it.
+    /// Removes an image unless it is in use. Returns true if it was removed.
     fn remove_unused(&self, hex: &str) -> io::Result<bool> {
         let lock = self.lock(hex)?;
         if !is_locked(lock.try_lock())? {
@@ -260,24 +262,24 @@ impl ImageStore {
         Ok(true)
     }
 
-    /// Removes an image of which we hold the lock.
+    /// Removes an image. The caller must hold its exclusive lock.
     fn discard(&self, hex: &str) -> io::Result<()> {
-        let part = self.place(hex, ".part");
+        let part = self.entry_path(hex, ".part");
         remove(&part)?;
-        // In one step, so that there is never half an image.
-        match fs::rename(self.place(hex, ""), &part) {
+        // Rename first, so that a partially removed image is never visible.
+        match fs::rename(self.entry_path(hex, ""), &part) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             renamed => renamed.and_then(|()| remove(&part)),
         }
     }
 
     fn lock(&self, hex: &str) -> io::Result<File> {
-        let path = self.place(hex, ".lock");
+        let path = self.entry_path(hex, ".lock");
         File::options().read(true).write(true).create(true).truncate(false).open(path)
     }
 
-    fn place(&self, hex: &str, kind: &str) -> PathBuf {
-        self.folder.join(format!("{hex}{kind}"))
+    fn entry_path(&self, hex: &str, kind: &str) -> PathBuf {
+        self.directory.join(format!("{hex}{kind}"))
     }
 }
 
@@ -289,12 +291,12 @@ fn make_root(image: &Path) -> io::Result<PathBuf> {
     let root = image.join("root");
     DirBuilder::new().mode(0o700).create(image)?;
     fs::create_dir(&root)?;
-    fs::set_permissions(&root, Permissions::from_mode(0o755))?; // whatever our umask is
+    fs::set_permissions(&root, Permissions::from_mode(0o755))?; // override our umask
     Ok(root)
 }
 
-fn remove(folder: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(folder) {
+fn remove(directory: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
     }
@@ -308,20 +310,23 @@ fn is_locked(tried: Result<(), TryLockError>) -> io::Result<bool> {
     }
 }
 
-/// Images have programs that run as root, and files that only root may read. So nobody else may look in.
-fn make_private(folder: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    let about = fs::metadata(folder)?;
+/// Ensures that only the owner can access the store, because images contain setuid programs and
+/// root-only files.
+fn make_private(directory: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    let about = fs::metadata(directory)?;
     if about.uid() != rustix::process::geteuid().as_raw() {
-        return Err(refuse("it belongs to another user. Name another folder in SQUALL_IMAGES"));
+        return Err(invalid_data("owned by another user: set SQUALL_IMAGES to another directory"));
     }
     if about.mode() & 0o077 == 0 {
         return Ok(());
     }
-    if fs::read_dir(folder)?.next().is_some() {
-        return Err(refuse("others may look into it. Name an empty folder in SQUALL_IMAGES"));
+    if fs::read_dir(directory)?.next().is_some() {
+        return Err(invalid_data(
+            "accessible to other users: set SQUALL_IMAGES to an empty directory",
+        ));
     }
-    fs::set_permissions(folder, Permissions::from_mode(0o700))
+    fs::set_permissions(directory, Permissions::from_mode(0o700))
 }
 
 #[cfg(test)]

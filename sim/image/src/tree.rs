@@ -1,5 +1,5 @@
-//! The files of an image while they are made. Every path is looked up inside its root, whatever links an archive has planted
-//! there, and nothing is written through a link.
+//! Creates an image's files during unpacking. Every path is resolved inside the image root,
+//! whatever symlinks the archive contains, and no file is written through a symlink.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
@@ -15,43 +15,43 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use crate::budget::Budget;
-use crate::error::refuse;
-use crate::inside::{self, Links};
+use crate::error::invalid_data;
+use crate::safe_open::{self, Links};
 
-/// Who removes the image opens as many folders at once.
+/// Maximum directory depth. Removing an image needs one open fd per level.
 const DEPTH_MAX: usize = 200;
 const LINKS_MAX: u32 = 40;
-const FOLDER: OFlags =
+const DIRECTORY: OFlags =
     OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
 
 pub(crate) struct ImageTree<'a> {
     root: OwnedFd,
     budget: &'a Budget,
-    /// What the layer that is being laid over the others has brought, by the numbers of its files.
+    /// Inode numbers of the entries created by the current layer.
     new: BTreeSet<u64>,
     is_privileged: bool,
 }
 
-/// Owner, rights and time of a file.
+/// The owner, mode and mtime of a file.
 pub(crate) struct Attributes {
     pub(crate) user: u32,
     pub(crate) group: u32,
     pub(crate) mode: u32,
-    pub(crate) changed_s: i64,
-    /// `security.capability`, as `ping` has it.
+    pub(crate) mtime_s: i64,
+    /// The `security.capability` xattr, which `ping` has, for example.
     pub(crate) capability: Option<Vec<u8>>,
 }
 
-/// An open folder. What is done in it does not change its time: that is the archive's, so that programs see the same on
-/// every machine.
-pub(crate) struct Folder {
+/// An open directory whose mtime is restored on drop. Directories keep the archive's mtime, so that
+/// guests see the same timestamps on every machine.
+pub(crate) struct Directory {
     fd: OwnedFd,
     times: Timestamps,
 }
 
 impl<'a> ImageTree<'a> {
     pub(crate) fn new(root: &Path, budget: &'a Budget) -> io::Result<Self> {
-        let root = fs::open(root, FOLDER, Mode::empty())?;
+        let root = fs::open(root, DIRECTORY, Mode::empty())?;
         let is_privileged = rustix::process::geteuid().is_root();
         Ok(Self { root, budget, new: BTreeSet::new(), is_privileged })
     }
@@ -60,56 +60,57 @@ impl<'a> ImageTree<'a> {
         self.new.clear();
     }
 
-    /// A folder below the root, made if it is not there. Links on the way lead to where they would lead in a container.
-    pub(crate) fn folder(&mut self, path: &Path) -> io::Result<Folder> {
-        self.make_folder(path, LINKS_MAX)
+    /// Opens a directory under the root, creating it if needed. Symlinks resolve as they would in a
+    /// container.
+    pub(crate) fn directory(&mut self, path: &Path) -> io::Result<Directory> {
+        self.make_directory(path, LINKS_MAX)
     }
 
-    fn make_folder(&mut self, path: &Path, links_left: u32) -> io::Result<Folder> {
+    fn make_directory(&mut self, path: &Path, links_left: u32) -> io::Result<Directory> {
         match self.open(path) {
             Err(Errno::NOENT) => {}
-            found => return Folder::of(found?),
+            found => return Directory::from_fd(found?),
         }
         let (Some(above), Some(name)) = (path.parent(), path.file_name()) else {
-            return Err(refuse("a link on the way leads nowhere"));
+            return Err(invalid_data("the path contains a dangling symlink"));
         };
-        let folder = self.make_folder(above, links_left)?;
-        if let Ok(target) = fs::readlinkat(&folder.fd, name, Vec::new()) {
+        let directory = self.make_directory(above, links_left)?;
+        if let Ok(target) = fs::readlinkat(&directory.fd, name, Vec::new()) {
             let links_left = links_left.checked_sub(1).ok_or(Errno::LOOP)?;
             let target = above.join(OsStr::from_bytes(target.as_bytes()));
-            return self.make_folder(&target, links_left);
+            return self.make_directory(&target, links_left);
         }
-        self.make(&folder, name, Mode::from_raw_mode(0o755))
+        self.make(&directory, name, Mode::from_raw_mode(0o755))
     }
 
     fn open(&self, path: &Path) -> rustix::io::Result<OwnedFd> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY;
-        inside::open(&self.root, path, flags, Links::AsInContainer)
+        safe_open::open(&self.root, path, flags, Links::AsInContainer)
     }
 
-    fn make(&mut self, above: &Folder, name: &OsStr, mode: Mode) -> io::Result<Folder> {
+    fn make(&mut self, above: &Directory, name: &OsStr, mode: Mode) -> io::Result<Directory> {
         self.budget.take_file()?;
         let path = std::fs::read_link(format!("/proc/self/fd/{}", above.fd.as_raw_fd()))?;
         if path.components().count() > DEPTH_MAX {
-            return Err(refuse("it lies too deep"));
+            return Err(invalid_data("directories are nested too deeply"));
         }
         fs::mkdirat(&above.fd, name, mode | Mode::RWXU)?;
-        let made = Folder::of(fs::openat(&above.fd, name, FOLDER, Mode::empty())?)?;
+        let made = Directory::from_fd(fs::openat(&above.fd, name, DIRECTORY, Mode::empty())?)?;
         self.new.insert(fs::fstat(&made.fd)?.st_ino);
         Ok(made)
     }
 
-    /// A folder of an archive. One that is there keeps what is in it.
-    pub(crate) fn add_folder(
+    /// Adds a directory entry from the archive. An existing directory keeps its contents.
+    pub(crate) fn add_directory(
         &mut self,
-        above: &Folder,
+        above: &Directory,
         name: &OsStr,
         about: &Attributes,
     ) -> io::Result<()> {
-        let folder = match above.about(name)? {
-            Some(it) if is_folder(&it) => {
+        let directory = match above.stat_child(name)? {
+            Some(it) if is_directory(&it) => {
                 self.new.insert(it.st_ino);
-                Folder::of(fs::openat(&above.fd, name, FOLDER, Mode::empty())?)?
+                Directory::from_fd(fs::openat(&above.fd, name, DIRECTORY, Mode::empty())?)?
             }
             it => {
                 if it.is_some() {
@@ -118,25 +119,29 @@ impl<'a> ImageTree<'a> {
                 self.make(above, name, Mode::RWXU)?
             }
         };
-        self.dress_folder(folder, about)
+        self.set_directory_attributes(directory, about)
     }
 
-    pub(crate) fn dress_root(&mut self, about: &Attributes) -> io::Result<()> {
-        let root = self.folder(Path::new(""))?;
-        self.dress_folder(root, about)
+    pub(crate) fn set_root_attributes(&mut self, about: &Attributes) -> io::Result<()> {
+        let root = self.directory(Path::new(""))?;
+        self.set_directory_attributes(root, about)
     }
 
-    fn dress_folder(&self, mut folder: Folder, about: &Attributes) -> io::Result<()> {
-        // Who is not root could neither look into it nor remove it.
+    fn set_directory_attributes(
+        &self,
+        mut directory: Directory,
+        about: &Attributes,
+    ) -> io::Result<()> {
+        // A non-root owner needs these permissions to read and remove the directory.
         let own = if self.is_privileged { 0 } else { 0o700 };
-        self.dress(&folder.fd, about, own)?;
-        folder.times = about.times();
+        self.set_owner_and_mode(&directory.fd, about, own)?;
+        directory.times = about.times();
         Ok(())
     }
 
-    /// An empty file in place of whatever has its name.
-    pub(crate) fn add_file(&mut self, above: &Folder, name: &OsStr) -> io::Result<File> {
-        self.clear_place(above, name)?;
+    /// Creates an empty file, replacing any existing entry of that name.
+    pub(crate) fn add_file(&mut self, above: &Directory, name: &OsStr) -> io::Result<File> {
+        self.remove_existing(above, name)?;
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW;
         let mode = Mode::RUSR | Mode::WUSR;
         let file = fs::openat(&above.fd, name, flags | OFlags::CLOEXEC, mode)?;
@@ -144,97 +149,99 @@ impl<'a> ImageTree<'a> {
         Ok(file.into())
     }
 
-    /// Gives a file its owner and rights, once it is written: writing takes some of them away.
-    pub(crate) fn dress_file(&self, file: &File, about: &Attributes) -> io::Result<()> {
-        self.dress(file, about, 0)?;
+    /// Sets a file's owner, mode and mtime. Call this after writing, which clears the setuid bit
+    /// and capabilities.
+    pub(crate) fn set_file_attributes(&self, file: &File, about: &Attributes) -> io::Result<()> {
+        self.set_owner_and_mode(file, about, 0)?;
         Ok(fs::futimens(file, &about.times())?)
     }
 
     pub(crate) fn add_link(
         &mut self,
-        above: &Folder,
+        above: &Directory,
         name: &OsStr,
         target: &OsStr,
         about: &Attributes,
     ) -> io::Result<()> {
-        self.clear_place(above, name)?;
+        self.remove_existing(above, name)?;
         fs::symlinkat(target, &above.fd, name)?;
-        self.dress_other(above, name, about)
+        self.set_attributes_at(above, name, about)
     }
 
     pub(crate) fn add_pipe(
         &mut self,
-        above: &Folder,
+        above: &Directory,
         name: &OsStr,
         about: &Attributes,
     ) -> io::Result<()> {
-        self.clear_place(above, name)?;
+        self.remove_existing(above, name)?;
         fs::mknodat(&above.fd, name, FileType::Fifo, Mode::from_raw_mode(about.mode), 0)?;
-        self.dress_other(above, name, about)
+        self.set_attributes_at(above, name, about)
     }
 
-    /// Another name of a file, which has owner and rights already.
+    /// Adds a hard link to an existing file, which keeps its owner and mode.
     pub(crate) fn add_hard_link(
         &mut self,
-        above: &Folder,
+        above: &Directory,
         name: &OsStr,
         other: &Path,
     ) -> io::Result<()> {
         let (Some(other_above), Some(other_name)) = (other.parent(), other.file_name()) else {
-            return Err(refuse("it is a hard link to a folder"));
+            return Err(invalid_data("hard link to a directory"));
         };
-        let other_above = Folder::of(self.open(other_above)?)?;
-        self.clear_place(above, name)?;
+        let other_above = Directory::from_fd(self.open(other_above)?)?;
+        self.remove_existing(above, name)?;
         fs::linkat(&other_above.fd, other_name, &above.fd, name, AtFlags::empty())?;
         self.mark_new(above, name)
     }
 
-    /// Removes what the layers below have brought under this name.
-    pub(crate) fn hide(&self, above: &Folder, name: &OsStr) -> io::Result<()> {
-        let Some(about) = above.about(name)? else {
+    /// Applies a whiteout: removes what lower layers created under this name.
+    pub(crate) fn apply_whiteout(&self, above: &Directory, name: &OsStr) -> io::Result<()> {
+        let Some(about) = above.stat_child(name)? else {
             return Ok(());
         };
-        if is_folder(&about) {
-            self.hide_all(&above.inner(name)?)?;
+        if is_directory(&about) {
+            self.apply_opaque_whiteout(&above.open_child(name)?)?;
         }
         if self.new.contains(&about.st_ino) {
             return Ok(());
         }
-        let kind = if is_folder(&about) { AtFlags::REMOVEDIR } else { AtFlags::empty() };
+        let kind = if is_directory(&about) { AtFlags::REMOVEDIR } else { AtFlags::empty() };
         match fs::unlinkat(&above.fd, name, kind) {
-            Err(Errno::NOTEMPTY) => Ok(()), // something in it is new
+            Err(Errno::NOTEMPTY) => Ok(()), // it contains entries from the current layer
             removed => Ok(removed?),
         }
     }
 
-    pub(crate) fn hide_all(&self, folder: &Folder) -> io::Result<()> {
-        folder.names()?.iter().try_for_each(|name| self.hide(folder, name))
+    pub(crate) fn apply_opaque_whiteout(&self, directory: &Directory) -> io::Result<()> {
+        directory.names()?.iter().try_for_each(|name| self.apply_whiteout(directory, name))
     }
 
-    fn clear_place(&self, above: &Folder, name: &OsStr) -> io::Result<()> {
+    fn remove_existing(&self, above: &Directory, name: &OsStr) -> io::Result<()> {
         self.budget.take_file()?;
-        match above.about(name)? {
+        match above.stat_child(name)? {
             Some(_) => above.remove(name),
             None => Ok(()),
         }
     }
 
-    fn mark_new(&mut self, above: &Folder, name: &OsStr) -> io::Result<()> {
+    fn mark_new(&mut self, above: &Directory, name: &OsStr) -> io::Result<()> {
         let about = fs::statat(&above.fd, name, AtFlags::SYMLINK_NOFOLLOW)?;
         self.new.insert(about.st_ino);
         Ok(())
     }
 
-    fn dress(&self, file: impl AsFd, about: &Attributes, own: u32) -> io::Result<()> {
+    fn set_owner_and_mode(&self, file: impl AsFd, about: &Attributes, own: u32) -> io::Result<()> {
         if self.is_privileged {
             let (user, group) = about.owner();
-            fs::fchown(&file, user, group).map_err(no_owner)?;
+            fs::fchown(&file, user, group).map_err(chown_error)?;
         }
-        // After `chown`, which takes setuid away.
+        // Set the mode after `chown`, which clears the setuid bit.
         fs::fchmod(&file, Mode::from_raw_mode(about.mode | own))?;
         if let Some(capability) = about.capability.as_ref().filter(|_| self.is_privileged) {
             let set = fs::fsetxattr(&file, "security.capability", capability, XattrFlags::empty());
-            // Root of a container may lack the right, and some file systems have none. The image is as good without.
+            // Root in a container may lack the capability, and some file systems lack xattrs. The
+            // image works without it.
             if !matches!(set, Err(Errno::PERM | Errno::NOTSUP)) {
                 set?;
             }
@@ -242,12 +249,17 @@ impl<'a> ImageTree<'a> {
         Ok(())
     }
 
-    /// Of what cannot be opened.
-    fn dress_other(&mut self, above: &Folder, name: &OsStr, about: &Attributes) -> io::Result<()> {
+    /// Sets the owner and mtime of a symlink or FIFO, which cannot be opened.
+    fn set_attributes_at(
+        &mut self,
+        above: &Directory,
+        name: &OsStr,
+        about: &Attributes,
+    ) -> io::Result<()> {
         let flags = AtFlags::SYMLINK_NOFOLLOW;
         if self.is_privileged {
             let (user, group) = about.owner();
-            fs::chownat(&above.fd, name, user, group, flags).map_err(no_owner)?;
+            fs::chownat(&above.fd, name, user, group, flags).map_err(chown_error)?;
         }
         fs::utimensat(&above.fd, name, &about.times(), flags)?;
         self.mark_new(above, name)
@@ -260,24 +272,24 @@ impl Attributes {
     }
 
     fn times(&self) -> Timestamps {
-        let time = Timespec { tv_sec: self.changed_s, tv_nsec: 0 };
+        let time = Timespec { tv_sec: self.mtime_s, tv_nsec: 0 };
         Timestamps { last_access: time, last_modification: time }
     }
 }
 
-impl Folder {
-    fn of(fd: OwnedFd) -> io::Result<Self> {
+impl Directory {
+    fn from_fd(fd: OwnedFd) -> io::Result<Self> {
         let about = fs::fstat(&fd)?;
         let time = Timespec { tv_sec: about.st_mtime, tv_nsec: 0 };
         let times = Timestamps { last_access: time, last_modification: time };
         Ok(Self { fd, times })
     }
 
-    fn inner(&self, name: &OsStr) -> io::Result<Self> {
-        Self::of(fs::openat(&self.fd, name, FOLDER, Mode::empty())?)
+    fn open_child(&self, name: &OsStr) -> io::Result<Self> {
+        Self::from_fd(fs::openat(&self.fd, name, DIRECTORY, Mode::empty())?)
     }
 
-    fn about(&self, name: &OsStr) -> io::Result<Option<Stat>> {
+    fn stat_child(&self, name: &OsStr) -> io::Result<Option<Stat>> {
         match fs::statat(&self.fd, name, AtFlags::SYMLINK_NOFOLLOW) {
             Err(Errno::NOENT) => Ok(None),
             about => Ok(Some(about?)),
@@ -296,25 +308,25 @@ impl Folder {
             Err(Errno::ISDIR | Errno::PERM) => {}
             removed => return Ok(removed?),
         }
-        let inner = self.inner(name)?;
+        let inner = self.open_child(name)?;
         inner.names()?.iter().try_for_each(|name| inner.remove(name))?;
         Ok(fs::unlinkat(&self.fd, name, AtFlags::REMOVEDIR)?)
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::futimens(&self.fd, &self.times);
     }
 }
 
-fn no_owner(error: Errno) -> io::Error {
+fn chown_error(error: Errno) -> io::Error {
     match error {
-        Errno::INVAL => refuse("this user namespace does not have its owner"),
+        Errno::INVAL => invalid_data("the owner is not mapped in this user namespace"),
         error => error.into(),
     }
 }
 
-fn is_folder(about: &Stat) -> bool {
+fn is_directory(about: &Stat) -> bool {
     FileType::from_raw_mode(about.st_mode).is_dir()
 }

@@ -1,38 +1,42 @@
-//! An image's layers, laid over each other.
+//! Unpacks an image by applying its layers in order.
 
 use std::path::Path;
 
 use crate::archive::Archive;
 use crate::budget::Budget;
-use crate::error::{Refusal, refuse};
+use crate::error::{ArchiveError, invalid_data};
 use crate::tree::ImageTree;
-use crate::{layer, packed};
+use crate::{compression, layer};
 
-/// Docker takes 127.
+/// Maximum number of layers. Docker's limit is 127.
 const LAYERS_MAX: usize = 500;
 
-/// Fills a new folder with what the layers have. Returns how much that was.
+/// Applies all layers to a new directory and verifies their digests. Returns the unpacked size in
+/// bytes.
 pub(crate) fn unpack(
     archive: &Archive,
     layers: &[String],
     digests: &[String],
     root: &Path,
     budget: &Budget,
-) -> Result<u64, Refusal> {
+) -> Result<u64, ArchiveError> {
     let count = layers.len();
     if count > LAYERS_MAX {
-        return Err(Refusal::at("its manifest")(refuse(format!("it has {count} layers"))));
+        return Err(ArchiveError::at("manifest")(invalid_data(format!(
+            "too many layers: {count}"
+        ))));
     }
     let mut tree = ImageTree::new(root, budget)?;
     for (index, (layer, digest)) in layers.iter().zip(digests).enumerate() {
         let place = format!("layer {} of {count}", index + 1);
-        let file = archive.file(layer).and_then(packed::unpacked);
-        let file = file.map_err(Refusal::at(format!("{place}, {layer:?}")))?;
+        let file = archive.file(layer).and_then(compression::decompress);
+        let file = file.map_err(ArchiveError::at(format!("{place}, {layer:?}")))?;
         let found = layer::apply(file, &mut tree, budget);
         let found = found.map_err(|refusal| refusal.within(&place))?;
         if found != *digest {
-            let reason = refuse(format!("it is damaged: its digest is {found}, not {digest}"));
-            return Err(Refusal::at(place)(reason));
+            let reason =
+                invalid_data(format!("corrupt layer: digest is {found}, expected {digest}"));
+            return Err(ArchiveError::at(place)(reason));
         }
     }
     Ok(budget.taken_bytes())

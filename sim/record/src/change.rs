@@ -1,12 +1,12 @@
-//! How the make-up of a system changed: what `kubectl get pods,endpoints --watch` would print.
+//! Changes to pods and endpoints, as `kubectl get pods,endpoints --watch` would print them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Change {
-    /// When, in microseconds since the run began.
+pub struct StateChange {
+    /// Microseconds since the start of the run.
     pub at_us: u64,
     pub state: State,
 }
@@ -14,33 +14,33 @@ pub struct Change {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum State {
-    /// A pod, or a container of Compose.
+    /// A pod or a Compose container.
     Pod(Pod),
     PodGone {
         name: Name,
     },
     Endpoints {
         service: Name,
-        /// `ADDRESS:PORT` of each, sorted.
+        /// The ready endpoints as `ADDRESS:PORT`, sorted.
         ready: Vec<Name>,
     },
 }
 
-/// A pod, as a line of `kubectl get pods -o wide`.
+/// A pod's state, like a row of `kubectl get pods -o wide`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pod {
     pub name: Name,
-    /// The Deployment, StatefulSet or service that it belongs to.
+    /// The Deployment, StatefulSet or Compose service that owns the pod.
     pub workload: Name,
-    /// The node that it runs on; none in Compose.
+    /// The pod's node, or `None` under Compose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Name>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<Name>,
-    /// The column STATUS: `Pending`, `Init:0/1`, `Running`, `Terminating`, `CrashLoopBackOff`.
+    /// The STATUS column: `Pending`, `Init:0/1`, `Running`, `Terminating`, `CrashLoopBackOff`.
     pub status: Name,
-    /// Whether it is ready for traffic.
+    /// Whether the pod is ready for traffic.
     pub ready: bool,
-    /// How often its containers were started again.
+    /// Number of container restarts.
     pub restarts: u32,
 }

@@ -1,24 +1,24 @@
-//! What can befall a system, as types. Reports show each as the sentence that `Display` writes; nobody decides by a
-//! sentence.
+//! Typed events of a run. Reports print them with `Display`; code must match on the variant, never
+//! on that text.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// One thing that a step, a control plane or a process did.
+/// An action of a scenario step, the control plane or a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Event {
-    /// Each of its processes has got SIGKILL.
+    /// All processes of the target received SIGKILL.
     Killed,
-    /// SIGTERM, and nobody starts it again.
-    ToldToStop,
-    ToldToRestart,
+    /// The target received SIGTERM and is not restarted.
+    StopRequested,
+    RestartRequested,
     Started,
     Paused,
     Unpaused,
-    PowerGone,
-    PowerBack,
+    PowerLost,
+    PowerRestored,
     /// `kubectl delete pod`
     Deleted,
     /// `kubectl drain`
@@ -32,35 +32,35 @@ pub enum Event {
     ImageSet(String),
     /// A step ran this command in a container.
     Ran(String),
-    /// A document of this name killed a pod, which is replaced.
+    /// The named chaos resource killed a pod, which is then replaced.
     PodKilled(String),
-    /// A document of this name killed a container, which is restarted.
+    /// The named chaos resource killed a container, which is then restarted.
     ContainerKilled(String),
-    /// While the document of this name is applied, the pod stays and has no process.
+    /// The pod exists but runs no process while the named chaos resource is applied.
     PodFails(String),
     Fault(String),
-    Mended(String),
+    Healed(String),
 
     ContainerStarted,
     ContainerExited(i32),
     /// The kubelet restarts a container because its liveness or startup probe failed.
     Unhealthy,
-    /// A process ended with this error.
+    /// A process exited with this error.
     ProcessFailed(String),
-    /// In a proxy's own words: one of its servers came or went.
+    /// A proxy logged this message about a backend server going up or down.
     ServerChanged(String),
-    /// What only readers need to know.
+    /// An informational message that only appears in reports.
     Note(String),
 }
 
-/// On whose account something happened.
+/// Classifies an event as a fault, a repair or neither.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// The scenario broke something.
+    /// The scenario injected a fault.
     Fault,
-    /// The scenario mended or changed something.
+    /// The scenario healed a fault or reconfigured the system.
     Repair,
-    /// The control plane or a process did something by itself, or a step that breaks nothing.
+    /// An action of the control plane or a process, or a step that injects no fault.
     Note,
 }
 
@@ -68,22 +68,22 @@ impl Event {
     pub fn cause(&self) -> Cause {
         match self {
             Self::Killed
-            | Self::ToldToStop
+            | Self::StopRequested
             | Self::Paused
-            | Self::PowerGone
+            | Self::PowerLost
             | Self::Deleted
             | Self::Drained
             | Self::PodKilled(_)
             | Self::ContainerKilled(_)
             | Self::PodFails(_)
             | Self::Fault(_) => Cause::Fault,
-            Self::ToldToRestart
+            Self::RestartRequested
             | Self::Started
             | Self::Unpaused
-            | Self::PowerBack
+            | Self::PowerRestored
             | Self::Scaled(_)
             | Self::Ran(_)
-            | Self::Mended(_) => Cause::Repair,
+            | Self::Healed(_) => Cause::Repair,
             Self::Cordoned
             | Self::Uncordoned
             | Self::RolloutRestarted
@@ -97,14 +97,14 @@ impl Event {
         }
     }
 
-    /// Whether it is a step that ends processes of those whom it befalls.
+    /// Returns true if this event is a step that terminates the processes of its targets.
     pub fn ends_processes(&self) -> bool {
         matches!(
             self,
             Self::Killed
-                | Self::ToldToStop
-                | Self::ToldToRestart
-                | Self::PowerGone
+                | Self::StopRequested
+                | Self::RestartRequested
+                | Self::PowerLost
                 | Self::Deleted
                 | Self::Drained
                 | Self::RolloutRestarted
@@ -116,7 +116,7 @@ impl Event {
         )
     }
 
-    /// Whether those whom it befalls do nothing from then on.
+    /// Returns true if this event terminates or pauses the processes of its targets.
     pub fn stops_processes(&self) -> bool {
         self.ends_processes() || *self == Self::Paused
     }
@@ -126,13 +126,13 @@ impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Killed => f.write_str("killed"),
-            Self::ToldToStop => f.write_str("told to stop"),
-            Self::ToldToRestart => f.write_str("told to restart"),
+            Self::StopRequested => f.write_str("stop requested"),
+            Self::RestartRequested => f.write_str("restart requested"),
             Self::Started => f.write_str("started"),
             Self::Paused => f.write_str("paused"),
             Self::Unpaused => f.write_str("unpaused"),
-            Self::PowerGone => f.write_str("power is gone"),
-            Self::PowerBack => f.write_str("power is back"),
+            Self::PowerLost => f.write_str("power lost"),
+            Self::PowerRestored => f.write_str("power restored"),
             Self::Deleted => f.write_str("deleted"),
             Self::Drained => f.write_str("drained"),
             Self::Cordoned => f.write_str("cordoned"),
@@ -141,15 +141,15 @@ impl fmt::Display for Event {
             Self::RolloutRestarted => f.write_str("rollout restarted"),
             Self::ImageSet(image) => write!(f, "image set to {image}"),
             Self::Ran(command) => write!(f, "ran `{command}`"),
-            Self::PodKilled(by) => write!(f, "{by}: killed, another takes its place"),
-            Self::ContainerKilled(by) => write!(f, "{by}: container killed, it is restarted"),
+            Self::PodKilled(by) => write!(f, "{by}: killed, will be replaced"),
+            Self::ContainerKilled(by) => write!(f, "{by}: container killed, will be restarted"),
             Self::PodFails(by) => write!(f, "{by}: pod failure"),
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
             Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault(words)
-            | Self::Mended(words)
+            | Self::Healed(words)
             | Self::ServerChanged(words)
             | Self::Note(words) => f.write_str(words),
         }

@@ -1,71 +1,72 @@
-//! The record of a run as plain data. Nothing else passes from a run to its reports.
+//! The record of a run, as plain data. It is the only input to reports.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`summary`] | the result of a run: verdict, phases, invariants; `--format json` prints it |
-//! | [`breach`] | what does not hold in a run; this identifies a failure |
-//! | [`cast`] | who played each container |
-//! | [`sample`] | one request of a client, and its outcome |
-//! | [`event`] | what can befall a system |
-//! | [`happening`] | an event, with its time and those whom it befell |
-//! | [`log`] | what the processes said |
-//! | [`change`] | changes of the system's parts: pods, endpoints |
-//! | [`journey`] | the way of one request through the system |
-//! | [`origin`] | what the scenario is about, and how the run is played again |
-//! | [`view`] | a phase together with what was seen in it |
-//! | [`name`] | short texts that many samples share |
+//! | [`summary`] | verdict, phases and invariants; printed by `--format json` |
+//! | [`failed_check`] | the identity of a failure |
+//! | [`container`] | the implementation that ran each container |
+//! | [`request`] | one client request and its outcome |
+//! | [`event`] | event types |
+//! | [`timed_event`] | an event with its timestamp and targets |
+//! | [`log`] | process output |
+//! | [`change`] | changes to pods and endpoints |
+//! | [`request_trace`] | the path of one request through the system |
+//! | [`origin`] | the scenario's description and the replay command |
+//! | [`view`] | the requests, events and log lines of one phase |
+//! | [`name`] | shared strings |
 //!
-//! Deliberately absent: any judgement except the arithmetic of a verdict, any formatting, and any type of the
-//! simulator. Times are virtual and count from the start of the run.
+//! Times are virtual and relative to the start of the run. Out of scope: evaluating checks (apart
+//! from combining results into a verdict), formatting, and simulator types.
 
-pub mod breach;
-pub mod cast;
 pub mod change;
+pub mod container;
 pub mod event;
-pub mod happening;
-pub mod journey;
+pub mod failed_check;
 pub mod log;
 pub mod name;
 pub mod origin;
-pub mod sample;
+pub mod request;
+pub mod request_trace;
 pub mod summary;
+pub mod timed_event;
 pub mod view;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use breach::Breach;
-pub use cast::{Played, Player};
-pub use change::{Change, Pod, State};
+pub use change::{Pod, State, StateChange};
+pub use container::{ContainerInfo, Implementation};
 pub use event::{Cause, Event};
-pub use happening::Happening;
-pub use journey::Journey;
+pub use failed_check::FailedCheck;
 pub use log::{Line, Log};
 pub use name::Name;
-pub use origin::{Made, Origin, Replay};
-pub use sample::{Failure, Fate, Outcome, Sample};
+pub use origin::{BuildInfo, Origin, Replay};
+pub use request::{Failure, HttpResult, Outcome, RequestRecord};
+pub use request_trace::RequestTrace;
 pub use summary::{
-    Expectation, Invariant, Latency, NotPlayed, Phase, Summary, Unnoticed, Verdict, World,
+    Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, Phase, PlatformKind,
+    Summary, Verdict,
 };
+pub use timed_event::TimedEvent;
 pub use view::PhaseView;
 
-/// All that is known about a run once it is over.
+/// Everything recorded during a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub summary: Summary,
-    /// Every request, in the order of sending.
-    pub samples: Vec<Sample>,
-    /// The ways of those requests that were followed, by their places in `samples`.
+    /// All requests, in send order.
+    pub requests: Vec<RequestRecord>,
+    /// Traces of selected requests, keyed by index into `requests`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub journeys: BTreeMap<usize, Journey>,
-    /// What befell the system, in order.
-    pub happenings: Vec<Happening>,
-    /// How the make-up of the system changed, in order.
+    pub request_traces: BTreeMap<usize, RequestTrace>,
+    /// Faults, repairs and other events, in time order.
+    pub events: Vec<TimedEvent>,
+    /// Changes to pods and endpoints, in time order.
     #[serde(default)]
-    pub changes: Vec<Change>,
+    pub changes: Vec<StateChange>,
     pub log: Log,
-    /// What the clocks of the system said when the run began, in microseconds since 1970.
+    /// Simulated wall-clock time at the start of the run, in microseconds since the Unix epoch.
     #[serde(default)]
     pub epoch_us: u64,
     #[serde(default)]

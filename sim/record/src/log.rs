@@ -1,4 +1,4 @@
-//! What the processes of a system said.
+//! Output of the simulated processes.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,17 +7,17 @@ use crate::name::Name;
 /// One line of a process's standard output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// When, in microseconds since the run began.
+    /// Microseconds since the start of the run.
     pub at_us: u64,
     pub host: Name,
     pub text: String,
 }
 
-/// The lines that were kept, and how many were not.
+/// The retained log lines, and a count of the dropped ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
-    /// In order; the earliest, when there were too many.
+    /// Lines in time order. On overflow, the earliest are retained.
     pub lines: Vec<Line>,
-    /// How many came after them and were not kept.
+    /// Number of later lines that were dropped.
     pub dropped: u64,
 }

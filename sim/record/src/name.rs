@@ -1,4 +1,4 @@
-//! Short texts that many samples share: the name of a client, a backend, a database.
+//! Reference-counted strings that many requests share, such as client, backend and database names.
 
 use std::borrow::Borrow;
 use std::fmt;

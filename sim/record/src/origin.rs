@@ -1,45 +1,46 @@
-//! Where a run comes from: what its scenario is about, and how the run is played again.
+//! Run metadata: the scenario's description, the containers and the replay command.
 
 use serde::{Deserialize, Serialize};
 
-use crate::cast::Played;
+use crate::container::ContainerInfo;
 
-/// What the reader of a report needs to know before the figures.
+/// Run metadata that a report shows before the results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// What fails and what must happen, in the words of the scenario.
+    /// The scenario's `description`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub about: Option<String>,
-    /// How the same run is played again; none if the one who played it did not say.
+    pub description: Option<String>,
+    /// The command line that replays the run, if the caller provided one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
-    /// Who played each container, in the order of the manifests.
+    /// The implementation of each container, in manifest order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub cast: Vec<Played>,
-    /// When and by what the run was made; none if the one who played it did not say.
+    pub containers: Vec<ContainerInfo>,
+    /// The Squall version and date of the run, if the caller provided them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub made: Option<Made>,
+    pub build: Option<BuildInfo>,
 }
 
-/// When a run was made, and by which Squall.
+/// The Squall version that produced a run, and the date of the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Made {
+pub struct BuildInfo {
     pub squall: String,
-    /// The date and the time on the machine that played it: `2026-12-24 18:00 UTC`.
+    /// Real date and time of the run: `2026-12-24 18:00 UTC`.
     pub date: String,
 }
 
-/// A command line without its subcommand: several of them take the same run.
+/// A command line that selects a run. It omits the subcommand, because several subcommands accept
+/// the same arguments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replay {
-    /// `squall`, or the name of somebody's own command.
+    /// `squall`, or the name of a custom binary.
     pub program: String,
-    /// The file and the options: `kill-follower.yaml --seed 1`.
+    /// The scenario file and options: `kill-follower.yaml --seed 1`.
     pub arguments: String,
 }
 
 impl Replay {
-    /// The command that does something with the run, such as `run`.
+    /// Returns the full command line for a subcommand such as `run`.
     pub fn command(&self, what: &str) -> String {
         format!("{} {what} {}", self.program, self.arguments)
     }

@@ -1,5 +1,5 @@
-//! What a run came to. `squall run --format json` prints a [`Summary`] and nothing else, so its
-//! fields are a contract with whoever reads that output.
+//! The result of a run. `squall run --format json` prints a [`Summary`], so its field names are a
+//! public interface.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,47 +9,47 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     pub scenario: String,
-    #[serde(default, skip_serializing_if = "World::is_simulation")]
-    pub world: World,
-    /// Decides everything that the scenario leaves open.
+    #[serde(default, skip_serializing_if = "is_simulation")]
+    pub platform: PlatformKind,
+    /// The seed of all random choices in the run.
     pub seed: u64,
-    /// What follows from the phases and invariants.
+    /// The combined result of all expectations and invariants.
     pub verdict: Verdict,
-    /// How long the run took for those in it.
+    /// Duration of the run in virtual time.
     pub virtual_ms: u64,
-    /// How long it took for us; the one figure that differs between two runs of a seed.
+    /// Real time that the run took. The only field that differs between two runs of the same seed.
     pub wall_ms: u64,
-    /// Events that the engine processed.
+    /// Number of events that the engine processed.
     pub events: u64,
-    /// Hash of the trace of all events, in hexadecimal.
+    /// Hash of the event trace, in hexadecimal.
     pub trace_hash: String,
     pub phases: Vec<Phase>,
-    /// What must hold over the whole run.
+    /// Results of the invariants, which cover the whole run.
     pub invariants: Vec<Invariant>,
-    /// What the files say and the run does not play. The real system may behave otherwise there.
+    /// Configuration settings that the run ignored. The real system may behave differently because
+    /// of them.
     #[serde(default)]
-    pub not_played: Vec<NotPlayed>,
-    /// What happened otherwise than its author probably thinks: a fault that nothing met, a port on which nobody listens.
+    pub ignored: Vec<IgnoredSetting>,
+    /// Warnings about probably unintended behaviour, such as a fault that affected nothing or a
+    /// port with no listener.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub remarks: Vec<String>,
+    pub notes: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum World {
+pub enum PlatformKind {
     #[default]
     Simulation,
     Docker,
     Kubernetes,
 }
 
-impl World {
-    fn is_simulation(&self) -> bool {
-        *self == Self::Simulation
-    }
+fn is_simulation(platform: &PlatformKind) -> bool {
+    *platform == PlatformKind::Simulation
 }
 
-impl fmt::Display for World {
+impl fmt::Display for PlatformKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Simulation => "in the simulation",
@@ -61,102 +61,103 @@ impl fmt::Display for World {
 
 /// A setting that is accepted and has no effect in the simulation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotPlayed {
-    /// The file, as the user would open it.
+pub struct IgnoredSetting {
+    /// Path of the file, as the user would open it.
     pub file: String,
-    /// The line, from 1; 0 stands for the file as a whole.
+    /// 1-based line number, or 0 for the whole file.
     pub line: u32,
     pub what: String,
 }
 
-/// What a run shows about the system.
+/// The overall result of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// Every expectation and invariant holds.
+    /// All expectations and invariants passed.
     Passed,
     Failed,
-    /// Nothing was shown: none fails, and not all could be judged.
-    Unknown,
+    /// No check failed, but at least one was inconclusive or there were no checks.
+    Inconclusive,
 }
 
 impl Verdict {
-    /// What a verdict must be, given every judgement of a run. `None` is a judgement that could
-    /// not be made.
-    pub fn of(judgements: impl IntoIterator<Item = Option<bool>>) -> Self {
+    /// Combines the results of all checks into a verdict. `None` is an inconclusive check.
+    pub fn from_results(checks: impl IntoIterator<Item = Option<bool>>) -> Self {
         let (mut any, mut open) = (false, false);
-        for judgement in judgements {
-            match judgement {
+        for result in checks {
+            match result {
                 Some(false) => return Self::Failed,
                 Some(true) => any = true,
                 None => open = true,
             }
         }
-        if any && !open { Self::Passed } else { Self::Unknown }
+        if any && !open { Self::Passed } else { Self::Inconclusive }
     }
 
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Passed => "passed",
             Self::Failed => "failed",
-            Self::Unknown => "unknown",
+            Self::Inconclusive => "inconclusive",
         }
     }
 }
 
-/// One phase: the requests that were sent in it.
+/// Request statistics and check results of one phase.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Phase {
     pub name: String,
-    /// Its start, in virtual milliseconds since the run began.
+    /// Start of the phase, in virtual milliseconds since the start of the run.
     pub from_ms: u64,
     pub to_ms: u64,
     pub requests: u64,
-    /// How many of them were answered with 200 to 399.
+    /// Number of requests with a status of 200 to 399.
     pub ok: u64,
     pub failed: u64,
-    /// By status, or by the kind of failure.
+    /// Request counts by HTTP status or kind of failure.
     pub by_status: BTreeMap<String, u64>,
-    /// Successful answers by who served them.
+    /// Successful responses per backend.
     pub by_backend: BTreeMap<String, u64>,
-    /// Successful answers by the database behind them.
+    /// Successful responses per database.
     pub by_database: BTreeMap<String, u64>,
-    /// How answers begin, by their status: a few that differ. Not of successes whose client reads who served them.
+    /// A few distinct response body prefixes per status. Successful responses are omitted if the
+    /// client extracts a backend name from them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub answers: BTreeMap<String, Vec<String>>,
-    /// Of the requests that were answered, with whatever status; `None` when none was.
+    /// Latency of the requests that got a response of any status, or `None` if none did.
     pub latency_ms: Option<Latency>,
-    /// The longest time from sending a request to its answer or failure.
-    pub longest_stall_ms: f64,
-    /// The longest time without a successful answer; none if nothing was sent.
+    /// The longest time from sending a request to its response or failure.
+    pub max_latency_ms: f64,
+    /// The longest interval without a successful response, or `None` if no request was sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_outage_ms: Option<f64>,
-    /// What the scenario expects of this phase.
+    /// Results of this phase's expectations.
     pub expectations: Vec<Expectation>,
-    /// What was wrong in it and nobody could notice: the phase shows nothing about that.
+    /// Faults in this phase that had no observable effect, so the run did not test them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unnoticed: Vec<Unnoticed>,
-    /// The clients that sent nothing because an earlier phase has turned them off, and that phase.
+    pub ineffective_faults: Vec<IneffectiveFault>,
+    /// Maps each client that sends no load in this phase to the earlier phase that turned its load
+    /// off.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub off_since: BTreeMap<String, String>,
 }
 
-/// A fault that had nobody to befall, so that nothing is known of how the system bears it.
+/// A fault that affected no traffic, so the run did not test whether the system tolerates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unnoticed {
-    /// The machine, or the fault: `redis`, `partition: api and redis`.
+pub struct IneffectiveFault {
+    /// The host or the fault: `redis`, `partition: api and redis`.
     pub what: String,
-    /// What has never come: `nobody asked it for anything`.
+    /// Why the fault had no effect, for example that its target received no requests.
     pub why: String,
 }
 
-impl fmt::Display for Unnoticed {
+impl fmt::Display for IneffectiveFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.what, self.why)
     }
 }
 
-/// Latencies in milliseconds; percentiles by nearest rank.
+/// Latency percentiles in milliseconds, by the nearest-rank method.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Latency {
     pub p50: f64,
@@ -165,42 +166,42 @@ pub struct Latency {
     pub max: f64,
 }
 
-/// One expectation of a phase, judged.
+/// The result of one expectation of a phase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expectation {
-    /// Of what: `success`, `share of backend1`.
+    /// The measured quantity: `success`, `share of backend1`.
     pub what: String,
     pub expected: String,
     pub actual: String,
-    /// `None` when the phase shows nothing about it.
-    pub holds: Option<bool>,
+    /// Whether the expectation was met, or `None` if inconclusive.
+    pub passed: Option<bool>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invariant {
     pub name: String,
-    /// `None` when the run shows nothing about it.
-    pub holds: Option<bool>,
-    /// The first breach, or what was seen.
+    /// Whether the invariant held, or `None` if inconclusive.
+    pub passed: Option<bool>,
+    /// The first violation, or a summary of what was checked.
     pub detail: String,
-    /// What it counted, by name, for tables that compare runs.
+    /// Named counters from the invariant, used to compare runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub figures: BTreeMap<String, i64>,
-    /// The requests that its first breach is about: their places among the samples of the record.
+    pub metrics: BTreeMap<String, i64>,
+    /// The requests involved in the first violation, as indices into the record's `requests`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blames: Vec<usize>,
 }
 
 impl Summary {
-    /// The verdict that the judgements in it add up to.
-    pub fn judged(&self) -> Verdict {
+    /// Computes the verdict from the expectations and invariants.
+    pub fn compute_verdict(&self) -> Verdict {
         let expectations = self
             .phases
             .iter()
             .flat_map(|phase| &phase.expectations)
-            .map(|expectation| expectation.holds);
-        let invariants = self.invariants.iter().map(|invariant| invariant.holds);
-        Verdict::of(expectations.chain(invariants))
+            .map(|expectation| expectation.passed);
+        let invariants = self.invariants.iter().map(|invariant| invariant.passed);
+        Verdict::from_results(expectations.chain(invariants))
     }
 }
 
@@ -209,18 +210,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_follows_from_its_judgements() {
-        assert_eq!(Verdict::of([Some(true), Some(true)]), Verdict::Passed);
-        assert_eq!(Verdict::of([Some(true), None, Some(false)]), Verdict::Failed);
-        assert_eq!(Verdict::of([Some(true), None]), Verdict::Unknown);
-        assert_eq!(Verdict::of([]), Verdict::Unknown);
+    fn verdict_combines_check_results() {
+        assert_eq!(Verdict::from_results([Some(true), Some(true)]), Verdict::Passed);
+        assert_eq!(Verdict::from_results([Some(true), None, Some(false)]), Verdict::Failed);
+        assert_eq!(Verdict::from_results([Some(true), None]), Verdict::Inconclusive);
+        assert_eq!(Verdict::from_results([]), Verdict::Inconclusive);
     }
 
     #[test]
-    fn the_json_has_the_keys_that_are_promised() {
+    fn summary_json_has_documented_keys() {
         let summary = Summary {
             scenario: "steady".into(),
-            world: World::default(),
+            platform: PlatformKind::default(),
             seed: 7,
             verdict: Verdict::Passed,
             virtual_ms: 1,
@@ -239,15 +240,15 @@ mod tests {
                 by_database: BTreeMap::new(),
                 answers: Default::default(),
                 latency_ms: None,
-                longest_stall_ms: 0.0,
+                max_latency_ms: 0.0,
                 longest_outage_ms: None,
-                unnoticed: vec![],
+                ineffective_faults: vec![],
                 off_since: BTreeMap::new(),
                 expectations: vec![],
             }],
             invariants: vec![],
-            not_played: vec![],
-            remarks: vec![],
+            ignored: vec![],
+            notes: vec![],
         };
         let json = serde_json::to_value(&summary).unwrap();
         let keys: Vec<&str> = json.as_object().unwrap().keys().map(String::as_str).collect();
@@ -261,7 +262,7 @@ mod tests {
             "trace_hash",
             "phases",
             "invariants",
-            "not_played",
+            "ignored",
         ];
         assert_eq!(keys, promised);
         for key in [
@@ -273,7 +274,7 @@ mod tests {
             "by_backend",
             "by_database",
             "latency_ms",
-            "longest_stall_ms",
+            "max_latency_ms",
             "expectations",
         ] {
             assert!(json["phases"][0].get(key).is_some(), "{key}");

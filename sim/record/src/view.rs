@@ -1,46 +1,45 @@
-//! A phase together with what was seen in it, for a report of one phase at a time.
+//! The requests, events and log lines of one phase, for reports that print phase by phase.
 
-use crate::{Happening, Line, Phase, RunRecord, Sample};
+use crate::{Line, Phase, RequestRecord, RunRecord, TimedEvent};
 
 #[derive(Clone, Copy, Debug)]
 pub struct PhaseView<'a> {
     pub phase: &'a Phase,
-    /// The requests that were sent in it.
-    pub samples: &'a [Sample],
-    /// The place of the first of them among all requests of the run.
+    /// The requests sent during the phase.
+    pub requests: &'a [RequestRecord],
+    /// Index of the phase's first request among all requests of the run.
     pub first: usize,
-    pub happenings: &'a [Happening],
-    /// What the processes wrote in it.
+    pub events: &'a [TimedEvent],
+    /// The log lines written during the phase.
     pub lines: &'a [Line],
 }
 
 impl<'a> PhaseView<'a> {
-    /// Cuts out of everything that was seen what belongs to a phase. All lists are in order of
-    /// time.
-    pub fn cut(
+    /// Selects the entries that fall within `phase`. Each slice must be sorted by time.
+    pub fn new(
         phase: &'a Phase,
-        samples: &'a [Sample],
-        happenings: &'a [Happening],
+        samples: &'a [RequestRecord],
+        timed_events: &'a [TimedEvent],
         lines: &'a [Line],
     ) -> Self {
         let (from_us, to_us) = (phase.from_ms * 1000, phase.to_ms * 1000);
         Self {
             phase,
-            samples: within(samples, |sample| sample.sent_us, from_us, to_us),
+            requests: within(samples, |sample| sample.sent_us, from_us, to_us),
             first: samples.partition_point(|sample| sample.sent_us < from_us),
-            happenings: within(happenings, |happening| happening.at_us, from_us, to_us),
+            events: within(timed_events, |event| event.at_us, from_us, to_us),
             lines: within(lines, |line| line.at_us, from_us, to_us),
         }
     }
 }
 
 impl RunRecord {
-    /// The phases of a run that is over.
+    /// Returns a view of each phase.
     pub fn views(&self) -> impl Iterator<Item = PhaseView<'_>> {
         self.summary
             .phases
             .iter()
-            .map(|phase| PhaseView::cut(phase, &self.samples, &self.happenings, &self.log.lines))
+            .map(|phase| PhaseView::new(phase, &self.requests, &self.events, &self.log.lines))
     }
 }
 
@@ -55,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_end_of_a_phase_is_the_start_of_the_next() {
+    fn phase_interval_excludes_its_end() {
         assert_eq!(within(&[0, 10, 19, 20], |us| *us, 10, 20), [10, 19]);
         assert_eq!(within(&[0, 10], |us| *us, 20, 30), [0; 0]);
     }

@@ -1,8 +1,8 @@
-//! Text within HTML, SVG and other XML.
+//! Escaping for HTML, SVG and other XML.
 
 use std::fmt::{self, Write};
 
-/// Displays a text so that it is nothing but text there, also between quotes.
+/// Displays a string escaped for element content and quoted attributes.
 pub(crate) struct HtmlEscaped<'a>(pub(crate) &'a str);
 
 impl fmt::Display for HtmlEscaped<'_> {
@@ -15,7 +15,7 @@ impl fmt::Display for HtmlEscaped<'_> {
                 '"' => f.write_str("&quot;")?,
                 '\'' => f.write_str("&#39;")?,
                 '\n' | '\t' => f.write_char(letter)?,
-                // XML 1.0 has no way to write these.
+                // XML 1.0 cannot represent these characters.
                 '\u{fffe}' | '\u{ffff}' => f.write_char('\u{fffd}')?,
                 control if control.is_control() => f.write_char('\u{fffd}')?,
                 other => f.write_char(other)?,
@@ -25,10 +25,10 @@ impl fmt::Display for HtmlEscaped<'_> {
     }
 }
 
-/// Displays such a text in which `` `code` `` stands between backticks.
-pub(crate) struct Marked<'a>(pub(crate) &'a str);
+/// Like [`HtmlEscaped`], but renders text between backticks as `<code>`.
+pub(crate) struct HtmlWithCode<'a>(pub(crate) &'a str);
 
-impl fmt::Display for Marked<'_> {
+impl fmt::Display for HtmlWithCode<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut rest = self.0;
         while let Some((before, after)) = rest.split_once('`')
@@ -46,13 +46,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backticks_come_in_pairs() {
-        let shown = Marked("in `a<b` it`s").to_string();
+    fn unpaired_backtick_is_literal() {
+        let shown = HtmlWithCode("in `a<b` it`s").to_string();
         assert_eq!(shown, "in <code>a&lt;b</code> it`s");
     }
 
     #[test]
-    fn nothing_in_a_text_is_markup() {
+    fn markup_and_control_characters_are_escaped() {
         let text = "</script> & \"it's\"\u{1b}[31m\tred\n";
         let escaped = "&lt;/script&gt; &amp; &quot;it&#39;s&quot;\u{fffd}[31m\tred\n";
         assert_eq!(HtmlEscaped(text).to_string(), escaped);

@@ -1,16 +1,17 @@
-//! The history of a run as checkers of Jepsen's kind read it: for each request an invocation and a completion.
+//! Exports a run as a Jepsen-style history: one invocation and one completion per request.
 //!
-//! The form is that of Jepsen's histories (<https://github.com/jepsen-io/history>, "Operations"): a completion is
-//! `ok`, `fail` (certainly not done) or `info` (nobody knows), as [`squall_record::Fate`] has it. A process does one
-//! thing at a time, and one whose request ended as `info` does nothing more: its request may still take effect.
+//! The format follows <https://github.com/jepsen-io/history> ("Operations"). A completion is `ok`,
+//! `fail` (definitely no effect) or `info` (indeterminate), as classified by
+//! [`squall_record::Outcome`]. A process has at most one operation in flight and is never reused
+//! after `info`, because that request may still take effect.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | here | which operations there are, in which order, by whom |
-//! | [`edn`] | an operation as Clojure's data |
-//! | [`draw`] | a stretch of it as a picture, for people |
+//! | here | the operations, their order and their process numbers |
+//! | [`edn`] | EDN output |
+//! | [`draw`] | a timeline diagram of part of a history |
 //!
-//! Deliberately absent: faults (a nemesis in Jepsen; the picture has them), and any judgement of the history.
+//! Out of scope: nemesis operations (only the diagram shows faults), and checking the history.
 
 pub mod draw;
 pub mod edn;
@@ -20,37 +21,37 @@ use std::io::{self, Write};
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
-use squall_record::{Fate, Name, Outcome, Sample};
+use squall_record::{HttpResult, Name, Outcome, RequestRecord};
 
-/// One entry of a history. As JSON it is an object with these keys, in this order.
+/// One entry of a history. Serializes to a JSON object with the keys in this order.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct HistoryEntry<'a> {
-    /// Who does it: a number that does one thing at a time.
+    /// The logical process, which has at most one operation in flight.
     pub process: usize,
-    /// Whether it begins, or how it ended.
-    #[serde(rename = "type", serialize_with = "word")]
+    /// Whether this is an invocation, or which kind of completion.
+    #[serde(rename = "type", serialize_with = "serialize_kind")]
     pub kind: EntryKind,
-    /// What is done: the name of the client.
+    /// The name of the client that sent the request, used as Jepsen's `:f` (function) field.
     pub f: &'a str,
-    /// What was sent, as JSON where it is some; of `ok` what was answered, if the record has it.
+    /// The request payload, parsed as JSON if possible. For `ok`, the response, if it was recorded.
     pub value: Value,
-    /// Nanoseconds since the run began; exact to a thousand of them.
+    /// Nanoseconds since the start of the run, with microsecond resolution.
     #[serde(rename = "time")]
     pub time_ns: u64,
-    /// Its place in the history, from 0.
+    /// 0-based position in the history.
     pub index: usize,
-    /// Of `fail` and `info`: the status, or why there is none.
+    /// For `fail` and `info`: the HTTP status or the transport error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// What an entry of a history says.
+/// The `type` of a history entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     Invoke,
     Ok,
     Fail,
-    /// Nobody knows whether it was done, or will be.
+    /// The operation may or may not have taken effect, or may still do so.
     Info,
 }
 
@@ -65,16 +66,17 @@ impl EntryKind {
     }
 }
 
-fn word<S: Serializer>(kind: &EntryKind, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_kind<S: Serializer>(kind: &EntryKind, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(kind.as_str())
 }
 
-/// The history of some requests, in the order of time.
+/// Returns the history of the given requests in time order.
 ///
-/// Of what happened in the same microsecond, beginnings come first, so that such requests overlap. A checker
-/// takes a completion that stands before an invocation for one that was seen by it; the record is too coarse to
-/// say so, and an order that was not there would make a sound system look wrong.
-pub fn operations<'a>(samples: &[&'a Sample]) -> impl Iterator<Item = HistoryEntry<'a>> {
+/// Within one microsecond, invocations come before completions, so that such requests are
+/// concurrent. A checker treats a completion before an invocation as a happens-before edge. The
+/// record is too coarse to establish that, and a false edge could make a correct system fail the
+/// check.
+pub fn operations<'a>(samples: &[&'a RequestRecord]) -> impl Iterator<Item = HistoryEntry<'a>> {
     let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(samples.len() * 2);
     for (at, sample) in samples.iter().enumerate() {
         events.push((sample.sent_us, false, at));
@@ -82,17 +84,17 @@ pub fn operations<'a>(samples: &[&'a Sample]) -> impl Iterator<Item = HistoryEnt
     }
     events.sort_unstable();
     let samples = samples.to_vec();
-    // The numbers of processes that do nothing; there are never more than requests.
+    // Idle process numbers. There are never more processes than requests.
     let mut free: BTreeSet<usize> = (0..samples.len()).collect();
     let mut doing = vec![0; samples.len()];
     let events = events.into_iter().enumerate();
     events.map(move |(index, (time_us, is_over, at))| {
         let sample = samples[at];
-        let kind = match (is_over, sample.fate()) {
+        let kind = match (is_over, sample.classify()) {
             (false, _) => EntryKind::Invoke,
-            (true, Fate::Acknowledged) => EntryKind::Ok,
-            (true, Fate::Refused) => EntryKind::Fail,
-            (true, Fate::Unknown) => EntryKind::Info,
+            (true, Outcome::Ok) => EntryKind::Ok,
+            (true, Outcome::Failed) => EntryKind::Fail,
+            (true, Outcome::Indeterminate) => EntryKind::Info,
         };
         match kind {
             EntryKind::Invoke => doing[at] = free.pop_first().unwrap_or_default(),
@@ -111,7 +113,7 @@ pub fn operations<'a>(samples: &[&'a Sample]) -> impl Iterator<Item = HistoryEnt
     })
 }
 
-/// Writes a history in lines of JSON.
+/// Writes a history as JSON Lines.
 pub fn write_json_lines<'a>(
     operations: impl Iterator<Item = HistoryEntry<'a>>,
     out: &mut impl Write,
@@ -123,8 +125,8 @@ pub fn write_json_lines<'a>(
     Ok(())
 }
 
-/// What goes with an entry: the answer where it is known, else what was sent.
-fn value(sample: &Sample, kind: EntryKind) -> Value {
+/// Returns an entry's `value`: the response if known, otherwise the request payload.
+fn value(sample: &RequestRecord, kind: EntryKind) -> Value {
     let answer = match (kind, &sample.body, sample.value) {
         (EntryKind::Ok, Some(body), _) => Some(json_or_text(body)),
         (EntryKind::Ok, None, Some(number)) => Some(number.into()),
@@ -139,9 +141,9 @@ fn json_or_text(text: &Name) -> Value {
     json.unwrap_or_else(|_| Value::from(text.as_str()))
 }
 
-fn error(outcome: Outcome) -> String {
+fn error(outcome: HttpResult) -> String {
     match outcome {
-        Outcome::Status(status) => format!("status {status}"),
-        Outcome::Failure(failure) => failure.to_string(),
+        HttpResult::Status(status) => format!("status {status}"),
+        HttpResult::Failure(failure) => failure.to_string(),
     }
 }

@@ -1,29 +1,33 @@
-//! A run as JSON, for programs: its summary, or all that is known of it.
+//! JSON output: a run's summary, or its full record.
 
 use std::io::{self, Write};
 
 use serde::Serialize;
-use squall_record::{Made, Played, RunRecord, Summary};
+use squall_record::{BuildInfo, ContainerInfo, RunRecord, Summary};
 
-/// What a run came to, and what one must know to believe it.
+/// A run's summary, plus the context needed to interpret it.
 #[derive(Serialize)]
 struct Result<'a> {
     #[serde(flatten)]
     summary: &'a Summary,
-    cast: &'a [Played],
+    containers: &'a [ContainerInfo],
     #[serde(flatten)]
-    made: &'a Option<Made>,
+    build: &'a Option<BuildInfo>,
 }
 
-/// Writes one JSON object and a line end. The keys are those of [`Summary`], and beside them `cast`, `squall` and `date`.
+/// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `containers`,
+/// `squall` and `date`.
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let result =
-        Result { summary: &record.summary, cast: &record.origin.cast, made: &record.origin.made };
+    let result = Result {
+        summary: &record.summary,
+        containers: &record.origin.containers,
+        build: &record.origin.build,
+    };
     serde_json::to_writer_pretty(&mut *out, &result)?;
     writeln!(out)
 }
 
-/// Writes all that is known of a run, as one line.
+/// Writes the full record as one line of JSON.
 pub fn record(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     serde_json::to_writer(&mut *out, record)?;
     writeln!(out)

@@ -1,37 +1,37 @@
-//! What must hold in a run as JUnit's XML, which every CI system shows as tests: a suite for each phase and one for the
-//! whole run.
+//! Writes a run's checks as JUnit XML for CI: one test suite per phase, and one for the invariants.
 //!
-//! What could not be judged is an error and not a skipped test: nobody looks at those, and such a run has not passed.
+//! An inconclusive check is an error rather than a skipped test, because skipped tests are easily
+//! overlooked and the run has not passed.
 
 use std::io::{self, Write};
 
 use squall_record::{RunRecord, Verdict};
 
-use crate::cast;
+use crate::checks::{self, CheckRow};
+use crate::containers;
 use crate::escape::HtmlEscaped;
-use crate::judgement::{self, ReportedJudgement};
 
-/// A text near the beginning of every such file, by which it is known as one.
+/// A marker near the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "<!-- Written by Squall -->";
 
-/// The suite of what no phase expects.
+/// Name of the test suite that holds the invariants.
 const WHOLE: &str = "the whole run";
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let summary = &record.summary;
     let phases = summary.phases.iter().map(|phase| {
         let length_ms = phase.to_ms.saturating_sub(phase.from_ms);
-        (phase.name.as_str(), length_ms, judgement::of_phase(phase).collect())
+        (phase.name.as_str(), length_ms, checks::expectations(phase).collect())
     });
-    let whole = (WHOLE, summary.virtual_ms, judgement::of_run(summary).collect());
-    let mut suites: Vec<(&str, u64, Vec<ReportedJudgement<'_>>)> = phases.chain([whole]).collect();
+    let whole = (WHOLE, summary.virtual_ms, checks::invariants(summary).collect());
+    let mut suites: Vec<(&str, u64, Vec<CheckRow<'_>>)> = phases.chain([whole]).collect();
     suites.retain(|(.., cases)| !cases.is_empty());
     if suites.is_empty() && summary.verdict != Verdict::Passed {
-        let nothing = ReportedJudgement {
+        let nothing = CheckRow {
             what: "verdict",
             phase: None,
-            holds: None,
-            detail: "the scenario expects nothing".to_owned(),
+            passed: None,
+            detail: "the scenario has no checks".to_owned(),
         };
         suites.push((WHOLE, summary.virtual_ms, vec![nothing]));
     }
@@ -52,7 +52,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         for case in cases {
             let (what, detail) = (HtmlEscaped(case.what), HtmlEscaped(&case.detail));
             write!(out, "    <testcase classname=\"{name}.{suite}\" name=\"{what}\"")?;
-            let problem = match case.holds {
+            let problem = match case.passed {
                 Some(true) => {
                     writeln!(out, "/>")?;
                     continue;
@@ -71,12 +71,18 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     writeln!(out, "</testsuites>")
 }
 
-/// When the run was made and who played whom, for the first suite: JUnit has no place for what all of them share.
+/// Returns the run's date and container implementations as properties. They go in the first suite,
+/// because JUnit has no top-level properties.
 fn properties(record: &RunRecord) -> String {
-    let made = record.origin.made.iter();
-    let made = made.map(|made| ("played".to_owned(), cast::made(made)));
-    let cast = record.origin.cast.iter();
-    let cast = cast.map(|played| (format!("{} is played by", played.name), cast::in_full(played)));
+    let made = record.origin.build.iter();
+    let made = made.map(|made| ("recorded".to_owned(), containers::describe_build(made)));
+    let cast = record.origin.containers.iter();
+    let cast = cast.map(|resolved| {
+        (
+            format!("{} implementation", resolved.name),
+            containers::describe_with_assumptions(resolved),
+        )
+    });
     let lines = made.chain(cast).map(|(name, value)| {
         let (name, value) = (HtmlEscaped(&name), HtmlEscaped(&value));
         format!("      <property name=\"{name}\" value=\"{value}\"/>\n")
@@ -85,8 +91,8 @@ fn properties(record: &RunRecord) -> String {
     if lines.is_empty() { lines } else { format!("    <properties>\n{lines}    </properties>\n") }
 }
 
-fn counts<'a>(cases: impl IntoIterator<Item = &'a ReportedJudgement<'a>>) -> String {
-    let all: Vec<Option<bool>> = cases.into_iter().map(|case| case.holds).collect();
+fn counts<'a>(cases: impl IntoIterator<Item = &'a CheckRow<'a>>) -> String {
+    let all: Vec<Option<bool>> = cases.into_iter().map(|case| case.passed).collect();
     let count = |holds| all.iter().filter(|one| **one == holds).count();
     let (tests, failures, errors) = (all.len(), count(Some(false)), count(None));
     format!(" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\"")

@@ -1,39 +1,40 @@
-//! Turns the record of a run into reports for people and for programs. It reads nothing but the record.
+//! Builds human- and machine-readable reports from the record of a run, which is their only input.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | [`text`] | the terminal: each phase as it ends, like the output of a load test, and a summary |
-//! | [`picture`] | a line of blocks that shows a phase second by second |
-//! | [`figures`] | the figures of a run by phase, and when two of them differ |
-//! | [`json`] | the summary for programs, and the record for `squall watch` |
-//! | [`page`] | one run or several as one HTML page with charts |
-//! | [`compared`] | what differs between two runs |
-//! | [`junit`] | what must hold as test cases, for CI |
+//! | [`text`] | terminal output: a one-screen summary, optionally with each phase |
+//! | [`sparkline`] | a phase's latency per second, as block characters |
+//! | [`metrics`] | per-phase metrics and their comparison tolerance |
+//! | [`json`] | the summary and the full record as JSON |
+//! | [`page`] | one or more runs as an HTML page with charts |
+//! | [`comparison`] | differences between two runs |
+//! | [`junit`] | checks as JUnit test cases |
 //! | [`markdown`] | a summary for a pull request |
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
-//! | [`history`] | invocations and completions, for checkers such as Jepsen's; also as a picture |
-//! | [`journey`] | the way of one request, as text and as a space-time diagram |
-//! | [`watch`] | what the dashboard shows of a run at an instant |
+//! | [`history`] | Jepsen-style histories and their diagrams |
+//! | [`request_trace`] | one request's path, as text or a space-time diagram |
+//! | [`watch`] | the dashboard's view of a run at a given time |
 //!
-//! Text always has ANSI styles. The command line knows the stream, and removes them (through `anstream`) where
-//! nobody can see them. Every mark has a word beside it, so nothing is lost then. Deliberately absent: any
-//! judgement, and any knowledge of how the run was made.
+//! Text output always contains ANSI styles; the CLI strips them with `anstream` if the stream is
+//! not a terminal. No information is conveyed by colour alone. Out of scope: evaluating checks, and
+//! how the run was executed.
 
-mod cast;
-pub mod compared;
+mod checks;
+pub mod comparison;
+mod containers;
 mod escape;
-pub mod figures;
+mod headline;
 pub mod history;
-mod hurt;
-pub mod journey;
+mod impact;
 pub mod json;
-mod judgement;
 pub mod junit;
 pub mod markdown;
-mod missed;
+pub mod metrics;
+mod outages;
 pub mod page;
 pub mod perfetto;
-pub mod picture;
+pub mod request_trace;
+pub mod sparkline;
 pub mod text;
 mod time;
 pub mod watch;

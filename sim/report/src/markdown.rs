@@ -1,5 +1,4 @@
-//! A run as a few lines of Markdown, for a pull request or the summary of a CI job. What does not hold stands above
-//! everything else.
+//! A short Markdown report for a pull request or CI job summary. Failed checks come first.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -7,80 +6,81 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::{cast, hurt, judgement, missed};
+use crate::{checks, containers, headline, outages};
 
-/// A text near the beginning of every such file, by which it is known as one.
+/// A marker near the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "<!-- Written by Squall -->";
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let summary = &record.summary;
-    let (mark, verdict) = match summary.verdict {
-        Verdict::Passed => ("✅", "passed".to_owned()),
-        Verdict::Failed => ("❌", "failed".to_owned()),
-        Verdict::Unknown => ("❔", format!("showed nothing: {}", judgement::gap(summary))),
+    let (mark, separator) = match summary.verdict {
+        Verdict::Passed => ("✅", ", and "),
+        Verdict::Failed => ("❌", ": "),
+        Verdict::Inconclusive => ("❔", ": "),
     };
+    let verdict = summary.verdict.as_str();
     write!(out, "{MARK}\n### {mark} {} {verdict}", Plain(&summary.scenario))?;
-    if let Some(hurt) = hurt::hurt(record) {
-        write!(out, ", and {}", Plain(&hurt))?;
+    if let Some(detail) = headline::detail(record) {
+        write!(out, "{separator}{}", Plain(&detail))?;
     }
     writeln!(out, "\n")?;
-    broken(out, record)?;
+    write_not_passed(out, record)?;
     writeln!(
         out,
-        "| phase | requests | failed | p50 | p99 | longest stall | holds |\n|---|--:|--:|--:|--:|--:|--:|"
+        "| phase | requests | failed | p50 | p99 | max latency | checks passed |\n|---|--:|--:|--:|--:|--:|--:|"
     )?;
     for phase in &summary.phases {
         row(out, phase)?;
     }
-    let missed = missed::missed(record);
+    let missed = outages::impacts(record);
     if !missed.is_empty() {
         writeln!(out)?;
     }
-    for one in missed.iter().take(missed::MAX) {
-        writeln!(out, "- {}: {}", Plain(&one.who), Plain(&one.what))?;
+    for one in missed.iter().take(outages::MAX) {
+        writeln!(out, "- {}: {}", Plain(&one.label), Plain(&one.description))?;
     }
     let held = summary.invariants.iter();
-    let held = held.filter(|one| one.holds == Some(true));
+    let held = held.filter(|one| one.passed == Some(true));
     let held: Vec<String> = held.map(|one| Plain(&one.name).to_string()).collect();
     if !held.is_empty() {
-        writeln!(out, "\nOver the whole run these hold: {}.", held.join(", "))?;
+        writeln!(out, "\nInvariants passed: {}.", held.join(", "))?;
     }
-    for remark in &summary.remarks {
-        writeln!(out, "\nWorth a look: {}.", Plain(remark))?;
+    for note in &summary.notes {
+        writeln!(out, "\nNote: {}.", Plain(note))?;
     }
-    let some = summary.not_played.len();
+    let some = summary.ignored.len();
     if some > 0 {
-        writeln!(out, "\nAccepted and not played: {some}. There the real system may differ.")?;
+        writeln!(out, "\nIgnored settings: {some}. The real system may behave differently.")?;
     }
-    cast(out, record)?;
+    write_containers(out, record)?;
     match &record.origin.replay {
         Some(replay) => writeln!(out, "\n```sh\n{}\n```", replay.command("run")),
         None => Ok(()),
     }
 }
 
-fn cast(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    if !record.origin.cast.is_empty() {
-        writeln!(out, "\n| container | image | played by |\n|---|---|---|")?;
+fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    if !record.origin.containers.is_empty() {
+        writeln!(out, "\n| container | image | implementation |\n|---|---|---|")?;
     }
-    for played in &record.origin.cast {
-        let image = played.image.as_deref().unwrap_or("built");
-        let (name, by) = (Plain(&played.name), cast::in_full(played));
+    for resolved in &record.origin.containers {
+        let image = resolved.image.as_deref().unwrap_or("built");
+        let (name, by) = (Plain(&resolved.name), containers::describe_with_assumptions(resolved));
         writeln!(out, "| {name} | {} | {} |", Plain(image), Plain(&by))?;
     }
-    match &record.origin.made {
-        Some(made) => writeln!(out, "\nPlayed {}.", cast::made(made)),
+    match &record.origin.build {
+        Some(made) => writeln!(out, "\nRecorded {}.", containers::describe_build(made)),
         None => Ok(()),
     }
 }
 
-/// Everything that does not hold, or could not be judged.
-fn broken(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let lines = judgement::not_held(&record.summary);
+/// Lists the failed and inconclusive checks.
+fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let lines = checks::not_passed(&record.summary);
     for one in &lines {
-        let word = match one.holds {
-            Some(_) => "broken",
-            None => "not shown",
+        let word = match one.passed {
+            Some(_) => "FAIL",
+            None => "INCONCLUSIVE",
         };
         let phase = one.phase.map(|phase| format!(" in “{}”", Plain(phase)));
         let (phase, what, detail) = (phase.unwrap_or_default(), one.what, &one.detail);
@@ -95,20 +95,20 @@ fn row(out: &mut impl Write, phase: &Phase) -> io::Result<()> {
         None => ["–", "–"].map(str::to_owned),
     };
     let expectations = &phase.expectations;
-    let held = expectations.iter().filter(|one| one.holds == Some(true));
+    let held = expectations.iter().filter(|one| one.passed == Some(true));
     writeln!(
         out,
         "| {} | {} | {} | {p50} | {p99} | {} | {} of {} |",
         Plain(&phase.name),
         phase.requests,
         phase.failed,
-        millis(phase.longest_stall_ms),
+        millis(phase.max_latency_ms),
         held.count(),
         expectations.len()
     )
 }
 
-/// Displays a text so that nothing in it is markup, on one line.
+/// Displays a string on one line with Markdown syntax escaped.
 struct Plain<'a>(&'a str);
 
 impl fmt::Display for Plain<'_> {
@@ -118,7 +118,7 @@ impl fmt::Display for Plain<'_> {
                 '\\' | '`' | '*' | '_' | '[' | ']' | '<' | '>' | '|' | '#' | '~' | '&' | '$' => {
                     write!(f, "\\{letter}")?;
                 }
-                // It would call people of that name.
+                // Prevent @-mentions.
                 '@' => f.write_str("@\u{2060}")?,
                 control if control.is_control() => f.write_str(" ")?,
                 other => write!(f, "{other}")?,

@@ -1,30 +1,32 @@
-//! A run as a trace in Chrome's format, which <https://ui.perfetto.dev> opens: a lane for each host, slices for
-//! requests and for the states of a container, instants for what happened to it.
+//! Exports a run in Chrome's trace event format for <https://ui.perfetto.dev>: one lane per host,
+//! slices for requests and container states, and instants for events.
 //!
-//! A request stands in the lane of its client, and in those of the backend and the database that answered, each time as
-//! long as its client waited: the record does not say when a host got it. Requests that overlap have rows of their own.
+//! A request appears in the lanes of its client and of the backend and database that served it. All
+//! three slices span the client-side latency, because the record has no server-side times.
+//! Overlapping requests get separate rows.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde_json::{Value, json};
-use squall_record::{Cause, Name, RunRecord, Sample};
+use squall_record::{Cause, Name, RequestRecord, RunRecord};
 
 use crate::watch::Watch;
 
-/// A text near the beginning of every such file, by which it is known as one.
+/// A marker at the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "{\"displayTimeUnit\":\"ms\",\"traceEvents\":[";
 
-/// The lane of all faults, from their beginning to their end.
+/// Name of the lane that shows active faults.
 const FAULTS: &str = "faults";
 
-/// The row of a host's own state; requests stand below.
+/// Name of the row for a host's state. Request rows follow below it.
 const STATE: &str = "state";
 
-/// Where an event stands: the numbers of its lane and of its row.
+/// The Perfetto track of an event, as `(pid, tid)`. The `pid` identifies a lane and the `tid` a row
+/// in it.
 type At = (usize, usize);
 
-/// From when to when something was so. Times are in microseconds.
+/// Returns a complete event (a slice). Times are in microseconds.
 fn slice(name: &str, cat: &str, from_us: u64, to_us: u64, (pid, tid): At) -> Value {
     let dur = to_us.saturating_sub(from_us);
     json!({"name": name, "cat": cat, "ph": "X", "ts": from_us, "dur": dur, "pid": pid, "tid": tid})
@@ -35,11 +37,11 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let mut trace = Trace::new(out)?;
     for fault in watch.faults() {
         let (from_us, to_us) = (fault.from_us, fault.to_us.unwrap_or(watch.end_us()));
-        let name = format!("{}: {}", fault.whom(), fault.what);
+        let name = format!("{}: {}", fault.host_list(), fault.what);
         let at = trace.row(FAULTS, from_us, to_us)?;
         trace.event(&slice(&name, "fault", from_us, to_us, at))?;
     }
-    for sample in &record.samples {
+    for sample in &record.requests {
         request(&mut trace, sample)?;
     }
     for (name, states) in watch.lanes() {
@@ -48,14 +50,14 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
             trace.event(&slice(pod.status.as_str(), STATE, from_us, to_us, at))?;
         }
     }
-    for one in &record.happenings {
+    for one in &record.events {
         let cat = match one.event.cause() {
             Cause::Fault => "fault",
             Cause::Repair => "repair",
             Cause::Note => "note",
         };
         let (pid, tid) = trace.lane(one.host.as_str())?;
-        // An instant that concerns the whole lane.
+        // A process-scoped instant event, which spans the whole lane.
         trace.event(&json!({
             "name": one.event.to_string(), "cat": cat, "ph": "i", "ts": one.at_us, "pid": pid, "tid": tid, "s": "p",
         }))?;
@@ -63,7 +65,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     trace.end()
 }
 
-fn request(trace: &mut Trace<impl Write>, sample: &Sample) -> io::Result<()> {
+fn request(trace: &mut Trace<impl Write>, sample: &RequestRecord) -> io::Result<()> {
     let (from_us, to_us) = (sample.sent_us, sample.ended_us());
     let outcome = sample.outcome.to_string();
     let cat = if sample.is_ok() { "ok" } else { "failed" };
@@ -87,13 +89,14 @@ struct Trace<'a, W> {
     out: &'a mut W,
     is_empty: bool,
     lanes: BTreeMap<String, Lane>,
-    /// Lanes and rows have numbers of one sequence: the viewer takes a row with its lane's number for its main one.
+    /// The last `pid` or `tid` assigned. Both come from one sequence, because Perfetto treats `tid
+    /// == pid` as the main thread.
     numbers: usize,
 }
 
 struct Lane {
     state: At,
-    /// The other rows, and until when each is taken.
+    /// The lane's rows other than the state row, each with the time until which it is occupied.
     rows: Vec<(usize, u64)>,
 }
 
@@ -109,7 +112,7 @@ impl<'a, W: Write> Trace<'a, W> {
         write!(self.out, "{comma}\n{event}")
     }
 
-    /// A lane and the row of its state; it gets its name when it is first asked for.
+    /// Returns a lane and its state row, creating them on first use.
     fn lane(&mut self, name: &str) -> io::Result<At> {
         if let Some(lane) = self.lanes.get(name) {
             return Ok(lane.state);
@@ -122,7 +125,7 @@ impl<'a, W: Write> Trace<'a, W> {
         Ok(state)
     }
 
-    /// A place in a lane that is free for so long.
+    /// Returns a row of the lane that is free from `from_us`, and reserves it until `to_us`.
     fn row(&mut self, name: &str, from_us: u64, to_us: u64) -> io::Result<At> {
         let (pid, _) = self.lane(name)?;
         let next = self.numbers + 1;
@@ -135,7 +138,7 @@ impl<'a, W: Write> Trace<'a, W> {
         rows.push((next, to_us));
         self.numbers = next;
         let what = match name {
-            FAULTS => "in force",
+            FAULTS => "active",
             _ => "requests",
         };
         self.name("thread_name", what, (pid, next))?;

@@ -1,12 +1,12 @@
-//! How times are written for people.
+//! Time formatting for reports.
 
-/// A point in time since the run began: `01:20.250`.
+/// Formats a time since the start of the run as `01:20.250`.
 pub(crate) fn clock(us: u64) -> String {
     let ms = us / 1000;
     format!("{:02}:{:02}.{:03}", ms / 60_000, ms / 1000 % 60, ms % 1000)
 }
 
-/// A length of time in the unit that suits it.
+/// Formats a duration in milliseconds or seconds, depending on its size.
 pub(crate) fn span(us: u64) -> String {
     millis(us as f64 / 1e3)
 }

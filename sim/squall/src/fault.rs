@@ -1,26 +1,28 @@
-//! What breaks, when and for how long, in the words of a scenario file.
+//! Faults to inject, with their start times and durations. The names match the steps of a scenario
+//! file.
 //!
-//! A [`Fault`] is one step of a scenario. Shown (`Display`, `Debug`), it is the code that makes it,
-//! so a schedule that proptest found can be pasted into a test.
+//! A [`Fault`] is one scenario step. Its `Display` and `Debug` output is the Rust code that
+//! constructs it, so a schedule found by proptest can be pasted into a test.
 
 use std::fmt;
 use std::time::Duration;
 
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
-use squall_story::file::{Located, ProcessAction, ScenarioStep, StepAction};
+use squall_scenario::file::{Located, ProcessAction, ScenarioStep, StepAction};
 
-pub use squall_story::file::Links;
+pub use squall_scenario::file::Links;
 
 use crate::test::{here, located};
 
-/// Something that breaks, or is mended.
+/// A scenario step that injects a fault or recovers from one.
 #[derive(Clone, PartialEq)]
 pub struct Fault(pub(crate) ScenarioStep);
 
-/// Names of services, of single containers (`SERVICE-NUMBER`), and, for links, of clients.
+/// One or more fault targets: service names, container names (`SERVICE-NUMBER`) or, for link
+/// faults, client names.
 pub trait Names {
-    /// Each name.
+    /// Returns the names as a list.
     fn names(self) -> Vec<String>;
 }
 
@@ -48,7 +50,8 @@ impl<const N: usize> Names for [&str; N] {
     }
 }
 
-/// A function for each thing that is done to the process of a container, and the name of that function.
+/// Defines a constructor for each process action, and a function that returns the constructor's
+/// name.
 macro_rules! processes {
     ($($(#[$doc:meta])* $name:ident: $process:ident,)*) => {
         $($(#[$doc])*
@@ -66,100 +69,102 @@ macro_rules! processes {
 }
 
 processes! {
-    /// SIGKILL: the process is gone, its kernel closes what it had open. [`Fault::lasting`] starts it again.
+    /// Kills the processes with SIGKILL. The kernel closes their connections. With
+    /// [`Fault::lasting`], they are restarted afterwards.
     kill: Kill,
-    /// SIGTERM, and SIGKILL after the grace period. [`Fault::lasting`] starts it again.
+    /// Sends SIGTERM, then SIGKILL after the grace period. With [`Fault::lasting`], the containers
+    /// are restarted afterwards.
     stop: Stop,
-    /// Stops it and starts it again.
+    /// Stops the containers and starts them again.
     restart: Restart,
-    /// Puts a new container in its place, which has its volumes and nothing else.
+    /// Replaces the containers with new ones. Only their volumes are retained.
     recreate: Recreate,
-    /// Starts what was killed or stopped.
+    /// Starts containers that were killed or stopped.
     start: Start,
-    /// The process does nothing; its kernel still answers.
+    /// Suspends the processes, like SIGSTOP. The kernel still responds to packets.
     pause: Pause,
-    /// What was paused goes on.
+    /// Resumes paused processes.
     unpause: Unpause,
 }
 
-/// The machine loses its power: silence, and what was not synced to disk is lost.
+/// Cuts the power of the containers' hosts. They stop responding and lose unsynced writes.
 #[track_caller]
 pub fn power_off(names: impl Names) -> Fault {
     fault(StepAction::Power(all(names), false))
 }
 
-/// A service is given so many containers.
+/// Scales a service to `replicas` containers.
 #[track_caller]
 pub fn scale(service: &str, replicas: u32) -> Fault {
     fault(StepAction::Scale(located(service.to_owned()), replicas))
 }
 
-/// Nothing passes on these links: silence, not an error.
+/// Silently drops all packets on these links.
 #[track_caller]
 pub fn partition(links: Links) -> Fault {
     fault(StepAction::Link(links, LinkFault::Cut))
 }
 
-/// This share of the packets on these links is lost, from 0 to 100.
+/// Drops `percent` (0 to 100) of the packets on these links.
 #[track_caller]
 pub fn loss(percent: f64, links: Links) -> Fault {
     let loss = PacketLoss::independent(percent / 100.0);
     fault(StepAction::Link(links, LinkFault::Loss(loss)))
 }
 
-/// Packets on these links take this long, and up to `jitter` longer.
+/// Sets the latency of these links to `delay`, plus a random time of up to `jitter`.
 #[track_caller]
 pub fn latency(delay: Duration, jitter: Duration, links: Links) -> Fault {
     let delay = LinkDelay { jitter, ..LinkDelay::steady(delay) };
     fault(StepAction::Link(links, LinkFault::Latency(delay)))
 }
 
-/// Open TCP connections on these links are reset, at both ends.
+/// Resets the open TCP connections on these links, at both ends.
 #[track_caller]
 pub fn reset(links: Links) -> Fault {
     fault(StepAction::Reset(links))
 }
 
-/// The links between one and another, both ways.
+/// Selects the links between `one` and `other`, in both directions.
 #[track_caller]
 pub fn between(one: impl Names, other: impl Names) -> Links {
-    Links { from: Some(all(one)), towards: Some(all(other)), both_ways: true }
+    Links { from: Some(all(one)), to: Some(all(other)), both_ways: true }
 }
 
-/// All links of these, both ways.
+/// Selects all links to and from `names`.
 #[track_caller]
-pub fn of(names: impl Names) -> Links {
-    Links { from: None, towards: Some(all(names)), both_ways: true }
+pub fn all_links(names: impl Names) -> Links {
+    Links { from: None, to: Some(all(names)), both_ways: true }
 }
 
-/// The links from one to another, this way alone.
+/// Selects the links from `from` to `towards`, in that direction only.
 #[track_caller]
 pub fn one_way(from: impl Names, towards: impl Names) -> Links {
-    Links { from: Some(all(from)), towards: Some(all(towards)), both_ways: false }
+    Links { from: Some(all(from)), to: Some(all(towards)), both_ways: false }
 }
 
 impl Fault {
-    /// When, from the start of the story; at its start unless said otherwise.
+    /// Sets the fault's start time, relative to the start of the scenario. Default: 0.
     #[must_use]
     pub fn at(mut self, at: Duration) -> Self {
         self.0.at = at;
         self
     }
 
-    /// After so long it is undone.
+    /// Heals the fault after this duration. Default: it is never healed.
     #[must_use]
     pub fn lasting(mut self, lasts: Duration) -> Self {
-        self.0.lasts = Some(lasts);
+        self.0.duration = Some(lasts);
         self
     }
 
-    /// When it is over.
+    /// Returns the time at which the fault ends.
     pub(crate) fn end(&self) -> Duration {
-        self.0.at + self.0.lasts.unwrap_or_default()
+        self.0.at + self.0.duration.unwrap_or_default()
     }
 }
 
-/// A step; its time counts from the start of the story.
+/// Converts a step whose time is relative to the start of the scenario.
 impl From<ScenarioStep> for Fault {
     fn from(step: ScenarioStep) -> Self {
         Self(step)
@@ -168,7 +173,7 @@ impl From<ScenarioStep> for Fault {
 
 #[track_caller]
 fn fault(act: StepAction) -> Fault {
-    Fault(ScenarioStep { line: here().line, at: Duration::ZERO, act, lasts: None })
+    Fault(ScenarioStep { line: here().line, at: Duration::ZERO, action: act, duration: None })
 }
 
 #[track_caller]
@@ -186,7 +191,7 @@ impl fmt::Debug for Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ScenarioStep { at, act, lasts, .. } = &self.0;
+        let ScenarioStep { at, action: act, duration: lasts, .. } = &self.0;
         match act {
             StepAction::Process(process, names) => {
                 write!(f, "{}({})", word(process), Code(names))?;
@@ -195,7 +200,7 @@ impl fmt::Display for Fault {
             StepAction::Scale(name, replicas) => write!(f, "scale({:?}, {replicas})", name.value)?,
             StepAction::Link(links, LinkFault::Cut) => write!(f, "partition({})", Code(links))?,
             StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(chance))) => {
-                // Without the last bits that a division left.
+                // Round away the floating-point error of the division.
                 let percent = (chance.probability * 1e8).round() / 1e6;
                 write!(f, "loss({percent:?}, {})", Code(links))?;
             }
@@ -204,7 +209,7 @@ impl fmt::Display for Fault {
                 write!(f, "latency({delay}, {jitter}, {})", Code(links))?;
             }
             StepAction::Reset(links) => write!(f, "reset({})", Code(links))?,
-            // For what only a file can say there is no function here.
+            // Steps that only a scenario file can express have no constructor.
             _ => return write!(f, "/* {} */", self.0),
         }
         if !at.is_zero() {
@@ -217,7 +222,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// A value as the code that makes it.
+/// Formats a value as the Rust code that constructs it.
 struct Code<'a, T>(&'a T);
 
 impl fmt::Display for Code<'_, Duration> {
@@ -247,14 +252,14 @@ impl fmt::Display for Code<'_, Vec<Located<String>>> {
 impl fmt::Display for Code<'_, Links> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Links { from: None, towards: Some(names), both_ways: true } => {
-                write!(f, "of({})", Code(names))
+            Links { from: None, to: Some(names), both_ways: true } => {
+                write!(f, "all_links({})", Code(names))
             }
-            Links { from: Some(one), towards: Some(other), both_ways } => {
+            Links { from: Some(one), to: Some(other), both_ways } => {
                 let word = if *both_ways { "between" } else { "one_way" };
                 write!(f, "{word}({}, {})", Code(one), Code(other))
             }
-            // A file can say more: `towards` and `from` alone.
+            // A scenario file can also specify only `to` or only `from`.
             other => write!(f, "{other:?}"),
         }
     }
@@ -266,7 +271,7 @@ mod tests {
     use crate::{millis, secs};
 
     #[test]
-    fn a_fault_is_shown_as_the_code_that_makes_it() {
+    fn fault_displays_as_its_constructor_code() {
         for (fault, code) in [
             (kill("a"), r#"kill("a")"#),
             (
@@ -274,7 +279,7 @@ mod tests {
                 r#"pause(["a", "b"]).at(millis(1500)).lasting(secs(2))"#,
             ),
             (power_off("a-2").at(secs(3)), r#"power_off("a-2").at(secs(3))"#),
-            (partition(of("a")), r#"partition(of("a"))"#),
+            (partition(all_links("a")), r#"partition(all_links("a"))"#),
             (
                 loss(25.0, between("a", "b")).lasting(Duration::from_micros(5)),
                 r#"loss(25.0, between("a", "b")).lasting(Duration::from_nanos(5000))"#,
@@ -284,7 +289,7 @@ mod tests {
                 r#"latency(millis(50), secs(0), one_way("a", "b"))"#,
             ),
             (scale("a", 3), r#"scale("a", 3)"#),
-            (reset(of("a")), r#"reset(of("a"))"#),
+            (reset(all_links("a")), r#"reset(all_links("a"))"#),
         ] {
             assert_eq!(fault.to_string(), code);
             assert_eq!(format!("{fault:?}"), code);

@@ -1,62 +1,65 @@
-//! A part of the story, and what is expected of the requests that are sent in it.
+//! A phase of a test, with expectations for the requests sent during it.
 //!
-//! Conditions are written as in a scenario file: `100%`, `>= 99%`, `< 1s`, `40%..60%`.
+//! Conditions use the syntax of scenario files: `100%`, `>= 99%`, `< 1s`, `40%..60%`.
 
 use std::time::Duration;
 
 use squall_host::Diagnostic;
-use squall_story::file::{
+use squall_scenario::file::{
     self, ExpectedQuantity, Located, PhaseExpectation, PhaseLength, ServingLayer,
 };
-use squall_story::units::{Comparison, QuantityKind};
+use squall_scenario::units::{Comparison, QuantityKind};
 
-use crate::test::{complain, here, located};
+use crate::test::{here, located, report_error};
 
-/// A phase in the making; its methods can be chained.
+/// A builder for the expectations of a phase, returned by [`Test::phase`](crate::Test::phase).
 pub struct Phase<'a> {
     pub(crate) phase: &'a mut file::ScenarioPhase,
     pub(crate) problems: &'a mut Vec<Diagnostic>,
 }
 
 impl Phase<'_> {
-    /// The share of requests that are answered with 200 to 399: `100%`, `>= 99%`.
+    /// Expects the percentage of requests with a status from 200 to 399 to meet `condition`:
+    /// `100%`, `>= 99%`.
     #[track_caller]
     pub fn success(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Share, ExpectedQuantity::Success)
     }
 
-    /// How many requests are not answered with 200 to 399: `0`, `< 10`.
+    /// Expects the number of requests without a status from 200 to 399 to meet `condition`: `0`, `<
+    /// 10`.
     #[track_caller]
     pub fn failed(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Count, ExpectedQuantity::Failed)
     }
 
-    /// How many requests are sent: `>= 100`.
+    /// Expects the number of requests sent to meet `condition`: `>= 100`.
     #[track_caller]
     pub fn requests(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Count, ExpectedQuantity::Requests)
     }
 
-    /// The longest time from sending a request to its answer or failure: `< 1s`.
+    /// Expects the longest time from sending a request to its response or failure to meet
+    /// `condition`: `< 1s`.
     #[track_caller]
-    pub fn longest_stall(self, condition: &str) -> Self {
-        self.expect(condition, QuantityKind::Time, ExpectedQuantity::LongestStall)
+    pub fn max_latency(self, condition: &str) -> Self {
+        self.expect(condition, QuantityKind::Time, ExpectedQuantity::MaxLatency)
     }
 
-    /// The longest time without a successful answer: `< 3s`.
+    /// Expects the longest interval without a successful response to meet `condition`: `< 3s`.
     #[track_caller]
     pub fn longest_outage(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Time, ExpectedQuantity::LongestOutage)
     }
 
-    /// The latency that 99 of 100 answers do not exceed: `< 20ms`.
+    /// Expects the 99th percentile of response latency to meet `condition`: `< 20ms`.
     #[track_caller]
     pub fn p99(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Time, |time| ExpectedQuantity::Latency("p99", time))
     }
 
-    /// The share of successful answers that come from this backend: `40%..60%`. The client has to
-    /// say where an answer names it ([`crate::Client::backend`]).
+    /// Expects the percentage of successful responses from the backend `name` to meet `condition`:
+    /// `40%..60%`. Requires [`crate::Client::backend`].
     #[track_caller]
     pub fn backend(self, name: &str, condition: &str) -> Self {
         let name = located(name.to_owned());
@@ -76,14 +79,14 @@ impl Phase<'_> {
             Ok(comparison) => self
                 .phase
                 .expect
-                .push(PhaseExpectation { line: here().line, of: quantity(comparison) }),
-            Err(bad) => complain(self.problems, &bad.message, &bad.help),
+                .push(PhaseExpectation { line: here().line, quantity: quantity(comparison) }),
+            Err(bad) => report_error(self.problems, &bad.message, &bad.help),
         }
         self
     }
 }
 
-/// A phase in which nothing is expected yet.
+/// Returns a phase without steps or expectations.
 pub(crate) fn phase(name: &str, lasts: Duration, line: u32) -> file::ScenarioPhase {
     file::ScenarioPhase {
         name: Located { line, value: name.to_owned() },

@@ -1,45 +1,49 @@
-//! What a test says, as the plan that a scenario file becomes: one place for every mistake in it.
+//! Converts a test to a scenario plan, and reports all of its errors together.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_cluster::FileSource;
-use squall_cluster::compose::ComposeProject;
-use squall_explore::SystemFacts;
+use squall_compose::ComposeProject;
+use squall_container::FileSource;
+use squall_explore::SystemLayout;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_story::file::Scenario;
-use squall_story::{ManifestSource, ScenarioPlan};
+use squall_scenario::file::Scenario;
+use squall_scenario::{ManifestSource, ScenarioPlan};
 
 use crate::failure::Failure;
 use crate::fault::Fault;
 use crate::workload::WorkloadSlot;
 use crate::{Test, phase};
 
-/// The length of a story without phases, and how much of it comes after the last fault.
+/// For a test without phases, the time that the scenario continues after the last fault.
 const QUIET: Duration = Duration::from_secs(10);
 
 impl Test {
-    /// Everything that the test says, checked, with these faults in it.
+    /// Validates the test and builds its plan with these faults.
     pub(crate) fn plan(&self, faults: &[(Origin, Fault)]) -> Result<ScenarioPlan, Failure> {
-        let mut programs = squall_simulated::programs(squall_node::programs(), squall_node::knows);
+        let mut programs = squall_platform_simulated::programs(
+            squall_service::programs(),
+            squall_service::validate_command,
+        );
         for (name, (_, loader)) in &self.programs {
-            programs.add(name, squall_simulated::own_program(loader.clone()));
+            programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
         let (scenario, mut problems) = self.scenario(faults);
         let project = self.project();
         let disk = FileSource::default();
-        let manifest = match &self.folder {
-            Some(folder) => ManifestSource::In(folder, &disk),
+        let manifest = match &self.directory {
+            Some(directory) => ManifestSource::In(directory, &disk),
             None => ManifestSource::Read(&project),
         };
         let workloads = self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]);
         let mut plan = None;
-        // A file that could not be read has said so; an empty story would only say it again.
-        if self.folder.is_some() || !self.services.is_empty() {
+        // An unreadable file has already been reported. Planning the empty scenario would only add
+        // a duplicate error.
+        if self.directory.is_some() || !self.services.is_empty() {
             match ScenarioPlan::with(scenario, manifest, workloads, &programs) {
                 Ok(made) => {
                     self.check_programs(&made, &mut problems);
-                    plan = Some(ScenarioPlan { may_miss: true, ..made });
+                    plan = Some(ScenarioPlan { allow_ineffective_faults: true, ..made });
                 }
                 Err(Diagnostics(more)) => problems.extend(more),
             }
@@ -49,18 +53,18 @@ impl Test {
             let origin =
                 Origin::new(self.scenario.file.clone(), self.scenario.system.manifests.line());
             let problem = Diagnostic::at(origin, "this test has no service");
-            let help = "say what is tested: `test.service(\"api\", run)`";
+            let help = "add one: `test.service(\"api\", run)`";
             Failure::Input(problem.help(help).into())
         })
     }
 
-    /// The faults that a seed draws within the budgets of a scenario file (`explore`).
-    pub(crate) fn drawn(&self, plan: &ScenarioPlan, seed: u64) -> Vec<(Origin, Fault)> {
+    /// Returns the faults that `seed` generates within the `explore` budgets of a scenario file.
+    pub(crate) fn generated_faults(&self, plan: &ScenarioPlan, seed: u64) -> Vec<(Origin, Fault)> {
         let scenario = &plan.scenario;
-        let steps = squall_explore::draw::steps(scenario, &SystemFacts::of(plan), seed);
+        let steps = squall_explore::generate::steps(scenario, &SystemLayout::from_plan(plan), seed);
         let mut start = Duration::ZERO;
         let mut drawn = Vec::new();
-        for (steps, lasts) in steps.into_iter().zip(scenario.at_most()) {
+        for (steps, lasts) in steps.into_iter().zip(scenario.max_phase_durations()) {
             drawn.extend(steps.into_iter().map(|step| {
                 let origin = Origin::new(scenario.file.clone(), step.line);
                 let at = start + step.at;
@@ -71,42 +75,45 @@ impl Test {
         drawn
     }
 
-    /// The scenario with all that was said beside it, and what is wrong with that.
+    /// Returns the scenario with the test's additions, and any errors in them.
     fn scenario(&self, faults: &[(Origin, Fault)]) -> (Scenario, Vec<Diagnostic>) {
         let mut scenario = self.scenario.clone();
         let mut problems = self.problems.clone();
-        let mut complain = |origin: &Origin, message: String, help: &str| {
+        let mut report_error = |origin: &Origin, message: String, help: &str| {
             problems.push(Diagnostic::at(origin.clone(), message).help(help));
         };
         let start = Origin::new(scenario.file.clone(), scenario.system.manifests.line());
-        if self.folder.is_some()
+        if self.directory.is_some()
             && let Some(service) = self.services.first()
         {
-            let message = format!("the service `{}` beside a Compose file", service.name);
-            complain(&service.origin, message, "write it into the Compose file");
+            let message = format!(
+                "cannot add the service `{}` to a test that has a Compose file",
+                service.name
+            );
+            report_error(&service.origin, message, "add it to the Compose file");
         }
         if scenario.phases.is_empty() {
             let ends = self.faults.iter().map(|(_, fault)| fault.end());
             let quiet = ends.max().unwrap_or_default() + QUIET;
             let lasts = self.lasts.unwrap_or(quiet);
-            let phase = phase::phase("story", lasts, start.line);
+            let phase = phase::phase("main", lasts, start.line);
             scenario.phases.push(phase);
         } else if self.lasts.is_some() {
-            let help = "leave `lasts` out: the phases say it";
-            complain(&start, "this test has phases and a length".to_owned(), help);
+            let help = "remove `duration`: the phases determine it";
+            report_error(&start, "a test cannot have both phases and a duration".to_owned(), help);
         }
-        // Without phases that end with something, as long as they say.
-        let lengths = scenario.at_most();
+        // Phases without a fixed duration count with their maximum.
+        let lengths = scenario.max_phase_durations();
         let end: Duration = lengths.iter().sum();
         for (origin, fault) in faults {
             if fault.0.at >= end || fault.end() > end {
-                let message = format!("{fault} is beyond the end of the story at {end:?}");
-                complain(origin, message, "shorten it, or let the story last longer");
+                let message = format!("{fault} extends beyond the end of the scenario at {end:?}");
+                report_error(origin, message, "shorten it, or make the scenario longer");
                 continue;
             }
-            if fault.0.lasts.is_some() && !fault.0.act.can_last() {
-                let message = format!("{fault}: this is over at once");
-                complain(origin, message, "leave `lasting` out");
+            if fault.0.duration.is_some() && !fault.0.action.can_be_undone() {
+                let message = format!("{fault}: this step does not accept a duration");
+                report_error(origin, message, "remove `lasting`");
                 continue;
             }
             let mut step = fault.0.clone();
@@ -123,44 +130,44 @@ impl Test {
         (scenario, problems)
     }
 
-    /// The services of the test, as a Compose file would be.
+    /// Returns the test's services as a Compose project.
     fn project(&self) -> ComposeProject {
         ComposeProject {
             name: "test".to_owned(),
             file: self.scenario.file.clone(),
             source: FileSource::default(),
             services: self.services.clone(),
-            idle: Vec::new(),
+            inactive: Vec::new(),
             networks: BTreeMap::new(),
             without_effect: Vec::new(),
             warnings: Vec::new(),
         }
     }
 
-    /// The workloads as programs that fill these slots.
-    pub(crate) fn workloads(&self, slots: &[WorkloadSlot]) -> Vec<squall_story::WorkloadClient> {
+    /// Returns the workloads as programs that store their results in `slots`.
+    pub(crate) fn workloads(&self, slots: &[WorkloadSlot]) -> Vec<squall_scenario::WorkloadClient> {
         let workloads = self.workloads.iter().zip(slots);
         workloads
-            .map(|((name, work), slot)| squall_story::WorkloadClient {
+            .map(|((name, work), slot)| squall_scenario::WorkloadClient {
                 name: name.clone(),
                 program: slot.program(work),
             })
             .collect()
     }
 
-    /// A program that plays nothing was meant for something else.
+    /// Reports programs that match no service or image, which usually indicates a typo.
     fn check_programs(&self, plan: &ScenarioPlan, problems: &mut Vec<Diagnostic>) {
         let outline = &plan.outline;
         let units = outline.units.iter();
         for (name, (origin, _)) in &self.programs {
             if !units.clone().any(|unit| unit.programs.contains(name)) {
                 let names = outline.unit_names();
-                let message = format!("nothing in the system is played by `{name}`");
+                let message = format!("the program `{name}` matches nothing in the system");
                 let help = format!(
                     "name a {} ({}), or an image of {}",
-                    outline.words.unit,
+                    outline.terms.unit,
                     names.join(", "),
-                    outline.words.manifests
+                    outline.terms.manifests
                 );
                 problems.push(Diagnostic::at(origin.clone(), message).help(help));
             }

@@ -1,7 +1,7 @@
-//! Seed after seed: each run in a process of its own, and what came of it judged.
+//! Runs a test for each seed, in a child process per run, and checks the results.
 //!
-//! A process of its own, because a library may count something in the process and send it, as tokio-postgres does
-//! with the names of its statements: a second run would not be the same as the first.
+//! Each run needs a new process because libraries may send process-wide counters, as tokio-postgres
+//! does in statement names. A second run in the same process would differ from the first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,42 +10,42 @@ use std::time::{Duration, Instant};
 use squall_explore::isolated::{self, ChildLimits, ChildOutcome};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::{Breach, Invariant, RunRecord, Summary, Verdict};
-use squall_stage::RunOptions;
-use squall_story::ScenarioPlan;
+use squall_record::{FailedCheck, Invariant, RunRecord, Summary, Verdict};
+use squall_runner::RunOptions;
+use squall_scenario::ScenarioPlan;
 
 use crate::failure::{Failed, Failure, Replay};
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
 use crate::{Fault, Test, seeds};
 
-/// Code that panics if something does not hold.
+/// A user check that panics on failure.
 pub(crate) type RunCheck = Box<dyn Fn(&Run) + Send + Sync>;
 
-/// Set, a test also prints what its services wrote.
+/// If this environment variable is set, a test also prints the logs of its services.
 const LOGS: &str = "SQUALL_LOGS";
 
-/// Longer than any run of a test; the engine finds what blocks it much sooner.
+/// Real-time limit for one run. The engine's watchdog detects a blocked run much sooner.
 const REAL_TIME_MAX: Duration = Duration::from_secs(1_200);
 
-/// For how long it is tried to leave faults out of a failure.
-const SMALLER_MAX: Duration = Duration::from_secs(30);
+/// Real-time limit for shrinking the faults of a failed run.
+const SHRINK_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// One run that is over, for [`Test::check`].
+/// A completed run, passed to [`Test::check`].
 pub struct Run {
-    /// Its seed.
+    /// The seed of the run.
     pub seed: u64,
-    /// All that is known about it.
+    /// The full record of the run: requests, events, logs and results.
     pub record: RunRecord,
     values: Vec<WorkloadValue>,
 }
 
 impl Run {
-    /// What a workload returned.
+    /// Returns the value that a workload returned.
     ///
     /// # Panics
     ///
-    /// If it is a workload of another test.
-    pub fn saw<T: 'static>(&self, workload: &Workload<T>) -> &T {
+    /// Panics if `workload` belongs to another test.
+    pub fn output<T: 'static>(&self, workload: &Workload<T>) -> &T {
         self.values
             .get(workload.0)
             .and_then(|value| value.downcast_ref())
@@ -54,43 +54,48 @@ impl Run {
 }
 
 impl Test {
-    /// Plays all seeds. At the first that fails it panics with the report of that run, and with those of its faults
-    /// that are enough for it to fail.
+    /// Runs the test for each seed.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the test is invalid, or at the first seed that fails. The message contains that
+    /// run's report and a reduced set of faults that still causes the failure.
     #[track_caller]
     pub fn run(&self) {
         match self.try_run() {
             Ok(_) => {}
-            Err(Failure::Seed(failed)) => panic!("{}", self.with_fewer_faults(failed)),
+            Err(Failure::Seed(failed)) => panic!("{}", self.shrink_faults(failed)),
             Err(failure) => panic!("{failure}"),
         }
     }
 
-    /// Plays all seeds up to the first that fails; the record of the last one if none does.
+    /// Runs the test for each seed, stopping at the first failure. Returns the record of the last
+    /// run.
     ///
     /// # Errors
     ///
-    /// [`Failure::Input`] when the test contradicts itself or its files; nothing has run then.
-    /// [`Failure::Simulator`] if the engine's self-test fails.
-    /// [`Failure::Seed`] with all about the first run that failed.
+    /// - [`Failure::Input`] if the test or its files are invalid. Nothing has run.
+    /// - [`Failure::Simulator`] if the engine's self-test fails.
+    /// - [`Failure::Seed`] with the details of the first failed run.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
         let plan = self.plan(&self.faults)?;
         let env = |key: &str| std::env::var(key).ok();
-        let seeds = seeds::chosen(self.seeds.clone(), env).map_err(Diagnostics::from)?;
+        let seeds = seeds::select(self.seeds.clone(), env).map_err(Diagnostics::from)?;
         let mut last = None;
         for seed in seeds {
-            let drawn = self.drawn(&plan, seed);
+            let drawn = self.generated_faults(&plan, seed);
             last = Some(if drawn.is_empty() {
-                self.play(&plan, &self.faults, seed)?
+                self.run_seed(&plan, &self.faults, seed)?
             } else {
                 let faults = [self.faults.clone(), drawn].concat();
-                self.play(&self.plan(&faults)?, &faults, seed)?
+                self.run_seed(&self.plan(&faults)?, &faults, seed)?
             });
         }
-        last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was played").into()))
+        last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was run").into()))
     }
 
-    /// Plays one seed in a child process.
-    fn play(
+    /// Runs one seed in a child process.
+    fn run_seed(
         &self,
         plan: &ScenarioPlan,
         faults: &[(Origin, Fault)],
@@ -98,10 +103,10 @@ impl Test {
     ) -> Result<RunRecord, Failure> {
         squall_engine::prepare()?;
         let limits = ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() };
-        let played = isolated::run_in_test(&limits, || self.play_here(plan, seed));
-        let cause = match played.map(ChildOutcome::value) {
-            Ok(Ok(played)) => played,
-            Ok(Err((what, said))) => Err(format!("{what}\n{said}").trim_end().to_owned()),
+        let result = isolated::run_in_test(&limits, || self.run_in_process(plan, seed));
+        let cause = match result.map(ChildOutcome::value) {
+            Ok(Ok(result)) => result,
+            Ok(Err((what, message))) => Err(format!("{what}\n{message}").trim_end().to_owned()),
             Err(error) => Err(chain(&error)),
         };
         if let Ok(record) = &cause
@@ -115,49 +120,51 @@ impl Test {
             Ok(record) if contradiction.is_none() => Ok(record),
             cause => Err(Failure::Seed(Box::new(Failed {
                 test: self.scenario.name.clone(),
-                about: self.scenario.about.clone(),
+                about: self.scenario.description.clone(),
                 seed,
                 cause,
                 declared: contradiction.filter(|_| self.scenario.verdict != Verdict::Passed),
                 faults: faults.iter().map(|(_, fault)| fault.clone()).collect(),
-                replay: Replay::here(Some(seed)),
+                replay: Replay::for_current_test(Some(seed)),
             }))),
         }
     }
 
-    /// How a run does not end as it should: by passing, unless a scenario file says otherwise of this seed.
+    /// Describes how a run's result differs from the expected one. A run must pass, unless the
+    /// scenario file expects something else for this seed.
     fn contradiction(&self, summary: &Summary) -> Option<String> {
         let is_declared = self.scenario.seed.is_none_or(|seed| seed == summary.seed);
         if is_declared {
-            self.scenario.contradiction(summary)
+            self.scenario.expected_mismatch(summary)
         } else {
             (summary.verdict != Verdict::Passed).then(String::new)
         }
     }
 
-    /// Plays one seed and judges it.
-    fn play_here(&self, plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, String> {
+    /// Runs one seed in the current process and evaluates the checks.
+    fn run_in_process(&self, plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, String> {
         let slots: Vec<WorkloadSlot> =
             self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
         let plan = ScenarioPlan { workloads: self.workloads(&slots), ..plan.clone() };
         let options = RunOptions { seed, trace: None };
-        let record = squall_simulated::run(&plan, squall_node::exec, &options, Arc::new(()));
+        let record =
+            squall_platform_simulated::run(&plan, squall_service::exec, &options, Arc::new(()));
         let record = record.map_err(|error| chain(&error))?;
         let values: Option<Vec<WorkloadValue>> = slots.iter().map(WorkloadSlot::take).collect();
         let mut run = Run { seed, record, values: values.unwrap_or_default() };
-        // Without all values the record says already which workload came to no end.
+        // If a value is missing, the record already reports which workload did not finish.
         if run.values.len() == slots.len() {
-            let judged: Vec<Invariant> =
-                self.checks.iter().map(|check| judge(check, &run)).collect();
+            let results: Vec<Invariant> =
+                self.checks.iter().map(|check| evaluate_check(check, &run)).collect();
             let summary = &mut run.record.summary;
-            summary.invariants.extend(judged);
-            summary.verdict = summary.judged();
+            summary.invariants.extend(results);
+            summary.verdict = summary.compute_verdict();
         }
         Ok(run.record)
     }
 
-    /// The same failure without the faults that it does not take.
-    fn with_fewer_faults(&self, failed: Box<Failed>) -> Box<Failed> {
+    /// Shrinks a failure by removing the faults that are not needed to reproduce it.
+    fn shrink_faults(&self, failed: Box<Failed>) -> Box<Failed> {
         let Some(breach) = breaches(&failed).into_iter().next() else {
             return failed;
         };
@@ -172,13 +179,13 @@ impl Test {
             };
             let faults: Vec<_> = faults.into_iter().map(located).collect();
             let plan = self.plan(&faults);
-            let played = plan.and_then(|plan| self.play(&plan, &faults, smallest.seed));
-            if let Err(Failure::Seed(failed)) = played
+            let result = plan.and_then(|plan| self.run_seed(&plan, &faults, smallest.seed));
+            if let Err(Failure::Seed(failed)) = result
                 && breaches(&failed).contains(&breach)
             {
                 smallest = failed;
             }
-            if began.elapsed() > SMALLER_MAX {
+            if began.elapsed() > SHRINK_TIME_MAX {
                 break;
             }
         }
@@ -186,18 +193,18 @@ impl Test {
     }
 }
 
-fn breaches(failed: &Failed) -> Vec<Breach> {
+fn breaches(failed: &Failed) -> Vec<FailedCheck> {
     let record = failed.cause.as_ref();
-    record.map_or(Vec::new(), |record| Breach::all_of(&record.summary))
+    record.map_or(Vec::new(), |record| FailedCheck::from_summary(&record.summary))
 }
 
-fn judge((name, check): &(String, RunCheck), run: &Run) -> Invariant {
-    let result = squall_engine::caught(|| check(run));
+fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {
+    let result = squall_engine::catch_panic(|| check(run));
     Invariant {
-        figures: BTreeMap::new(),
+        metrics: BTreeMap::new(),
         blames: Vec::new(),
         name: name.clone(),
-        holds: Some(result.is_ok()),
-        detail: result.map_or_else(|why| why, |()| "holds".to_owned()),
+        passed: Some(result.is_ok()),
+        detail: result.map_or_else(|why| why, |()| "passed".to_owned()),
     }
 }

@@ -1,20 +1,20 @@
-//! Which seeds are played: those of the test, unless the environment names others.
+//! Selects the seeds to run: those of the test, unless environment variables override them.
 
 use std::ops::{Range, RangeInclusive};
 
 use squall_host::Diagnostic;
 
-/// The seeds of a test that names none.
+/// The seeds of a test that does not set any.
 pub(crate) const DEFAULT: Range<u64> = 0..10;
 
-/// One seed, to replay what failed.
+/// Environment variable that selects one seed, to replay a failure.
 pub(crate) const ONE: &str = "SQUALL_SEED";
-/// A range of seeds, to look further.
+/// Environment variable that selects a range of seeds.
 pub(crate) const MANY: &str = "SQUALL_SEEDS";
 
-/// One seed, or a range of them.
+/// A single seed or a range of seeds.
 pub trait SeedSource {
-    /// As a range.
+    /// Returns the seeds as a range.
     fn range(self) -> Range<u64>;
 }
 
@@ -37,15 +37,15 @@ impl SeedSource for RangeInclusive<u64> {
     }
 }
 
-/// The seeds to play; `env` is the environment.
-pub(crate) fn chosen(
+/// Returns the seeds to run. `env` looks up an environment variable.
+pub(crate) fn select(
     of_test: Range<u64>,
     env: impl Fn(&str) -> Option<String>,
 ) -> Result<Range<u64>, Diagnostic> {
     if let Some(text) = env(ONE) {
         let seed: Option<u64> = text.trim().parse().ok();
         return seed.map(SeedSource::range).ok_or_else(|| {
-            Diagnostic::new(format!("{ONE}={text} is not a seed")).help(format!("write {ONE}=17"))
+            Diagnostic::new(format!("invalid seed in {ONE}={text}")).help(format!("write {ONE}=17"))
         });
     }
     let Some(text) = env(MANY) else {
@@ -59,8 +59,8 @@ pub(crate) fn chosen(
         }
     });
     range.filter(|range| !range.is_empty()).ok_or_else(|| {
-        Diagnostic::new(format!("{MANY}={text} is not a range of seeds"))
-            .help(format!("write {MANY}=0..1000; {ONE}=17 plays one"))
+        Diagnostic::new(format!("invalid seed range in {MANY}={text}"))
+            .help(format!("write {MANY}=0..1000; {ONE}=17 runs a single seed"))
     })
 }
 
@@ -71,26 +71,26 @@ mod tests {
     use super::*;
 
     fn with(key: &str, value: &str) -> Result<Range<u64>, Diagnostic> {
-        chosen(3..5, |asked| (asked == key).then(|| value.to_owned()))
+        select(3..5, |asked| (asked == key).then(|| value.to_owned()))
     }
 
     #[test]
-    fn the_environment_wins() {
+    fn environment_overrides_the_test_seeds() {
         assert_eq!(with("", "").unwrap(), 3..5);
         assert_eq!(with(ONE, "17").unwrap(), 17..18);
         assert_eq!(with(MANY, "0..1000").unwrap(), 0..1000);
         assert_eq!(with(MANY, " 1..=3 ").unwrap(), 1..4);
-        let both = chosen(3..5, |key| Some(if key == ONE { "2" } else { "0..9" }.to_owned()));
+        let both = select(3..5, |key| Some(if key == ONE { "2" } else { "0..9" }.to_owned()));
         assert_eq!(both.unwrap(), 2..3);
     }
 
     #[test]
-    fn what_is_no_seed_is_refused_with_what_to_write() {
+    fn invalid_seed_variable_is_rejected_with_help() {
         for (key, bad) in
             [(ONE, "x"), (ONE, "-1"), (ONE, ""), (MANY, "7"), (MANY, "5..5"), (MANY, "a..b")]
         {
             let error = with(key, bad).unwrap_err().to_string();
-            assert!(error.contains(&format!("{key}={bad} is not a")), "{error}");
+            assert!(error.contains(&format!(" in {key}={bad}")), "{error}");
             assert!(error.contains("help: write SQUALL_SEED"), "{error}");
         }
     }

@@ -1,34 +1,38 @@
-//! A service of a test's own: how many of it, and what its containers are given.
+//! Configures a test's services: replicas, environment, files and limits.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_cluster::compose::{
+use squall_compose::{
     ComposeMount, ComposeRestartPolicy, DependencyCondition, HealthcheckSetting, MountSource,
-    ServiceDependency, ServiceNetwork, WithOrigin,
+    ServiceDependency, ServiceNetwork,
 };
+use squall_container::WithOrigin;
 use squall_host::Origin;
 
-/// Docker's grace between SIGTERM and SIGKILL.
+/// Docker's default grace period between SIGTERM and SIGKILL.
 const STOP_GRACE: Duration = Duration::from_secs(10);
 
-/// A service in the making; its methods can be chained.
-pub struct Service<'a>(pub(crate) &'a mut squall_cluster::compose::ComposeService);
+/// A builder for a service, returned by [`Test::service`](crate::Test::service) and
+/// [`Test::image`](crate::Test::image).
+pub struct Service<'a>(pub(crate) &'a mut squall_compose::ComposeService);
 
 impl Service<'_> {
-    /// So many containers, each on a machine of its own: `NAME-1`, `NAME-2`… in faults.
+    /// Sets the number of containers, each on its own host. Faults can target them as `NAME-1`,
+    /// `NAME-2` and so on. Default: 1.
     pub fn replicas(self, replicas: u32) -> Self {
         self.0.replicas.value = replicas;
         self
     }
 
-    /// A variable of the environment; for [`crate::Test::image`].
+    /// Sets an environment variable, for a service added with [`crate::Test::image`].
     pub fn env(self, key: &str, value: &str) -> Self {
         self.0.environment.insert(key.to_owned(), value.to_owned());
         self
     }
 
-    /// A file in the containers, as `nginx.conf`; for [`crate::Test::image`].
+    /// Mounts a read-only file, such as `nginx.conf`, for a service added with
+    /// [`crate::Test::image`].
     pub fn file(self, path: &str, content: &str) -> Self {
         let mount = ComposeMount {
             source: MountSource::Content(content.to_owned()),
@@ -40,7 +44,7 @@ impl Service<'_> {
         self
     }
 
-    /// Starts after another service has been started.
+    /// Starts this service after `service` has started, like `depends_on` in Compose.
     pub fn after(self, service: &str) -> Self {
         let dependency = ServiceDependency {
             restart: false,
@@ -52,28 +56,28 @@ impl Service<'_> {
         self
     }
 
-    /// Is started again whenever it ends by itself, as `restart: always` says in a Compose file.
+    /// Restarts a container whenever its process exits, like `restart: always` in Compose.
     pub fn restart_always(self) -> Self {
         self.0.restart = ComposeRestartPolicy::Always;
         self
     }
 
-    /// Cores for each container.
+    /// Sets the CPU limit of each container, in cores. Default: no limit.
     pub fn cpus(self, cpus: f64) -> Self {
         self.0.cpu_limit = Some(cpus);
         self
     }
 }
 
-/// One container of a service on the one network that there is.
-pub(crate) fn service(name: &str, origin: Origin) -> squall_cluster::compose::ComposeService {
+/// Returns a service with one replica on the default network.
+pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeService {
     let located = |value| WithOrigin { value, origin: origin.clone() };
     let network = located(ServiceNetwork {
         network: "default".to_owned(),
         aliases: Vec::new(),
         address: None,
     });
-    squall_cluster::compose::ComposeService {
+    squall_compose::ComposeService {
         name: name.to_owned(),
         image: None,
         build: None,
@@ -97,7 +101,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_cluster::compose::Co
         stop_signal: None,
         extra_hosts: Vec::new(),
         exposed: Vec::new(),
-        is_attended: false,
+        is_interactive: false,
         cap_add: Vec::new(),
         cap_drop: Vec::new(),
         working_dir: None,

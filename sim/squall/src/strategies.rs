@@ -1,4 +1,4 @@
-//! Whatever breaks: fault schedules and load for tests that use proptest.
+//! proptest strategies for fault schedules and load.
 //!
 //! ```no_run
 //! use squall::strategies::{Budget, config, faults, for_all};
@@ -6,7 +6,7 @@
 //!
 //! let budget = Budget::new(["primary", "backup"], squall::secs(20));
 //! for_all(config(20, 1), faults(budget), |faults| {
-//!     let mut test = squall::Test::new("whatever breaks");
+//!     let mut test = squall::Test::new("random faults");
 //!     test.service("primary", run);
 //!     test.service("backup", run);
 //!     test.faults(faults).seeds(0..2);
@@ -14,9 +14,8 @@
 //! });
 //! ```
 //!
-//! A schedule on which the test fails is reduced to the smallest that still does, and told with its
-//! report, its faults as code, and its seed. The cases are the same in every run of the test
-//! ([`config`]), so the same command finds the same failure again.
+//! A failing schedule is shrunk, and printed with its report, its faults as code, and its seed. The
+//! cases are deterministic ([`config`]), so the same command finds the same failure again.
 
 use std::cell::RefCell;
 
@@ -28,52 +27,56 @@ pub use squall_explore::strategies::{Budget, FaultKind, config, load, pace};
 use crate::failure::Replay;
 use crate::{Diagnostic, Failure, Fault, Test};
 
-/// Fault schedules within a budget, for [`Test::faults`].
+/// Returns a proptest strategy that generates fault schedules within the limits of `budget`, for
+/// use with [`Test::faults`].
 pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<Fault>> + Clone {
     let steps = squall_explore::strategies::faults(budget);
     steps.prop_map(|steps| steps.into_iter().map(Fault::from).collect())
 }
 
-/// Runs the tests that are made of whatever a strategy draws, and panics with the smallest that
-/// fails.
+/// Builds and runs a test for each value that `strategy` generates.
+///
+/// # Panics
+///
+/// Panics with the report of the smallest failing case.
 #[track_caller]
-pub fn for_all<S: Strategy>(config: Config, drawn: S, test: impl Fn(S::Value) -> Test) {
+pub fn for_all<S: Strategy>(config: Config, strategy: S, test: impl Fn(S::Value) -> Test) {
     let cases = config.cases;
-    match try_for_all(config, drawn, test) {
+    match try_for_all(config, strategy, test) {
         Ok(()) => {}
         Err(Failure::Seed(failed)) => panic!(
-            "of {cases} cases one fails; this is the smallest like it\n\
-             (alone: its faults in a test of their own, with `seeds({})`)\n{failed}",
+            "one of {cases} cases failed; this is the shrunk case\n\
+             (to run it alone, copy its faults into a test with `seeds({})`)\n{failed}",
             failed.seed
         ),
         Err(failure) => panic!("{failure}"),
     }
 }
 
-/// As [`for_all`], without the panic.
+/// Like [`for_all`], but returns the failure instead of panicking.
 ///
 /// # Errors
 ///
-/// The failure of the smallest test that fails. Its replay draws all cases again, with all seeds:
-/// that finds it in the same way.
+/// Returns the failure of the smallest failing case. Its replay command reruns all cases and seeds,
+/// which finds the same failure.
 pub fn try_for_all<S: Strategy>(
     config: Config,
-    drawn: S,
+    strategy: S,
     test: impl Fn(S::Value) -> Test,
 ) -> Result<(), Failure> {
-    // proptest runs smaller and smaller cases; the last that failed is the smallest.
+    // proptest runs progressively smaller cases, so the last failure is the smallest.
     let smallest = RefCell::new(None);
-    let result = TestRunner::new(config).run(&drawn, |value| {
+    let result = TestRunner::new(config).run(&strategy, |value| {
         let Err(failure) = test(value).try_run() else {
             return Ok(());
         };
         smallest.replace(Some(failure));
-        Err(TestCaseError::fail("as told by its failure"))
+        Err(TestCaseError::fail("the test failed"))
     });
     match (result, smallest.into_inner()) {
         (Ok(()), _) => Ok(()),
         (Err(_), Some(Failure::Seed(mut failed))) => {
-            failed.replay = Replay::here(None);
+            failed.replay = Replay::for_current_test(None);
             Err(Failure::Seed(failed))
         }
         (Err(_), Some(failure)) => Err(failure),

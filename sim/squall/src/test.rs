@@ -1,7 +1,8 @@
-//! What a test says, as the typed values that files become: a scenario, services, programs.
+//! The test builder. It holds the same typed values that scenario and Compose files are parsed
+//! into.
 //!
-//! Mistakes are kept with the line of the test that made them and reported all at once, when the
-//! test is run. Deliberately absent: running (`run`).
+//! Errors are stored with the source line that caused them, and reported together when the test
+//! runs. Out of scope: running (`run`).
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -11,16 +12,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_check::Invariant;
-use squall_cluster::compose;
+use squall_check::{Invariant, InvariantRegistry};
+use squall_compose as compose;
+use squall_container::WithOrigin;
 use squall_host::launch::ProgramLoader;
-use squall_host::{Diagnostic, Diagnostics, Facts, Host, Launch, Loaded, Origin, Shutdown};
+use squall_host::{
+    Diagnostic, Diagnostics, Host, Origin, ProcessSpec, Program, ProgramInfo, Shutdown,
+};
 use squall_record::Verdict;
-use squall_story::Scenario;
-use squall_story::file::link::network;
-use squall_story::file::{
-    self, CpuSettings, Located, SystemBeginning, SystemManifests, SystemSpec, ToleranceSettings,
-    UP_WITHIN,
+use squall_scenario::Scenario;
+use squall_scenario::file::link::network;
+use squall_scenario::file::{
+    self, CpuSettings, DEFAULT_STARTUP_TIMEOUT, Located, StartMode, SystemManifests, SystemSpec,
+    ToleranceSettings,
 };
 
 use crate::client::{self, Client};
@@ -31,13 +35,15 @@ use crate::seeds::{self, SeedSource};
 use crate::service::{self, Service};
 use crate::workload::{AsyncWork, Workload};
 
-/// A test in the making. Its methods say one thing each and can be chained; [`Test::run`] runs it,
-/// any number of times.
+/// A builder for a simulation test. Its methods can be chained, and [`Test::run`] can be called any
+/// number of times.
 pub struct Test {
-    /// What is played, but for `faults` and the length of a story without phases.
+    /// The scenario built so far. It does not yet include `faults` or, for a test without phases,
+    /// the duration.
     pub(crate) scenario: Scenario,
-    /// Where the files are that the scenario names; `None` when the system is in `services`.
-    pub(crate) folder: Option<PathBuf>,
+    /// The base directory of the files that the scenario refers to, or `None` if the system is
+    /// defined by `services`.
+    pub(crate) directory: Option<PathBuf>,
     pub(crate) services: Vec<compose::ComposeService>,
     pub(crate) programs: BTreeMap<String, (Origin, ProgramLoader)>,
     pub(crate) faults: Vec<(Origin, Fault)>,
@@ -49,13 +55,13 @@ pub struct Test {
 }
 
 impl Test {
-    /// A test whose system is described here, by [`Test::service`] and [`Test::image`].
+    /// Creates a test whose system is defined in code, with [`Test::service`] and [`Test::image`].
     #[track_caller]
     pub fn new(name: &str) -> Self {
-        Self::of(Scenario {
+        Self::from_scenario(Scenario {
             file: here().file,
             name: name.to_owned(),
-            about: None,
+            description: None,
             system: SystemSpec {
                 manifests: SystemManifests::Compose(vec![located(String::new())]),
                 over: None,
@@ -63,16 +69,16 @@ impl Test {
                 profiles: Vec::new(),
                 programs: BTreeMap::new(),
                 images: Vec::new(),
-                begin: SystemBeginning::Cold,
-                up_within: UP_WITHIN,
-                without: Vec::new(),
+                start: StartMode::Cold,
+                startup_timeout: DEFAULT_STARTUP_TIMEOUT,
+                exclude: Vec::new(),
                 scale: BTreeMap::new(),
-                switches: None,
+                preemptions: None,
             },
             seed: None,
             verdict: Verdict::Passed,
-            fails: Vec::new(),
-            may_fail: None,
+            expected_failures: Vec::new(),
+            allow_failure: None,
             network: network(),
             links: Vec::new(),
             cpu: CpuSettings::default(),
@@ -84,8 +90,9 @@ impl Test {
         })
     }
 
-    /// A test of the system that a Compose file describes; `path` starts at the folder of the package,
-    /// where `cargo test` runs tests. [`Test::program`] says what plays the images of your own.
+    /// Creates a test of the system in a Compose file. `path` is relative to the package directory,
+    /// where `cargo test` runs tests. Use [`Test::program`] to provide programs for your own
+    /// images.
     #[track_caller]
     pub fn compose(path: impl AsRef<Path>) -> Self {
         let path = path.as_ref();
@@ -94,36 +101,40 @@ impl Test {
             let name = path.file_name().unwrap_or_default();
             let file = located(name.to_string_lossy().into_owned());
             test.scenario.system.manifests = SystemManifests::Compose(vec![file]);
-            test.folder = Some(folder(path));
+            test.directory = Some(directory(path));
         } else {
-            let message = format!("no Compose file `{}`", path.display());
-            let help = "the path starts at the folder of the package";
-            complain(&mut test.problems, &message, help);
+            let message = format!("cannot find the Compose file `{}`", path.display());
+            let help = "the path is relative to the package directory";
+            report_error(&mut test.problems, &message, help);
         }
         test
     }
 
-    /// A test that plays a scenario file as it stands, with the manifests that it names; `path` starts at
-    /// the folder of the package. What is said beside comes on top. Where the file has an `explore`, each
-    /// seed draws faults. The run must end as the file says: its `verdict`, its `fails`.
+    /// Creates a test from a scenario file and its manifests. `path` is relative to the package
+    /// directory.
+    ///
+    /// Further calls add to the file's contents. If the file has `explore`, each seed generates
+    /// faults. The result must match the file's `expected` verdict and failures.
     #[track_caller]
     pub fn from_file(path: impl AsRef<Path>) -> Self {
-        Self::opened(path.as_ref(), None)
+        Self::open(path.as_ref(), None)
     }
 
     /// Like [`Test::from_file`], with one of the file's `variants`.
     #[track_caller]
     pub fn from_variant(path: impl AsRef<Path>, variant: &str) -> Self {
-        Self::opened(path.as_ref(), Some(variant))
+        Self::open(path.as_ref(), Some(variant))
     }
 
     #[track_caller]
-    fn opened(path: &Path, variant: Option<&str>) -> Self {
-        match Scenario::open_as(path, variant, &|_| Ok(Vec::new())) {
+    fn open(path: &Path, variant: Option<&str>) -> Self {
+        let mut invariants = InvariantRegistry::default();
+        crate::invariant::register(&mut invariants);
+        match Scenario::open_as(path, variant, &invariants, &|_| Ok(Vec::new())) {
             Ok(scenario) => Self {
-                folder: Some(folder(path)),
+                directory: Some(directory(path)),
                 seeds: scenario.seed.map_or(seeds::DEFAULT, SeedSource::range),
-                ..Self::of(scenario)
+                ..Self::from_scenario(scenario)
             },
             Err(Diagnostics(problems)) => {
                 Self { problems, ..Self::new(&path.display().to_string()) }
@@ -131,10 +142,10 @@ impl Test {
         }
     }
 
-    fn of(scenario: Scenario) -> Self {
+    fn from_scenario(scenario: Scenario) -> Self {
         Self {
             scenario,
-            folder: None,
+            directory: None,
             services: Vec::new(),
             programs: BTreeMap::new(),
             faults: Vec::new(),
@@ -146,32 +157,33 @@ impl Test {
         }
     }
 
-    /// What a test is about, in a sentence or two for its report.
-    pub fn about(&mut self, about: &str) -> &mut Self {
-        self.scenario.about = Some(about.to_owned());
+    /// Sets a short description for the test's report.
+    pub fn description(&mut self, about: &str) -> &mut Self {
+        self.scenario.description = Some(about.to_owned());
         self
     }
 
-    /// A program that plays a service or an image of the Compose file, or that the scenario's
-    /// `programs:` names. `load` reads arguments, environment and files, as the service's own
-    /// `main` does; or it is a [`Guest`](crate::Guest), a real program of this machine.
+    /// Registers the program for a service or image of the Compose file, or for a name in the
+    /// scenario's `programs:`. `load` either reads arguments, environment and files as the
+    /// service's `main` does, or is a [`Guest`](crate::Guest): an unmodified program on the local
+    /// machine.
     #[track_caller]
     pub fn program(&mut self, name: &str, load: impl Into<ProgramLoader>) -> &mut Self {
         self.programs.insert(name.to_owned(), (here(), load.into()));
         self
     }
 
-    /// The real program in the place of a double, for a service or an image: what its container runs, as it is on
-    /// this machine.
+    /// Runs the real program instead of an emulator for a service or image. The container's command
+    /// must be installed on the local machine.
     #[track_caller]
     pub fn real(&mut self, name: &str) -> &mut Self {
-        let program = file::ScenarioProgram::named(here().line, squall_cluster::REAL);
+        let program = file::ScenarioProgram::named(here().line, squall_container::REAL);
         self.scenario.system.programs.insert(name.to_owned(), program);
         self
     }
 
-    /// A service, in as many containers as [`Service::replicas`] says. Its name resolves to all of
-    /// them; each is started with a machine of its own and ends by itself or when told to.
+    /// Adds a service whose containers each call `run` on their own host. Its name resolves to all
+    /// of its [`Service::replicas`]. `run` should return when shutdown is requested.
     #[track_caller]
     pub fn service<F, Fut, E>(&mut self, name: &str, run: F) -> Service<'_>
     where
@@ -179,33 +191,33 @@ impl Test {
         Fut: Future<Output = Result<(), E>> + Send + 'static,
         E: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
-        let program = Loaded::new(Facts::default(), run);
-        self.program(name, move |_: &Launch| Ok(program.clone()));
+        let program = Program::new(ProgramInfo::default(), run);
+        self.program(name, move |_: &ProcessSpec| Ok(program.clone()));
         self.add(service::service(name, here()))
     }
 
-    /// A service that one of Squall's own programs plays, by its image: `nginx`, `haproxy`,
+    /// Adds a service that runs Squall's emulator for `image`, such as `nginx`, `haproxy` or
     /// `postgres`.
     #[track_caller]
     pub fn image(&mut self, name: &str, image: &str) -> Service<'_> {
         let mut service = service::service(name, here());
-        service.image = Some(compose::WithOrigin { value: image.to_owned(), origin: here() });
+        service.image = Some(WithOrigin { value: image.to_owned(), origin: here() });
         self.add(service)
     }
 
     #[track_caller]
     fn add(&mut self, service: compose::ComposeService) -> Service<'_> {
         if self.services.iter().any(|other| other.name == service.name) {
-            let message = format!("a second service `{}`", service.name);
-            complain(&mut self.problems, &message, "give each a name of its own");
+            let message = format!("duplicate service `{}`", service.name);
+            report_error(&mut self.problems, &message, "give each service a unique name");
         }
         let index = self.services.len();
         self.services.push(service);
         Service(&mut self.services[index])
     }
 
-    /// Somebody outside who sends `GET`s to an `http://` address, ten in a second unless said
-    /// otherwise.
+    /// Adds a load client outside the system that sends requests to an `http://` URL. Default: 10
+    /// `GET` requests per second.
     #[track_caller]
     pub fn client(&mut self, name: &str, url: &str) -> Client<'_> {
         let index = self.scenario.clients.len();
@@ -214,7 +226,7 @@ impl Test {
         Client { client: &mut self.scenario.clients[index], problems: &mut self.problems }
     }
 
-    /// Clients as typed values, as `strategies::load` makes them.
+    /// Adds clients from typed values, such as those that `strategies::load` generates.
     pub fn clients(
         &mut self,
         clients: impl IntoIterator<Item = file::ScenarioClient>,
@@ -223,8 +235,9 @@ impl Test {
         self
     }
 
-    /// A client of your own: it starts with the story on a machine outside the system, and ends by
-    /// itself, at most ten minutes after the story. What it returns is there for [`Test::check`].
+    /// Adds a client written in Rust. It starts with the scenario on a host outside the system, and
+    /// must finish within ten minutes after the scenario ends. Its return value is available in
+    /// [`Test::check`].
     #[track_caller]
     pub fn workload<T, F, Fut>(&mut self, name: &str, work: F) -> Workload<T>
     where
@@ -238,14 +251,14 @@ impl Test {
         Workload(index, PhantomData)
     }
 
-    /// Something that breaks.
+    /// Adds a fault.
     #[track_caller]
     pub fn fault(&mut self, fault: impl Into<Fault>) -> &mut Self {
         self.faults.push((here(), fault.into()));
         self
     }
 
-    /// Several things that break, as `strategies::faults` draws them.
+    /// Adds several faults, such as those that `strategies::faults` generates.
     #[track_caller]
     pub fn faults<F: Into<Fault>>(&mut self, faults: impl IntoIterator<Item = F>) -> &mut Self {
         for fault in faults {
@@ -254,14 +267,13 @@ impl Test {
         self
     }
 
-    /// How long the story lasts, for a test without phases. Unless said: until ten seconds after
-    /// the last fault.
-    pub fn lasts(&mut self, lasts: Duration) -> &mut Self {
+    /// Sets the duration of a test without phases. Default: until 10s after the last fault ends.
+    pub fn duration(&mut self, lasts: Duration) -> &mut Self {
         self.lasts = Some(lasts);
         self
     }
 
-    /// The next part of the story, and what is expected of the requests that are sent in it.
+    /// Appends a phase and returns a builder for the expectations on its requests.
     #[track_caller]
     pub fn phase(&mut self, name: &str, lasts: Duration) -> Phase<'_> {
         let phases = &mut self.scenario.phases;
@@ -270,15 +282,15 @@ impl Test {
         Phase { phase: &mut phases[index], problems: &mut self.problems }
     }
 
-    /// What must hold over the whole run.
+    /// Adds an invariant that is checked over the whole run.
     pub fn invariant(&mut self, invariant: impl Into<Invariant>) -> &mut Self {
         self.scenario.invariants.push(invariant.into());
         self
     }
 
-    /// What must hold over the whole run, as code that panics if it does not: `assert!` and its
-    /// kin. It sees the record of the run and what workloads returned. It runs where the seed was
-    /// played, in a process of its own, so nothing that it changes is seen afterwards.
+    /// Adds a check that fails by panicking, for example with `assert!`. It receives the run record
+    /// and the workloads' return values. It runs in the seed's child process, so its side effects
+    /// on memory are not visible afterwards.
     pub fn check<F: Fn(&Run) + Send + Sync + 'static>(
         &mut self,
         what: &str,
@@ -288,47 +300,47 @@ impl Test {
         self
     }
 
-    /// The network when nothing is wrong with it.
+    /// Sets the baseline latency and jitter of all links.
     pub fn network(&mut self, latency: Duration, jitter: Duration) -> &mut Self {
         self.scenario.network.latency = latency;
         self.scenario.network.jitter = jitter;
         self
     }
 
-    /// Which seeds are played, one after the other until one fails; 0 to 9, or the `seed` of a scenario
-    /// file, unless said otherwise.
-    /// In the environment, `SQUALL_SEED=17` and `SQUALL_SEEDS=0..1000` win over it.
+    /// Sets the seeds, which run in order until one fails. Default: the `seed` of the scenario
+    /// file, or else 0 to 9. The environment variables `SQUALL_SEED=17` and `SQUALL_SEEDS=0..1000`
+    /// override this.
     #[track_caller]
     pub fn seeds(&mut self, seeds: impl SeedSource) -> &mut Self {
         self.seeds = seeds.range();
         if self.seeds.is_empty() {
-            let message = "no seed in this range";
-            complain(&mut self.problems, message, "write for example `0..50`");
+            let message = "the seed range is empty";
+            report_error(&mut self.problems, message, "write for example `0..50`");
         }
         self
     }
 }
 
-fn folder(file: &Path) -> PathBuf {
+fn directory(file: &Path) -> PathBuf {
     file.parent().unwrap_or(Path::new("")).to_owned()
 }
 
-/// The line of the test that says something.
+/// Returns the caller's source location.
 #[track_caller]
 pub(crate) fn here() -> Origin {
     let place = Location::caller();
     Origin::new(place.file(), place.line())
 }
 
-/// What a test says, with the line where it does.
+/// Attaches the caller's line number to a value.
 #[track_caller]
 pub(crate) fn located<T>(value: T) -> Located<T> {
     let line = here().line;
     Located { line, value }
 }
 
-/// Keeps what is wrong, with the line of the test that says it.
+/// Records an error at the caller's source location.
 #[track_caller]
-pub(crate) fn complain(problems: &mut Vec<Diagnostic>, message: &str, help: &str) {
+pub(crate) fn report_error(problems: &mut Vec<Diagnostic>, message: &str, help: &str) {
     problems.push(Diagnostic::at(here(), message).help(help));
 }

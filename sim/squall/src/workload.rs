@@ -1,8 +1,7 @@
-//! Clients in Rust, and what they saw.
+//! Clients written in Rust, and their return values.
 //!
-//! The simulation runs a workload as a process on a machine; what it returns leaves the simulation
-//! through a slot that belongs to one run alone. Deliberately absent: a value from a run in which
-//! the workload came to no end.
+//! The simulation runs a workload as a process on its own host. Its return value is passed out
+//! through a slot that belongs to one run. A workload that does not finish has no value.
 
 use std::any::Any;
 use std::convert::Infallible;
@@ -10,9 +9,10 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use squall_host::{Facts, Host, Loaded, Mutex, Shutdown};
+use squall_host::{Host, Mutex, Program, ProgramInfo, Shutdown};
 
-/// A workload of a test, by which [`crate::Run::saw`] finds what it returned.
+/// A handle to a test's workload. Pass it to [`crate::Run::output`] to get the workload's return
+/// value.
 pub struct Workload<T>(pub(crate) usize, pub(crate) PhantomData<fn() -> T>);
 
 impl<T> Clone for Workload<T> {
@@ -23,10 +23,10 @@ impl<T> Clone for Workload<T> {
 
 impl<T> Copy for Workload<T> {}
 
-/// What a workload returned, of a type that only the test knows.
+/// The type-erased return value of a workload.
 pub(crate) type WorkloadValue = Box<dyn Any + Send>;
 
-/// A user's async function.
+/// A type-erased async workload function.
 pub(crate) trait AsyncWork: Send + Sync {
     fn work(&self, host: Host) -> BoxFuture<'static, WorkloadValue>;
 }
@@ -43,15 +43,15 @@ where
     }
 }
 
-/// Where a workload leaves what it returns.
+/// Storage for the return value of a workload.
 #[derive(Clone, Default)]
 pub(crate) struct WorkloadSlot(Arc<Mutex<Option<WorkloadValue>>>);
 
 impl WorkloadSlot {
-    /// The workload as a program that fills this slot.
-    pub(crate) fn program(&self, work: &Arc<dyn AsyncWork>) -> Loaded {
+    /// Returns a program that runs `work` and stores its result in this slot.
+    pub(crate) fn program(&self, work: &Arc<dyn AsyncWork>) -> Program {
         let (slot, work) = (self.clone(), work.clone());
-        Loaded::new(Facts::default(), move |host: Host, _: Shutdown| {
+        Program::new(ProgramInfo::default(), move |host: Host, _: Shutdown| {
             let (slot, work) = (slot.clone(), work.work(host));
             async move {
                 let value = work.await;

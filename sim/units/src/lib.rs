@@ -1,10 +1,10 @@
-//! Quantities as a scenario writes them: `1m30s`, `25%`, `50/s`, and comparisons with them.
+//! Parses the quantities in scenario files (`1m30s`, `25%`, `50/s`) and comparisons with them.
 //!
-//! Every quantity is written with its unit, so that a file never leaves one to be guessed.
-//! Errors are sentences for the user; the caller knows the line.
+//! Every quantity requires a unit. Errors are user-facing messages; the caller adds the line
+//! number.
 //!
-//! [`Time`], [`Share`] and their like are for the types of a format: they are read from a file, written to it and
-//! stand in its schema. [`mod@text`] writes quantities as people do.
+//! [`Time`], [`Share`] and the other wrappers implement serde and JSON schema support. [`mod@text`]
+//! formats quantities.
 
 mod scalars;
 pub mod text;
@@ -14,9 +14,9 @@ use std::ops::{Bound, RangeBounds};
 use std::time::Duration;
 
 pub use scalars::{Bandwidth, Bytes, CountIs, Drift, Every, Offset, Share, ShareIs, Time, TimeIs};
-pub use squall_yaml::ValueMistake as BadQuantity;
+pub use squall_yaml::InvalidValue as BadQuantity;
 
-/// The units of time, the long ones first so that `ms` is not taken for `m`.
+/// Time units in nanoseconds. Longer names come first so that `ms` does not match as `m`.
 const UNITS_NS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
@@ -28,10 +28,10 @@ const UNITS_NS: [(&str, f64); 8] = [
     ("h", 3600e9),
 ];
 
-/// The longest time that a scenario may speak of: 1000 days.
+/// Maximum duration in a scenario: 1000 days.
 const DURATION_NS_MAX: f64 = 1000.0 * 24.0 * 3600e9;
 
-/// Reads a duration such as `200us`, `1.5s`, `1m30s`; `0` needs no unit.
+/// Parses a duration such as `200us`, `1.5s` or `1m30s`. `0` needs no unit.
 pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
     const HELP: &str = "write a number with its unit, as in 200us, 500ms, 1.5s, 2m or 1m30s";
     let text = text.trim();
@@ -49,7 +49,7 @@ pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
             bad(&if is_first {
                 "a number is missing".to_owned()
             } else {
-                format!("`{rest}` is too much")
+                format!("unexpected trailing `{rest}`")
             })
         };
         let (number, after) = leading_number(rest).ok_or_else(wrong)?;
@@ -61,11 +61,11 @@ pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
     if total_ns > DURATION_NS_MAX {
         return Err(bad("it is longer than 1000 days"));
     }
-    // Within the bound above this is exact to the nanosecond, and never negative.
+    // The value is non-negative and bounded above, so the cast is safe.
     Ok(Duration::from_nanos(total_ns.round() as u64))
 }
 
-/// Reads a share such as `25%` or `12.5%` as a fraction from 0 to 1.
+/// Parses a percentage such as `25%` or `12.5%` as a fraction from 0 to 1.
 pub fn percent(text: &str) -> Result<f64, BadQuantity> {
     const HELP: &str = "write a percentage from 0% to 100%, as in 25%";
     let text = text.trim();
@@ -74,12 +74,12 @@ pub fn percent(text: &str) -> Result<f64, BadQuantity> {
     let number = number.ok_or_else(|| bad("the % is missing"))?;
     match leading_number(number.trim_end()) {
         Some((number, "")) if number <= 100.0 => Ok(number / 100.0),
-        Some((_, "")) => Err(bad("it is more than all")),
-        _ => Err(bad("what stands before the % is not a number")),
+        Some((_, "")) => Err(bad("it exceeds 100%")),
+        _ => Err(bad("expected a number before the %")),
     }
 }
 
-/// Reads a duration that may be below zero, such as `-5m`: whether it is, and how long.
+/// Parses a signed duration such as `-5m`. Returns whether it is negative, and its magnitude.
 pub fn signed_duration(text: &str) -> Result<(bool, Duration), BadQuantity> {
     let text = text.trim();
     match text.strip_prefix('-') {
@@ -88,9 +88,9 @@ pub fn signed_duration(text: &str) -> Result<(bool, Duration), BadQuantity> {
     }
 }
 
-/// Reads how far a clock's oscillator is off: `100ppm`, `-20.5ppm`.
+/// Parses a clock drift such as `100ppm` or `-20.5ppm`.
 pub fn drift_ppm(text: &str) -> Result<f64, BadQuantity> {
-    const HELP: &str = "write millionths, as in 100ppm or -50ppm; at most 100000ppm, a tenth";
+    const HELP: &str = "write parts per million, as in 100ppm or -50ppm; at most 100000ppm";
     const MAX: f64 = 100_000.0;
     let text = text.trim();
     let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a drift: {why}"), HELP);
@@ -102,12 +102,12 @@ pub fn drift_ppm(text: &str) -> Result<f64, BadQuantity> {
     };
     match leading_number(number.trim_end()) {
         Some((number, "")) if number <= MAX => Ok(sign * number),
-        Some((_, "")) => Err(bad("it is too much")),
-        _ => Err(bad("what stands before ppm is not a number")),
+        Some((_, "")) => Err(bad("it is too large")),
+        _ => Err(bad("expected a number before ppm")),
     }
 }
 
-/// Reads a number of bytes: `1500`, `64kB`, `1MB`, `1MiB`.
+/// Parses a size in bytes, such as `1500B`, `64kB`, `1MB` or `1MiB`.
 pub fn bytes(text: &str) -> Result<u64, BadQuantity> {
     const HELP: &str = "write a number with its unit, as in 1500B, 64kB, 1MB or 1MiB";
     amount(text, &SIZES, 1e15, "size", HELP)
@@ -116,7 +116,7 @@ pub fn bytes(text: &str) -> Result<u64, BadQuantity> {
 pub const SIZES: [(&str, f64); 6] =
     [("KiB", 1024.0), ("MiB", 1_048_576.0), ("kB", 1e3), ("MB", 1e6), ("GB", 1e9), ("B", 1.0)];
 
-/// Units of what passes in a second, in bytes.
+/// Bandwidth units, in bytes per second.
 pub const BANDWIDTHS: [(&str, f64); 7] = [
     ("kbit", 125.0),
     ("mbit", 125e3),
@@ -127,15 +127,15 @@ pub const BANDWIDTHS: [(&str, f64); 7] = [
     ("B/s", 1.0),
 ];
 
-/// Reads what passes over time in tc(8)'s words for bits (`10mbit`, decimal), as bytes a second.
-/// Its `mbps`, which is megabytes, is refused: nobody reads it so.
+/// Parses a bandwidth such as `10mbit` (decimal, as in tc(8)) into bytes per second. Rejects tc's
+/// `mbps`, which means megabytes per second but is usually misread as megabits.
 pub fn bandwidth(text: &str) -> Result<u64, BadQuantity> {
-    const HELP: &str = "write bits or bytes a second, as in 10mbit, 512kbit, 1gbit or 2MB/s";
+    const HELP: &str = "write bits or bytes per second, as in 10mbit, 512kbit, 1gbit or 2MB/s";
     let bytes = amount(text, &BANDWIDTHS, 1e12, "bandwidth", HELP)?;
     match bytes {
         0 => Err(BadQuantity::new(
-            format!("`{}` lets nothing pass", text.trim()),
-            "write `partition` for that",
+            format!("`{}` is a bandwidth of zero", text.trim()),
+            "use `partition` to drop all packets",
         )),
         bytes => Ok(bytes),
     }
@@ -155,29 +155,29 @@ fn amount(
     let (_, factor) = unit.ok_or_else(|| bad("the unit is missing or unknown"))?;
     let bytes = number * factor;
     if bytes <= max {
-        // Below the bound a float counts bytes exactly.
+        // Below `max`, an `f64` represents every whole number of bytes exactly.
         Ok(bytes.round() as u64)
     } else {
-        Err(bad("it is too much"))
+        Err(bad("it is too large"))
     }
 }
 
-/// The fastest pace of a client: a million requests a second.
+/// Minimum interval between a client's requests: a million requests per second.
 const PERIOD_MIN: Duration = Duration::from_micros(1);
 
-/// Reads a rate such as `50/s`, `600/m` or `0.5/s` as the time from one request to the next.
+/// Parses a rate such as `50/s`, `600/m` or `0.5/s` as the interval between requests.
 pub fn rate(text: &str) -> Result<Duration, BadQuantity> {
-    const HELP: &str = "write how many in which time, as in 50/s or 600/m";
+    const HELP: &str = "write requests per unit of time, as in 50/s or 600/m";
     let text = text.trim();
     let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a rate: {why}"), HELP);
     let (count, unit) = text.split_once('/').ok_or_else(|| bad("the / is missing"))?;
     let unit = UNITS_NS.iter().find(|(name, _)| *name == unit.trim());
-    let (_, unit_ns) = unit.ok_or_else(|| bad("what stands after the / is not a unit of time"))?;
+    let (_, unit_ns) = unit.ok_or_else(|| bad("expected a time unit after the /"))?;
     match leading_number(count.trim_end()) {
         Some((count, "")) if count > 0.0 => {
             let period_ns = (unit_ns / count).round();
             if period_ns < PERIOD_MIN.as_nanos() as f64 {
-                return Err(bad("it is more than a million requests a second"));
+                return Err(bad("it is more than a million requests per second"));
             }
             if period_ns > DURATION_NS_MAX {
                 return Err(bad("it is less than one request in 1000 days"));
@@ -185,13 +185,13 @@ pub fn rate(text: &str) -> Result<Duration, BadQuantity> {
             Ok(Duration::from_nanos(period_ns as u64))
         }
         Some((_, "")) => {
-            Err(BadQuantity::new(format!("`{text}` sends nothing"), "write `off` for no load"))
+            Err(BadQuantity::new(format!("`{text}` is a rate of zero"), "write `off` for no load"))
         }
-        _ => Err(bad("what stands before the / is not a number")),
+        _ => Err(bad("expected a number before the /")),
     }
 }
 
-/// A number without a sign at the start of a text, and what follows it.
+/// Splits `text` into a leading unsigned number and the remainder.
 fn leading_number(text: &str) -> Option<(f64, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, rest) = text.split_at(end);
@@ -203,9 +203,9 @@ fn leading_number(text: &str) -> Option<(f64, &str)> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuantityKind {
-    /// Fractions, written as percentages.
+    /// A fraction, written as a percentage.
     Share,
-    /// Times, compared in nanoseconds.
+    /// A duration, compared in nanoseconds.
     Time,
     Count,
 }
@@ -225,7 +225,7 @@ impl QuantityKind {
     }
 }
 
-/// A condition on a quantity: `100%`, `>= 99%`, `< 1s`, `40%..60%` (both ends belong to it).
+/// A condition on a quantity: `100%`, `>= 99%`, `< 1s`, or an inclusive range such as `40%..60%`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Comparison {
     range: (Bound<f64>, Bound<f64>),
@@ -233,15 +233,15 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Reads a condition on quantities of one kind. A bare quantity means "exactly",
-    /// and a bare time is a mistake.
+    /// Parses a condition on a quantity of the given kind. A bare value means equality, which is an
+    /// error for durations.
     pub fn read(text: &str, kind: QuantityKind) -> Result<Self, BadQuantity> {
         use Bound::{Excluded, Included, Unbounded};
         let text = text.trim();
         let range = if let Some((low, high)) = text.split_once("..") {
             let (low, high) = (kind.read(low)?, kind.read(high)?);
             if low > high {
-                let message = format!("`{text}` is empty: it ends before it begins");
+                let message = format!("invalid range `{text}`: the range is empty");
                 return Err(BadQuantity::new(message, "write the smaller one first"));
             }
             (Included(low), Included(high))
@@ -256,7 +256,8 @@ impl Comparison {
         } else {
             let value = kind.read(text.strip_prefix('=').unwrap_or(text))?;
             if text == text.trim_start_matches('=') && matches!(kind, QuantityKind::Time) {
-                let message = format!("`{text}` would mean exactly that, which no time is");
+                let message =
+                    format!("`{text}` would require an exact duration; use a bound or a range");
                 return Err(BadQuantity::new(message, format!("write `<= {text}`")));
             }
             (Included(value), Included(value))
@@ -265,7 +266,8 @@ impl Comparison {
         Ok(Self { range, text })
     }
 
-    /// The least and the most whole number that meet it; nothing does when the first is the greater.
+    /// Returns the smallest and largest integers that meet the condition. If none does, the first
+    /// is greater than the second.
     pub fn whole_numbers(&self) -> (usize, usize) {
         let least = match self.range.0 {
             Bound::Unbounded => 0.0,
@@ -277,11 +279,11 @@ impl Comparison {
             Bound::Included(value) => value.floor(),
             Bound::Excluded(value) => value.ceil() - 1.0,
         };
-        // Below zero there is none; casts of floats stop at the ends of the type.
+        // A negative upper bound admits no value. Float-to-integer casts saturate.
         if most < 0.0 { (1, 0) } else { (least as usize, most as usize) }
     }
 
-    /// Whether a value of the kind that it was read for meets it.
+    /// Returns true if `value` meets the condition.
     pub fn holds(&self, value: f64) -> bool {
         self.range.contains(&value)
     }
@@ -300,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_with_their_units() {
+    fn durations_parse_with_units() {
         for (text, nanos) in [
             ("0", 0),
             ("0s", 0),
@@ -323,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn percentages_have_their_sign() {
+    fn percentages_require_a_percent_sign() {
         assert_eq!(percent("25%").unwrap(), 0.25);
         assert_eq!(percent("100 %").unwrap(), 1.0);
         assert_eq!(percent("12.5%").unwrap(), 0.125);
@@ -333,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_become_periods() {
+    fn rates_parse_as_request_intervals() {
         assert_eq!(rate("50/s").unwrap(), Duration::from_millis(20));
         assert_eq!(rate("600/m").unwrap(), Duration::from_millis(100));
         assert_eq!(rate("0.5 / s").unwrap(), Duration::from_secs(2));
@@ -344,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn sizes_bandwidths_and_drifts_have_their_units() {
+    fn sizes_bandwidths_and_drifts_require_units() {
         assert_eq!(bytes("64kB").unwrap(), 64_000);
         assert_eq!(bytes("1.5 MiB").unwrap(), 1_572_864);
         assert_eq!(bandwidth("10mbit").unwrap(), 1_250_000);
@@ -363,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn comparisons_know_which_ends_belong_to_them() {
+    fn comparisons_respect_inclusive_and_exclusive_bounds() {
         let share = |text| Comparison::read(text, QuantityKind::Share).unwrap();
         assert!(share("100%").holds(1.0) && !share("100%").holds(0.999));
         assert!(share(">= 99%").holds(0.99) && !share("> 99%").holds(0.99));
@@ -387,7 +389,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_panics(text in "\\PC*") {
+        fn parsers_do_not_panic_on_arbitrary_text(text in "\\PC*") {
             let _ = (duration(&text), percent(&text), rate(&text));
             let _ = (signed_duration(&text), drift_ppm(&text), bytes(&text), bandwidth(&text));
             for kind in [QuantityKind::Share, QuantityKind::Time, QuantityKind::Count] {
@@ -396,7 +398,7 @@ mod tests {
         }
 
         #[test]
-        fn a_duration_that_is_written_reads_the_same(nanos in 0_u64..1_000_000_000_000_000) {
+        fn durations_parse_exactly_to_the_nanosecond(nanos in 0_u64..1_000_000_000_000_000) {
             let expected = Duration::from_nanos(nanos);
             prop_assert_eq!(duration(&format!("{nanos}ns")).unwrap(), expected);
             let split = format!("{}s{}ns", nanos / 1_000_000_000, nanos % 1_000_000_000);
@@ -404,13 +406,13 @@ mod tests {
         }
 
         #[test]
-        fn a_percentage_lies_between_nothing_and_all(tenths in 0_u32..=1000) {
+        fn percentage_parses_to_its_fraction(tenths in 0_u32..=1000) {
             let fraction = percent(&format!("{}.{}%", tenths / 10, tenths % 10)).unwrap();
             prop_assert!((fraction - f64::from(tenths) / 1000.0).abs() < 1e-9);
         }
 
         #[test]
-        fn a_rate_is_the_inverse_of_its_period(per_s in 1_u32..1_000_000) {
+        fn request_rate_is_inverse_of_request_interval(per_s in 1_u32..1_000_000) {
             let period = rate(&format!("{per_s}/s")).unwrap();
             prop_assert!((period.as_secs_f64() * f64::from(per_s) - 1.0).abs() < 1e-3);
         }

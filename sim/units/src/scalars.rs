@@ -1,14 +1,15 @@
-//! Types for the fields of a format.
+//! Quantity wrappers for use as fields in file formats.
 
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use squall_yaml::{ValueMistake, scalar};
+use squall_yaml::{InvalidValue, scalar};
 
 use crate::{BANDWIDTHS, Comparison, QuantityKind, SIZES, text};
 
-/// Declares quantities: what each is to a program, how it is read and written, and what it is called with examples.
+/// Declares quantity wrappers, each with its inner type, parser, formatter, description and
+/// examples.
 macro_rules! quantities {
     (derive $derives:tt; $(
         $(#[$doc:meta])*
@@ -21,9 +22,9 @@ macro_rules! quantities {
         scalar!($name, $what, [$($example),+]);
 
         impl FromStr for $name {
-            type Err = ValueMistake;
+            type Err = InvalidValue;
 
-            fn from_str(text: &str) -> Result<Self, ValueMistake> {
+            fn from_str(text: &str) -> Result<Self, InvalidValue> {
                 $read(text).map(Self)
             }
         }
@@ -52,31 +53,31 @@ macro_rules! quantities {
 quantities! {
     derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd);
 
-    /// A time: `200us`, `1.5s`, `1m30s`.
+    /// A duration: `200us`, `1.5s`, `1m30s`.
     Time(Duration) = crate::duration, |time| text::duration(*time),
         "a time", ["20s", "1m30s"];
 
-    /// A fraction from 0 to 1: `25%`.
+    /// A percentage such as `25%`, stored as a fraction from 0 to 1.
     Share(f64) = crate::percent, |share| text::percent(*share),
         "a percentage", ["25%", "12.5%"];
 
-    /// A size: `1500B`, `64kB`, `1MiB`.
+    /// A size in bytes: `1500B`, `64kB`, `1MiB`.
     Bytes(u64) = crate::bytes, |bytes| text::amount(*bytes, &SIZES),
         "a size", ["64kB", "1MiB"];
 
-    /// Bytes a second: `10mbit`, `2MB/s`.
+    /// A bandwidth such as `10mbit` or `2MB/s`, stored in bytes per second.
     Bandwidth(u64) = crate::bandwidth, |bytes| text::amount(*bytes, &BANDWIDTHS),
         "a bandwidth", ["10mbit", "2MB/s"];
 
-    /// The time from one request to the next: `50/s`, `600/m`.
+    /// A request rate such as `50/s` or `600/m`, stored as the interval between requests.
     Every(Duration) = crate::rate, |period| text::rate(*period),
         "a rate", ["50/s", "600/m"];
 
-    /// Nanoseconds, also below zero: `-5m`.
+    /// A signed duration such as `-5m`, stored in nanoseconds.
     Offset(i64) = offset_ns, |ns| text::signed(*ns),
-        "how far off a clock is", ["-5m", "200ms"];
+        "a clock offset", ["-5m", "200ms"];
 
-    /// Millionths: `100ppm`.
+    /// A clock drift in parts per million: `100ppm`.
     Drift(f64) = crate::drift_ppm, |ppm| format!("{ppm}ppm"),
         "a drift", ["100ppm", "-50ppm"];
 }
@@ -84,25 +85,25 @@ quantities! {
 quantities! {
     derive(Clone, Debug, PartialEq);
 
-    /// A condition on a share: `>= 99%`.
+    /// A condition on a percentage: `>= 99%`.
     ShareIs(Comparison) = condition(QuantityKind::Share), |is| is.to_string(),
         "a comparison with a percentage", ["100%", "> 99%", "40%..60%"];
 
-    /// A condition on a time: `< 1s`.
+    /// A condition on a duration: `< 1s`.
     TimeIs(Comparison) = condition(QuantityKind::Time), |is| is.to_string(),
         "a comparison with a time", ["< 1s", "1s..2s"];
 
-    /// A condition on a number: `>= 100`.
+    /// A condition on a count: `>= 100`.
     CountIs(Comparison) = condition(QuantityKind::Count), |is| is.to_string(),
         "a comparison with a number", ["0", ">= 100", "5..9"];
 }
 
-fn offset_ns(text: &str) -> Result<i64, ValueMistake> {
+fn offset_ns(text: &str) -> Result<i64, InvalidValue> {
     let (is_negative, time) = crate::signed_duration(text)?;
     let ns = i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
     Ok(if is_negative { -ns } else { ns })
 }
 
-fn condition(kind: QuantityKind) -> impl Fn(&str) -> Result<Comparison, ValueMistake> {
+fn condition(kind: QuantityKind) -> impl Fn(&str) -> Result<Comparison, InvalidValue> {
     move |text| Comparison::read(text, kind)
 }

@@ -1,8 +1,8 @@
-//! The shortest text that reads as the same quantity.
+//! Formats quantities as the shortest text that parses back to the same value.
 
 use std::time::Duration;
 
-/// `90s`, `2m`, `1.5s`, `200us`.
+/// Formats a duration: `90s`, `2m`, `1.5s`, `200us`.
 pub fn duration(time: Duration) -> String {
     const UNITS_NS: [(&str, u128); 6] = [
         ("h", 3_600_000_000_000),
@@ -16,13 +16,13 @@ pub fn duration(time: Duration) -> String {
     if ns == 0 {
         return "0".to_owned();
     }
-    // Up to two minutes, seconds are what people think in.
+    // Use minutes and hours only from two units up: `90s` is easier to read than `1.5m`.
     let fewest = |unit: u128| if unit > 1_000_000_000 { 2 * unit } else { unit };
     for (unit, unit_ns) in UNITS_NS {
         if ns >= fewest(unit_ns) && ns.is_multiple_of(unit_ns) && ns < 100_000 * unit_ns {
             return format!("{}{unit}", ns / unit_ns);
         }
-        // With decimals where that is short.
+        // Use decimals if the result is short.
         if unit_ns <= 1_000_000_000 && unit_ns > 1 && ns >= unit_ns && ns < 100 * unit_ns {
             let thousandth = unit_ns / 1000;
             if ns.is_multiple_of(thousandth) {
@@ -41,13 +41,13 @@ pub fn duration(time: Duration) -> String {
     text
 }
 
-/// The same, below zero as well: `-5m`.
+/// Formats a signed duration given in nanoseconds: `-5m`.
 pub fn signed(ns: i64) -> String {
     let sign = if ns < 0 { "-" } else { "" };
     format!("{sign}{}", duration(Duration::from_nanos(ns.unsigned_abs())))
 }
 
-/// A number of bytes in the largest unit that divides it: `10mbit`, `64KiB`.
+/// Formats a byte count in the largest unit that divides it: `10mbit`, `64KiB`.
 pub fn amount(bytes: u64, units: &[(&str, f64)]) -> String {
     let whole = |factor: f64| {
         let factor = factor as u64;
@@ -61,18 +61,18 @@ pub fn amount(bytes: u64, units: &[(&str, f64)]) -> String {
     )
 }
 
-/// `25%`, `12.5%`.
+/// Formats a fraction as a percentage: `25%`, `12.5%`.
 pub fn percent(fraction: f64) -> String {
     let value = 100.0 * fraction;
     let reads = |text: &String| crate::percent(text) == Ok(fraction);
     let rounded = (0..=17).map(|decimals| format!("{value:.decimals$}%"));
-    // Where multiplying rounded, a neighbour is the one.
+    // If multiplying by 100 rounded, an adjacent float parses back exactly.
     let near = [value, value.next_up(), value.next_down()].map(|value| format!("{value}%"));
     let found = rounded.chain(near).find(reads);
     found.unwrap_or_else(|| format!("{value}%"))
 }
 
-/// A rate by the time from one request to the next: `50/s`, `90/m`.
+/// Formats the interval between requests as a rate: `50/s`, `90/m`.
 pub fn rate(period: Duration) -> String {
     const UNITS: [(&str, f64); 3] = [("s", 1e9), ("m", 60e9), ("h", 3600e9)];
     let count = |unit_ns: f64| unit_ns / period.as_nanos() as f64;
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantities_are_written_as_people_write_them() {
+    fn quantities_format_in_conventional_units() {
         for (ns, wanted) in [
             (0, "0"),
             (200_000, "200us"),
@@ -116,19 +116,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_duration_reads_as_it_was(ns in 0_u64..9_000_000_000_000_000) {
+        fn duration_round_trips(ns in 0_u64..9_000_000_000_000_000) {
             let time = Duration::from_nanos(ns);
             prop_assert_eq!(crate::duration(&duration(time)), Ok(time));
         }
 
         #[test]
-        fn a_percentage_reads_as_it_was(number in 0_u32..=1_000_000) {
+        fn percentage_round_trips(number in 0_u32..=1_000_000) {
             let fraction = crate::percent(&format!("{}%", f64::from(number) / 1e4)).unwrap();
             prop_assert_eq!(crate::percent(&percent(fraction)), Ok(fraction));
         }
 
         #[test]
-        fn a_rate_reads_as_it_was(ns in 1_000_u64..500_000_000_000_000) {
+        fn rate_round_trips(ns in 1_000_u64..500_000_000_000_000) {
             let period = Duration::from_nanos(ns);
             prop_assert_eq!(crate::rate(&rate(period)), Ok(period));
         }

@@ -1,4 +1,6 @@
-//! Clocks that are wrong: what a process sees of them, and when its timers fire.
+//! Clock skew and drift: their effect on clock readings and timers.
+
+mod sys;
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
@@ -12,25 +14,25 @@ const EPOCH: Duration = Duration::from_secs(1_735_689_600);
 const HOUR: Duration = Duration::from_secs(3_600);
 const S: i64 = 1_000_000_000;
 
-/// What the clocks of a host show: the wall clock beyond the true time, and the monotonic clock.
+/// A host's clock readings: the wall clock's offset from true time, and the monotonic clock.
 #[derive(Clone, Copy, Debug)]
-struct Seen {
+struct ClockReading {
     ahead_ns: i128,
     monotonic: Instant,
 }
 
-fn see(control: &Control) -> Seen {
+fn read_clocks(control: &Control) -> ClockReading {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let shown_ns = wall.unwrap().as_nanos() as i128;
-    Seen {
+    ClockReading {
         ahead_ns: shown_ns - (EPOCH + control.now()).as_nanos() as i128,
         monotonic: Instant::now(),
     }
 }
 
-async fn look(control: &Control, host: HostId) -> Seen {
+async fn read_host_clocks(control: &Control, host: HostId) -> ClockReading {
     let handle = control.clone();
-    let seen = control.run_beside(host, move |_| Box::pin(async move { see(&handle) }));
+    let seen = control.exec(host, move |_| Box::pin(async move { read_clocks(&handle) }));
     seen.await.unwrap()
 }
 
@@ -38,7 +40,7 @@ fn skew(offset_s: i64, drift_ppm: f64) -> ClockSkew {
     ClockSkew { offset_ns: offset_s * S, drift_ppm }
 }
 
-/// A host whose process counts ticks of 100 ms, and notes every look at the monotonic clock.
+/// Adds a host whose process records the monotonic clock every 100 ms.
 fn ticker(control: &Control, last: u8) -> (HostId, Arc<Mutex<Vec<Instant>>>) {
     let host = control.add_host(HostSpec {
         name: format!("host{last}"),
@@ -64,7 +66,7 @@ fn start(control: &Control, host: HostId, ticks: Arc<Mutex<Vec<Instant>>>) {
 }
 
 #[test]
-fn a_jump_moves_the_wall_clock_of_its_host_alone() {
+fn clock_jump_affects_only_wall_clock_of_its_host() {
     let seen = run(Config::default(), async |control: Control| {
         let (skewed, ticks) = ticker(&control, 1);
         let (other, _) = ticker(&control, 2);
@@ -72,7 +74,10 @@ fn a_jump_moves_the_wall_clock_of_its_host_alone() {
         for offset_s in [0, 3_600, -86_400, 0] {
             sleep(Duration::from_secs(10)).await;
             control.set_clock(skewed, skew(offset_s, 0.0));
-            seen.push((look(&control, skewed).await, look(&control, other).await));
+            seen.push((
+                read_host_clocks(&control, skewed).await,
+                read_host_clocks(&control, other).await,
+            ));
         }
         let ticks = ticks.lock().unwrap().clone();
         (seen, ticks)
@@ -83,15 +88,15 @@ fn a_jump_moves_the_wall_clock_of_its_host_alone() {
     assert!(seen.iter().all(|seen| seen.1.ahead_ns == 0), "{seen:?}");
     assert!(
         seen.iter().all(|seen| seen.0.monotonic == seen.1.monotonic),
-        "no jump is seen by the monotonic clock: {seen:?}"
+        "a jump must not affect the monotonic clock: {seen:?}"
     );
-    assert_eq!(ticks.len(), 401, "nor by a timer");
+    assert_eq!(ticks.len(), 401, "a jump must not affect timers");
     let even = ticks.windows(2).all(|pair| pair[1] - pair[0] == Duration::from_millis(100));
     assert!(even, "{ticks:?}");
 }
 
 #[test]
-fn drift_makes_clocks_and_timers_run_at_another_rate() {
+fn drift_changes_rate_of_clocks_and_timers() {
     let seen = run(Config::default(), async |control: Control| {
         let mut hosts = Vec::new();
         for (last, drift_ppm) in [(1, 500.0), (2, 0.0), (3, -500.0)] {
@@ -101,19 +106,19 @@ fn drift_makes_clocks_and_timers_run_at_another_rate() {
         }
         let mut seen = Vec::new();
         for (host, ticks) in &hosts {
-            seen.push((look(&control, *host).await, ticks.lock().unwrap().len()));
+            seen.push((read_host_clocks(&control, *host).await, ticks.lock().unwrap().len()));
         }
         sleep(HOUR).await;
         let mut after = Vec::new();
         for ((host, ticks), (before, count)) in hosts.iter().zip(seen) {
-            let now = look(&control, *host).await;
+            let now = read_host_clocks(&control, *host).await;
             let all = ticks.lock().unwrap().len();
             after.push((now.ahead_ns, now.monotonic - before.monotonic, all - count));
         }
         after
     });
     let seen = seen.unwrap().value;
-    // 500 ppm of an hour are 1.8 s: 18 ticks of 100 ms.
+    // 500 ppm over one hour is 1.8 s, or 18 ticks of 100 ms.
     let gained_ms: Vec<i128> = seen.iter().map(|seen| seen.0 / 1_000_000).collect();
     assert_eq!(gained_ms, [1_800, 0, -1_800], "{seen:?}");
     let passed_ms: Vec<u128> = seen.iter().map(|seen| seen.1.as_millis()).collect();
@@ -123,7 +128,7 @@ fn drift_makes_clocks_and_timers_run_at_another_rate() {
 }
 
 #[test]
-fn monotonic_time_goes_on_whatever_is_set() {
+fn monotonic_clock_is_continuous_across_skew_changes() {
     let ticks = run(Config::default(), async |control: Control| {
         let (host, ticks) = ticker(&control, 1);
         for drift_ppm in [100_000.0, -100_000.0, 0.0, 300.0, -300.0, 0.0] {
@@ -142,30 +147,30 @@ fn monotonic_time_goes_on_whatever_is_set() {
 }
 
 #[test]
-fn a_skew_outlives_processes_and_the_power() {
+fn skew_persists_across_restart_and_power_loss() {
     let ahead = run(Config::default(), async |control: Control| {
         let (host, ticks) = ticker(&control, 1);
         control.set_clock(host, skew(60, 0.0));
-        let mut ahead = vec![look(&control, host).await.ahead_ns];
+        let mut ahead = vec![read_host_clocks(&control, host).await.ahead_ns];
         control.kill(host);
         start(&control, host, ticks.clone());
-        ahead.push(look(&control, host).await.ahead_ns);
+        ahead.push(read_host_clocks(&control, host).await.ahead_ns);
         control.power_off(host);
         sleep(Duration::from_secs(5)).await;
         control.power_on(host);
         start(&control, host, ticks.clone());
-        ahead.push(look(&control, host).await.ahead_ns);
+        ahead.push(read_host_clocks(&control, host).await.ahead_ns);
         ahead
     });
     assert_eq!(ahead.unwrap().value, [60 * i128::from(S); 3]);
 }
 
-/// Looks at the clock when it is dropped.
-struct Last(Control, Arc<Mutex<Vec<i128>>>);
+/// Records the wall clock offset when dropped.
+struct ReadClockOnDrop(Control, Arc<Mutex<Vec<i128>>>);
 
-impl Drop for Last {
+impl Drop for ReadClockOnDrop {
     fn drop(&mut self) {
-        self.1.lock().unwrap().push(see(&self.0).ahead_ns);
+        self.1.lock().unwrap().push(read_clocks(&self.0).ahead_ns);
     }
 }
 
@@ -175,8 +180,8 @@ fn destructors_see_their_own_host_clock() {
         let (host, _) = ticker(&control, 1);
         control.set_clock(host, skew(60, 0.0));
         let seen = Arc::new(Mutex::new(Vec::new()));
-        let last = Last(control.clone(), seen.clone());
-        let beside = control.run_beside(host, |_| {
+        let last = ReadClockOnDrop(control.clone(), seen.clone());
+        let beside = control.exec(host, |_| {
             Box::pin(async move {
                 let _last = last;
                 std::future::pending::<()>().await;
@@ -191,33 +196,13 @@ fn destructors_see_their_own_host_clock() {
 }
 
 #[test]
-fn c_sees_the_same_wall_clock() {
+fn libc_clock_functions_return_skewed_wall_clock() {
     let seen = run(Config::default(), async |control: Control| {
         let (host, _) = ticker(&control, 1);
         control.set_clock(host, skew(-3_600, 0.0));
-        let seen = control.run_beside(host, |_| Box::pin(async { c_clocks_s() }));
+        let seen = control.exec(host, |_| Box::pin(async { sys::c_clocks_s() }));
         seen.await.unwrap()
     });
     let wall_s = EPOCH.as_secs() as i64 - 3_600;
     assert_eq!(seen.unwrap().value, ([wall_s; 5], wall_s + 3_600));
-}
-
-/// CLOCK_REALTIME and its kin, `gettimeofday` and `time`; then CLOCK_BOOTTIME.
-#[allow(unsafe_code)] // libc has no other way
-fn c_clocks_s() -> ([i64; 5], i64) {
-    let clock = |id| {
-        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: a valid pointer.
-        unsafe { libc::clock_gettime(id, &raw mut time) };
-        time.tv_sec
-    };
-    let mut day = libc::timeval { tv_sec: 0, tv_usec: 0 };
-    // SAFETY: a valid pointer; no time zone and no second place for the time are asked for.
-    let time = unsafe {
-        libc::gettimeofday(&raw mut day, std::ptr::null_mut());
-        libc::time(std::ptr::null_mut())
-    };
-    let wall = [libc::CLOCK_REALTIME, libc::CLOCK_REALTIME_COARSE, libc::CLOCK_TAI].map(clock);
-    let all = [wall[0], wall[1], wall[2], day.tv_sec, time];
-    (all, clock(libc::CLOCK_BOOTTIME))
 }

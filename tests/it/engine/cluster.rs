@@ -1,4 +1,4 @@
-//! What a cluster's control plane needs of machines: virtual addresses, search domains, volumes.
+//! Engine features that orchestrators use: virtual IPs, DNS search domains and volumes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,8 +17,9 @@ fn address(last: u8) -> IpAddr {
     IpAddr::from([10, 42, 0, last])
 }
 
-/// Plays a story, the first hosts being servers that say their last octet to whoever connects.
-fn world<T, F, Fut>(seed: u64, servers: u8, story: F) -> T
+/// Runs `root_task` after starting `servers` hosts, each of which sends the last octet of its
+/// address to every client.
+fn simulate<T, F, Fut>(seed: u64, servers: u8, root_task: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Control) -> Fut + Send + 'static,
@@ -42,12 +43,12 @@ where
                 })
             });
         }
-        story(control).await
+        root_task(control).await
     });
     outcome.unwrap().value
 }
 
-/// What `work` returns as the process of a new host.
+/// Runs `work` as the process of a new host and returns its result.
 async fn client<T, F, Fut>(control: &Control, spec: HostSpec, work: F) -> T
 where
     T: Send + 'static,
@@ -77,11 +78,11 @@ where
     value.unwrap()
 }
 
-fn asker() -> HostSpec {
+fn client_spec() -> HostSpec {
     HostSpec { name: "asker".to_owned(), addresses: vec![address(99)], ..HostSpec::default() }
 }
 
-/// How often each server answered.
+/// Opens `connections` connections to the virtual IP and counts them per server.
 async fn spread(host: Host, connections: u32) -> io::Result<BTreeMap<u8, u32>> {
     let mut seen = BTreeMap::new();
     for _ in 0..connections {
@@ -93,10 +94,10 @@ async fn spread(host: Host, connections: u32) -> io::Result<BTreeMap<u8, u32>> {
 }
 
 #[test]
-fn a_virtual_address_spreads_connections_by_chance() {
+fn virtual_ip_balances_connections_randomly() {
     let spread = |seed| {
-        world(seed, 3, async |control| {
-            let host = control.add_host(asker());
+        simulate(seed, 3, async |control| {
+            let host = control.add_host(client_spec());
             let to: Vec<SocketAddr> = (1..=3).map(|n| SocketAddr::new(address(n), 8000)).collect();
             control.route(host, VIRTUAL.parse().unwrap(), Some(to));
             process(&control, host, |host| spread(host, 300)).await
@@ -111,9 +112,9 @@ fn a_virtual_address_spreads_connections_by_chance() {
 }
 
 #[test]
-fn a_virtual_address_without_anybody_refuses() {
-    let error = world(1, 0, async |control| {
-        let host = control.add_host(asker());
+fn virtual_ip_without_endpoints_refuses_connections() {
+    let error = simulate(1, 0, async |control| {
+        let host = control.add_host(client_spec());
         control.route(host, VIRTUAL.parse().unwrap(), Some(vec![]));
         process(&control, host, |host| spread(host, 1)).await
     });
@@ -121,8 +122,8 @@ fn a_virtual_address_without_anybody_refuses() {
 }
 
 #[test]
-fn names_are_completed_as_resolv_conf_says() {
-    let asked = world(1, 0, async |control| {
+fn resolver_applies_search_domains_and_ndots() {
+    let asked = simulate(1, 0, async |control| {
         let asked = Arc::new(Mutex::new(Vec::new()));
         let log = asked.clone();
         let server = control.add_host(HostSpec {
@@ -130,7 +131,7 @@ fn names_are_completed_as_resolv_conf_says() {
             addresses: vec![address(53)],
             ..HostSpec::default()
         });
-        // Knows `db.shop.svc` alone.
+        // A DNS server that resolves only `db.shop.svc`.
         control.start(server, move |host, _| {
             Box::pin(async move {
                 let socket = host.net.udp("0.0.0.0:53".parse()?)?;
@@ -163,7 +164,7 @@ fn names_are_completed_as_resolv_conf_says() {
             nameservers: vec![SocketAddr::new(address(53), 53)],
             search: ["shop.svc", "svc"].map(str::to_owned).into(),
             ndots: 2,
-            ..asker()
+            ..client_spec()
         };
         client(&control, spec, async |host| {
             assert_eq!(host.net.resolve("db").await.unwrap(), [address(1)]);
@@ -184,22 +185,22 @@ async fn write(host: &Host, path: &str) {
 }
 
 #[test]
-fn volumes_move_to_another_machine_and_the_rest_stays_behind() {
-    let found = world(1, 0, async |control| {
-        let old = control.add_host(asker());
+fn only_volume_directories_move_to_new_host() {
+    let found = simulate(1, 0, async |control| {
+        let old = control.add_host(client_spec());
         process(&control, old, async |host| {
             for path in ["/data/db/log", "/database/log", "/tmp/x", "/etc/y"] {
                 write(&host, path).await;
             }
         })
         .await;
-        control.keep_on_disk(old, vec!["/data".to_owned(), "/tmp/".to_owned()]);
+        control.retain_on_disk(old, vec!["/data".to_owned(), "/tmp/".to_owned()]);
         let left = process(&control, old, async |host| host.disk.list("/etc").await.unwrap()).await;
         assert!(left.is_empty(), "{left:?}");
         let spec = HostSpec {
             addresses: vec![address(98)],
             disk_of: Some((old, vec!["/data".to_owned()])),
-            ..asker()
+            ..client_spec()
         };
         let found = client(&control, spec, async |host| {
             let kept = host.disk.list("/data/db").await.unwrap();
@@ -214,10 +215,10 @@ fn volumes_move_to_another_machine_and_the_rest_stays_behind() {
 }
 
 #[test]
-fn a_joined_host_loses_what_it_did_not_sync_with_the_power() {
+fn host_sharing_a_network_loses_unsynced_data_on_power_loss() {
     let lost = (0..40).any(|seed| {
-        world(seed, 0, async |control| {
-            let host = control.add_host(asker());
+        simulate(seed, 0, async |control| {
+            let host = control.add_host(client_spec());
             let spec = JoinSpec { name: "sidecar".to_owned(), ..JoinSpec::default() };
             let sidecar = control.join(host, spec);
             process(&control, sidecar, async |host| write(&host, "/log").await).await;
@@ -230,19 +231,20 @@ fn a_joined_host_loses_what_it_did_not_sync_with_the_power() {
 }
 
 #[test]
-fn a_joined_host_has_a_disk_of_its_own_and_folders_of_its_host() {
-    let (shared, own) = world(1, 0, async |control| {
+fn host_sharing_a_network_has_own_disk_and_bind_mounts() {
+    let (shared, own) = simulate(1, 0, async |control| {
         let speed = Some(squall_fault::disk::DiskSpeed {
             operation: Duration::from_millis(1),
             sync: Duration::from_millis(1),
             bytes_per_second: None,
             capacity_bytes: 1 << 20,
         });
-        let host = control.add_host(HostSpec { disk: speed, ..asker() });
+        let host = control.add_host(HostSpec { disk: speed, ..client_spec() });
         let spec = JoinSpec { name: "sidecar".to_owned(), disk: speed, ..JoinSpec::default() };
         let sidecar = control.join(host, spec);
         control.bind(sidecar, "/shared", host, "/data");
-        // Each write takes a time that only the disk itself can end.
+        // Each write has a latency, so it completes only if the engine processes that disk's
+        // events.
         process(&control, sidecar, async |host| {
             write(&host, "/shared/log").await;
             write(&host, "/own").await;

@@ -1,4 +1,4 @@
-//! What a processor does to a process: cost, queues, limits, stress; and what it leaves alone.
+//! The CPU model: poll cost, queueing, CPU limits and stress.
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::saturation::{Measured, SERVICE, Setup, measure, theory};
 
 const MS: Duration = Duration::from_millis(1);
-/// There and back.
+/// Network round-trip time between client and server.
 const ROUND_TRIP: Duration = Duration::from_micros(200);
 const SERVER: &str = "10.0.0.2:80";
 
@@ -22,9 +22,9 @@ fn one_core() -> CpuModel {
     CpuModel { cores: 1, limit: None, poll: MS, spread: 0.0 }
 }
 
-/// A server on this processor that answers each byte with itself, and what a client saw of it that
-/// costs nothing. The server has listened for a while when the client begins.
-fn story<T, F, Fut>(cpu: CpuModel, client: F) -> T
+/// Runs `client` against an echo server with the given CPU model and returns its result. The client
+/// has no CPU cost and starts one second after the server.
+fn run_client<T, F, Fut>(cpu: CpuModel, client: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Host, Control, HostId) -> Fut + Send + 'static,
@@ -49,8 +49,8 @@ where
         });
         sleep(Duration::from_secs(1)).await;
         let handle = control.clone();
-        let seen = control.run_beside(user, move |host| Box::pin(client(host, handle, server)));
-        seen.await.expect("the client ends by itself")
+        let seen = control.exec(user, move |host| Box::pin(client(host, handle, server)));
+        seen.await.expect("the client task should complete")
     });
     outcome.unwrap().value
 }
@@ -71,7 +71,7 @@ async fn echo(host: Host) -> Result<(), squall_host::launch::BoxError> {
     }
 }
 
-/// Connections that the server has accepted, and then rests.
+/// Opens `count` connections and waits until the server has accepted them and is idle.
 async fn connections(host: &Host, count: usize) -> Vec<TcpStream> {
     let mut open = Vec::new();
     for _ in 0..count {
@@ -84,8 +84,9 @@ async fn connections(host: &Host, count: usize) -> Vec<TcpStream> {
     open
 }
 
-/// When each of these answers, all asked at once; in milliseconds, rounded down.
-async fn answers_ms(streams: Vec<TcpStream>) -> Vec<u128> {
+/// Sends one byte on all streams at once and returns each server-side latency in whole
+/// milliseconds.
+async fn latencies_ms(streams: Vec<TcpStream>) -> Vec<u128> {
     let begun = Instant::now();
     let asking = streams.into_iter().map(async |mut stream| {
         stream.write_all(b"x").await.unwrap();
@@ -96,8 +97,8 @@ async fn answers_ms(streams: Vec<TcpStream>) -> Vec<u128> {
 }
 
 #[test]
-fn an_answer_takes_as_long_as_its_poll_more() {
-    let took = story(one_core(), async |host, _, _| {
+fn cpu_cost_of_task_polls_adds_to_response_time() {
+    let took = run_client(one_core(), async |host, _, _| {
         let mut streams = connections(&host, 1).await;
         let begun = Instant::now();
         streams[0].write_all(b"x").await.unwrap();
@@ -108,17 +109,18 @@ fn an_answer_takes_as_long_as_its_poll_more() {
 }
 
 #[test]
-fn polls_queue_for_the_cores() {
-    let burst = async |host: Host, _, _| answers_ms(connections(&host, 6).await).await;
-    assert_eq!(story(one_core(), burst), [1, 2, 3, 4, 5, 6]);
+fn task_polls_wait_for_a_free_cpu_core() {
+    let burst = async |host: Host, _, _| latencies_ms(connections(&host, 6).await).await;
+    assert_eq!(run_client(one_core(), burst), [1, 2, 3, 4, 5, 6]);
     let two = CpuModel { cores: 2, ..one_core() };
-    assert_eq!(story(two, burst), [1, 1, 2, 2, 3, 3]);
+    assert_eq!(run_client(two, burst), [1, 1, 2, 2, 3, 3]);
 }
 
 #[test]
-fn a_limit_stalls_a_burst_until_the_next_period() {
+fn cpu_limit_throttles_burst_until_next_period() {
     let limited = CpuModel { limit: Some(0.1), ..one_core() };
-    let answers = story(limited, async |host, _, _| answers_ms(connections(&host, 25).await).await);
+    let answers =
+        run_client(limited, async |host, _, _| latencies_ms(connections(&host, 25).await).await);
     let gaps: Vec<u128> = answers.windows(2).map(|pair| pair[1] - pair[0]).collect();
     let stalls = gaps.iter().filter(|gap| **gap >= 60).count();
     let steady = gaps.iter().filter(|gap| **gap == 1).count();
@@ -126,20 +128,20 @@ fn a_limit_stalls_a_burst_until_the_next_period() {
 }
 
 #[test]
-fn stress_takes_its_share() {
-    let answers = story(one_core(), async |host, control, server| {
+fn stress_reduces_cpu_share_of_process() {
+    let answers = run_client(one_core(), async |host, control, server| {
         let streams = connections(&host, 3).await;
         let busy = CpuLoad { workers: 2, load: 0.5 };
         control.set_stress(server, vec![busy]);
-        answers_ms(streams).await
+        latencies_ms(streams).await
     });
     assert_eq!(answers, [2, 4, 6], "one thread and one busy loop share the core");
 }
 
 #[test]
-fn a_busy_process_does_not_keep_its_kernel_from_answering() {
-    let took = story(one_core(), async |host, _, _| {
-        let _asked = tokio::spawn(answers_ms(connections(&host, 50).await));
+fn busy_process_does_not_delay_tcp_handshake() {
+    let took = run_client(one_core(), async |host, _, _| {
+        let _asked = tokio::spawn(latencies_ms(connections(&host, 50).await));
         sleep(5 * MS).await;
         let begun = Instant::now();
         let mut stream = host.net.connect(SERVER.parse().unwrap()).await.unwrap();
@@ -148,15 +150,15 @@ fn a_busy_process_does_not_keep_its_kernel_from_answering() {
         stream.read_u8().await.unwrap();
         (connected, begun.elapsed())
     });
-    assert_eq!(took.0, ROUND_TRIP, "a handshake is the kernel's");
-    assert!(took.1 > 40 * MS, "but an answer has to queue: {:?}", took.1);
+    assert_eq!(took.0, ROUND_TRIP, "the kernel completes the handshake");
+    assert!(took.1 > 40 * MS, "the response waits for the CPU: {:?}", took.1);
 }
 
 #[test]
-fn time_passes_from_poll_to_poll_and_never_goes_back() {
+fn time_advances_monotonically_between_polls() {
     let three = CpuModel { cores: 3, ..one_core() };
-    let seen = story(three, async |_, control, server| {
-        let looks = control.run_beside(server, |_| {
+    let seen = run_client(three, async |_, control, server| {
+        let looks = control.exec(server, |_| {
             let look = || async {
                 let begun = Instant::now();
                 tokio::task::yield_now().await;
@@ -172,15 +174,15 @@ fn time_passes_from_poll_to_poll_and_never_goes_back() {
     for pair in seen.windows(2) {
         assert!(pair[0].0 <= pair[1].0 && pair[0].1 <= pair[1].1, "{seen:?}");
     }
-    // Ten polls on three cores, and then the same again.
+    // Two rounds of ten polls on three cores.
     let all = seen[9].1 - seen[0].0;
-    assert_eq!(all, 6 * MS, "20 polls end within 7 ms, the first in the first: {seen:?}");
+    assert_eq!(all, 6 * MS, "20 polls complete between 1 ms and 7 ms: {seen:?}");
 }
 
 #[test]
-fn a_task_that_never_rests_does_not_stop_the_world() {
-    let (polls, answered) = story(one_core(), async |host, control, server| {
-        let spun = control.run_beside(server, |_| {
+fn spinning_task_does_not_stall_virtual_time() {
+    let (polls, answered) = run_client(one_core(), async |host, control, server| {
+        let spun = control.exec(server, |_| {
             Box::pin(async {
                 let (begun, mut polls) = (Instant::now(), 0);
                 while begun.elapsed() < 100 * MS {
@@ -195,17 +197,17 @@ fn a_task_that_never_rests_does_not_stop_the_world() {
         (spun.await.unwrap(), answered)
     });
     assert_eq!(polls, 100);
-    assert!(answered, "the others' time passes as well");
+    assert!(answered, "time must advance on other hosts too");
 }
 
 #[test]
-fn what_a_killed_or_paused_process_had_begun_does_not_happen() {
+fn pause_delays_and_kill_cancels_poll_in_progress() {
     let slow = CpuModel { poll: 10 * MS, ..one_core() };
-    let (paused_ms, killed) = story(slow, async |host, control, server| {
+    let (paused_ms, killed) = run_client(slow, async |host, control, server| {
         let mut streams = connections(&host, 2).await;
         let begun = Instant::now();
         streams[0].write_all(b"x").await.unwrap();
-        sleep(5 * MS).await; // half of the poll
+        sleep(5 * MS).await; // halfway through the poll
         control.pause(server);
         sleep(50 * MS).await;
         control.resume(server);
@@ -221,9 +223,9 @@ fn what_a_killed_or_paused_process_had_begun_does_not_happen() {
 }
 
 #[test]
-fn a_full_backlog_lets_clients_try_again() {
-    let took = story(one_core(), async |host, control, server| {
-        let _serving = control.run_beside(server, |host| {
+fn full_backlog_causes_syn_retransmission() {
+    let took = run_client(one_core(), async |host, control, server| {
+        let _serving = control.exec(server, |host| {
             Box::pin(async move {
                 let address = "0.0.0.0:81".parse().unwrap();
                 let mut listener = host.net.listen_with_backlog(address, 2).unwrap();
@@ -244,8 +246,8 @@ fn a_full_backlog_lets_clients_try_again() {
         let took = connected.into_iter().map(|stream| stream.unwrap().1);
         took.collect::<Vec<_>>()
     });
-    // Linux takes one more than the backlog (`sk_acceptq_is_full`). The others' SYNs are ignored, and
-    // sent again after 1 s and 2 s; the process accepts after 1.5 s.
+    // Linux queues one more connection than the backlog (`sk_acceptq_is_full`). The other SYNs are
+    // dropped and retransmitted after 1 s and 2 s; the process starts accepting after 1.5 s.
     let at_once = took.iter().filter(|ms| **ms == 0).count();
     let later = took.iter().filter(|ms| **ms / 100 == 20).count();
     assert_eq!((at_once, later), (3, 2), "{took:?}");
@@ -263,11 +265,12 @@ fn curve(cores: u32, stress: f64, load: f64) -> Measured {
     })
 }
 
-/// Of the theory's value: 20,000 requests say no more about a mean near saturation.
+/// Allowed relative deviation from the queueing theory prediction. Near saturation, the mean of
+/// 20,000 requests is no more precise than this.
 const TOLERANCE: f64 = 0.1;
 
 #[test]
-fn requests_wait_as_long_as_queueing_theory_says() {
+fn queueing_delay_matches_theory() {
     for (cores, stress, load) in [(1, 0.0, 0.5), (1, 0.0, 0.8), (2, 0.0, 0.8), (1, 1.0, 0.7)] {
         let service = SERVICE.mul_f64(1.0 + stress);
         let wait = curve(cores, stress, load).wait - SERVICE.mul_f64(stress);
@@ -281,7 +284,7 @@ fn requests_wait_as_long_as_queueing_theory_says() {
 }
 
 #[test]
-fn beyond_saturation_the_work_is_done_for_clients_that_have_left() {
+fn goodput_collapses_beyond_saturation() {
     let full = 1.0 / SERVICE.as_secs_f64();
     let below = curve(1, 0.0, 0.9).goodput;
     assert!((below / (0.9 * full) - 1.0).abs() < 0.05, "{below}/s");

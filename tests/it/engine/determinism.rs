@@ -1,4 +1,4 @@
-//! One seed, one run: at two positions in one process, and in two processes.
+//! A seed produces the same run when repeated in one process and in a second process.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -12,10 +12,10 @@ use squall_fault::link::PacketLoss;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
-/// Tasks that use every source of chance that services have: random numbers, the order of a hash
-/// map, the branch of a select, clocks, ports, loss; on processors that are limited and under stress,
-/// with clocks that are wrong. What they saw, the hash, and what was logged.
-fn chance(seed: u64) -> (String, u64, Vec<String>) {
+/// Runs tasks that use every source of nondeterminism available to services: random numbers, hash
+/// map order, `select!` branches, clocks, ports and packet loss, with CPU limits, stress and clock
+/// skew. Returns the observed values, the trace hash and the log lines.
+fn run_seed(seed: u64) -> (String, u64, Vec<String>) {
     let link = Link { loss: PacketLoss::independent(0.1), ..Link::default() };
     let (sender, lines) = std::sync::mpsc::channel();
     let reader = Box::new(move |host: &str, line: ProcessLine| {
@@ -57,8 +57,8 @@ fn chance(seed: u64) -> (String, u64, Vec<String>) {
                 }
             })
         });
-        let story = control.clone();
-        let seen = control.run_beside(hosts[0], move |_| Box::pin(see(story)));
+        let handle = control.clone();
+        let seen = control.exec(hosts[0], move |_| Box::pin(observe(handle)));
         for client in &hosts[1..] {
             control.start(*client, |host, _| {
                 Box::pin(async move {
@@ -83,7 +83,7 @@ fn chance(seed: u64) -> (String, u64, Vec<String>) {
     (outcome.value, outcome.trace_hash, lines)
 }
 
-async fn see(control: Control) -> String {
+async fn observe(control: Control) -> String {
     let mut seen = String::new();
     let numbers: Vec<u64> = (0..4).map(|_| rand::random()).collect();
     let map: HashMap<u32, u32> = (0..20).map(|n| (n, n)).collect();
@@ -100,28 +100,28 @@ async fn see(control: Control) -> String {
 }
 
 #[test]
-fn a_seed_gives_the_same_run_at_two_positions_in_one_process() {
-    let first: Vec<_> = (0..20).map(chance).collect();
-    let second: Vec<_> = (0..20).map(chance).collect();
+fn same_seed_gives_same_run_when_repeated_in_one_process() {
+    let first: Vec<_> = (0..20).map(run_seed).collect();
+    let second: Vec<_> = (0..20).map(run_seed).collect();
     for (seed, (first, second)) in first.iter().zip(&second).enumerate() {
         assert_eq!(first, second, "seed {seed}");
     }
-    assert_ne!(first[0].0, first[1].0, "and two seeds give two");
+    assert_ne!(first[0].0, first[1].0, "different seeds must give different runs");
 }
 
-/// What the other process prints for a seed; it is this test binary again.
+/// Environment variable that marks the child process, which runs this same test binary.
 const SEED: &str = "SQUALL_TEST_SEED";
 
 #[test]
-fn a_seed_gives_the_same_run_in_two_processes() {
-    let here = chance(5);
+fn same_seed_gives_same_run_in_two_processes() {
+    let here = run_seed(5);
     if std::env::var_os(SEED).is_some() {
         println!("HERE {:x}", here.1);
         return;
     }
     let output = std::process::Command::new(std::env::current_exe().unwrap())
         .args([
-            "engine::determinism::a_seed_gives_the_same_run_in_two_processes",
+            "engine::determinism::same_seed_gives_same_run_in_two_processes",
             "--exact",
             "--nocapture",
         ])
@@ -133,7 +133,7 @@ fn a_seed_gives_the_same_run_in_two_processes() {
 }
 
 #[test]
-fn time_of_day_starts_where_it_is_told() {
+fn wall_clock_starts_at_configured_epoch() {
     let config = Config { epoch: Duration::from_secs(1_000_000_000), ..Config::default() };
     let outcome =
         run(config, async |_| SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap());

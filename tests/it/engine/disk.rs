@@ -1,4 +1,4 @@
-//! What a disk does when it is slow, fails, or loses its power, as a process sees it.
+//! Disk latency, I/O errors and power loss, as observed by a process.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -22,8 +22,8 @@ const SSD: DiskSpeed = DiskSpeed {
     capacity_bytes: 1 << 30,
 };
 
-/// Runs `story` with a host that has this disk and no process.
-fn world<T, F, Fut>(seed: u64, disk: Option<DiskSpeed>, story: F) -> T
+/// Runs `root_task` with one host that has the given disk and no process.
+fn simulate<T, F, Fut>(seed: u64, disk: Option<DiskSpeed>, root_task: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Control, HostId) -> Fut + Send + 'static,
@@ -33,12 +33,12 @@ where
     let outcome = run(config, async move |control: Control| {
         let host =
             control.add_host(HostSpec { name: "machine".to_owned(), disk, ..HostSpec::default() });
-        story(control, host).await
+        root_task(control, host).await
     });
     outcome.unwrap().value
 }
 
-/// Runs `work` as the host's process, to its end.
+/// Runs `work` to completion as the host's process and returns its result.
 async fn process<T, F, Fut>(control: &Control, host: HostId, work: F) -> T
 where
     T: Send + 'static,
@@ -59,7 +59,7 @@ where
     value.unwrap()
 }
 
-/// Starts `work` as the host's process, and leaves it alone.
+/// Starts `work` as the host's process without waiting for it.
 fn start<F, Fut>(control: &Control, host: HostId, work: F)
 where
     F: FnOnce(Disk) -> Fut + Send + 'static,
@@ -83,7 +83,7 @@ fn rule(operations: &[DiskOperation], probability: f64, effect: DiskEffect) -> D
         operations: operations.to_vec(),
         probability,
         effect,
-        met: Default::default(),
+        hit: Default::default(),
     }
 }
 
@@ -92,24 +92,24 @@ fn errno(error: std::io::Error) -> i32 {
 }
 
 #[test]
-fn the_simulated_disk_does_what_every_disk_does() {
+fn simulated_disk_passes_conformance_suite() {
     for speed in [None, Some(SSD)] {
-        world(1, speed, async |control, host| {
+        simulate(1, speed, async |control, host| {
             process(&control, host, async |disk| conformance::disk(&disk, "/data/new").await).await;
         });
     }
 }
 
 #[test]
-fn operations_take_their_time_and_queue() {
-    let took = world(1, Some(SSD), async |control, host| {
+fn disk_operations_have_latency_and_are_queued() {
+    let took = simulate(1, Some(SSD), async |control, host| {
         process(&control, host, async |disk: Disk| {
             let start = Instant::now();
             disk.append(LOG, bytes(1_000)).await.unwrap();
             let append = start.elapsed();
             let (read, synced) = tokio::join!(
                 async {
-                    // Behind the sync, although it is asked for at the same instant.
+                    // Yield so that the read is queued behind the sync, at the same virtual time.
                     tokio::task::yield_now().await;
                     disk.read(LOG).await.unwrap();
                     start.elapsed()
@@ -123,14 +123,14 @@ fn operations_take_their_time_and_queue() {
         })
         .await
     });
-    // 20 us and 1,000 bytes at 500 MB/s; then 1 ms; then 22 us again.
+    // Append: 20 us plus 1,000 bytes at 500 MB/s. Sync: 1 ms. Read: 22 us again.
     let us = |us| Duration::from_micros(us);
     assert_eq!(took, (us(22), us(1_022), us(1_044)));
 }
 
 #[test]
-fn without_a_speed_nothing_takes_time() {
-    let took = world(1, None, async |control, host| {
+fn disk_has_no_latency_unless_configured() {
+    let took = simulate(1, None, async |control, host| {
         process(&control, host, async |disk: Disk| {
             let start = Instant::now();
             disk.append(LOG, bytes(1_000_000)).await.unwrap();
@@ -143,8 +143,8 @@ fn without_a_speed_nothing_takes_time() {
 }
 
 #[test]
-fn a_delayed_operation_does_not_hold_up_others() {
-    let (slow, fast) = world(1, Some(SSD), async |control, host| {
+fn delayed_operation_does_not_block_others() {
+    let (slow, fast) = simulate(1, Some(SSD), async |control, host| {
         let delay = DiskEffect::Delay(Duration::from_millis(300));
         let mut rules = vec![rule(&[DiskOperation::Read], 1.0, delay)];
         rules[0].path = Some("/data/*".to_owned());
@@ -166,13 +166,13 @@ fn a_delayed_operation_does_not_hold_up_others() {
 }
 
 #[test]
-fn many_syncs_at_once_take_and_suffer_what_they_would_one_by_one() {
-    let (healthy, slow, failed) = world(1, Some(SSD), async |control, host| {
+fn batched_syncs_have_latency_and_faults_of_individual_syncs() {
+    let (healthy, slow, failed) = simulate(1, Some(SSD), async |control, host| {
         let ten = async || {
             process(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(1)).await.unwrap();
                 let start = Instant::now();
-                let done = disk.sync_often(LOG, 10).await;
+                let done = disk.sync_repeatedly(LOG, 10).await;
                 (start.elapsed(), done.map_err(errno))
             })
             .await
@@ -181,7 +181,7 @@ fn many_syncs_at_once_take_and_suffer_what_they_would_one_by_one() {
         let delay = DiskEffect::Delay(Duration::from_millis(5));
         control.set_disk(host, vec![rule(&[DiskOperation::Sync], 1.0, delay)]);
         let slow = ten().await;
-        // One of ten fails, most likely.
+        // At least one of the ten syncs is very likely to fail.
         let failure = rule(&[DiskOperation::Sync], 0.5, DiskEffect::Errno(libc::EIO));
         control.set_disk(host, vec![failure]);
         (healthy, slow, ten().await)
@@ -192,9 +192,9 @@ fn many_syncs_at_once_take_and_suffer_what_they_would_one_by_one() {
 }
 
 #[test]
-fn a_full_disk_takes_what_fits() {
+fn full_disk_writes_partially_and_returns_enospc() {
     let small = DiskSpeed { capacity_bytes: 10_000, ..SSD };
-    world(1, Some(small), async |control, host| {
+    simulate(1, Some(small), async |control, host| {
         process(&control, host, async |disk: Disk| {
             disk.append(LOG, bytes(6_000)).await.unwrap();
             let error = disk.append(LOG, bytes(6_000)).await.unwrap_err();
@@ -210,10 +210,10 @@ fn a_full_disk_takes_what_fits() {
 }
 
 #[test]
-fn a_killed_process_loses_nothing_and_a_dead_machine_what_was_not_synced() {
+fn unsynced_data_survives_kill_but_not_power_loss() {
     let mut lengths = BTreeSet::new();
     for seed in 0..60 {
-        let read = world(seed, Some(SSD), async move |control, host| {
+        let read = simulate(seed, Some(SSD), async move |control, host| {
             start(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(1_000)).await?;
                 disk.sync(LOG).await?;
@@ -225,7 +225,7 @@ fn a_killed_process_loses_nothing_and_a_dead_machine_what_was_not_synced() {
             control.kill(host);
             let after_kill =
                 process(&control, host, async |disk: Disk| disk.read(LOG).await.unwrap().len());
-            assert_eq!(after_kill.await, 2_000, "the page cache is the kernel's");
+            assert_eq!(after_kill.await, 2_000, "the page cache survives a process kill");
             cycle_power(&control, host);
             process(&control, host, async |disk: Disk| {
                 let other = disk.read("/data/never-synced").await.is_ok();
@@ -233,14 +233,15 @@ fn a_killed_process_loses_nothing_and_a_dead_machine_what_was_not_synced() {
             })
             .await
         });
-        assert_eq!(read.0[..1_000], bytes(1_000), "what was synced is there");
+        assert_eq!(read.0[..1_000], bytes(1_000), "synced data must survive");
         let rest = &read.0[1_000..];
         let good = rest.iter().take_while(|byte| **byte != 0).count();
-        assert_eq!(rest[..good], bytes(1_000)[..good], "a prefix");
-        assert!(rest[good..].iter().all(|byte| *byte == 0), "and then zeros");
+        assert_eq!(rest[..good], bytes(1_000)[..good], "a prefix of the unsynced data survives");
+        assert!(rest[good..].iter().all(|byte| *byte == 0), "the remainder must be zeros");
         lengths.insert((good.clamp(0, 1) + good / 1_000, good < rest.len(), read.1));
     }
-    // Nothing, some and all of it; with and without zeros behind it; the other file there and not.
+    // The seeds must cover every outcome: none, some or all of the unsynced data survives, it may
+    // be followed by zeros, and the never-synced file may or may not exist.
     let seen: BTreeSet<usize> = lengths.iter().map(|(part, ..)| *part).collect();
     assert_eq!(seen, BTreeSet::from([0, 1, 2]));
     assert!(lengths.iter().any(|(_, zeros, _)| *zeros));
@@ -249,10 +250,10 @@ fn a_killed_process_loses_nothing_and_a_dead_machine_what_was_not_synced() {
 }
 
 #[test]
-fn names_that_were_not_synced_may_be_undone_in_order() {
+fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
     let mut seen = BTreeSet::new();
     for seed in 0..80 {
-        let names = world(seed, None, async move |control, host| {
+        let names = simulate(seed, None, async move |control, host| {
             process(&control, host, async |disk: Disk| {
                 for name in ["/data/a", "/data/gone"] {
                     disk.append(name, bytes(10)).await.unwrap();
@@ -270,12 +271,12 @@ fn names_that_were_not_synced_may_be_undone_in_order() {
         });
         seen.insert(names);
     }
-    // The sync elsewhere came last in the journal and commits all that was before it.
+    // The sync of another file is last in the journal and commits all earlier entries.
     assert_eq!(seen, BTreeSet::from(["b".to_owned()]));
 
     let mut seen = BTreeSet::new();
     for seed in 0..80 {
-        let names = world(seed, None, async move |control, host| {
+        let names = simulate(seed, None, async move |control, host| {
             process(&control, host, async |disk: Disk| {
                 for name in ["/data/a", "/data/gone"] {
                     disk.append(name, bytes(10)).await.unwrap();
@@ -295,11 +296,11 @@ fn names_that_were_not_synced_may_be_undone_in_order() {
 }
 
 #[test]
-fn an_append_that_the_process_did_not_survive_ends_at_a_page() {
+fn append_interrupted_by_kill_ends_at_page_boundary() {
     let mut lengths = BTreeSet::new();
     for seed in 0..40 {
         let slow = DiskSpeed { bytes_per_second: Some(1_000_000), ..SSD };
-        lengths.insert(world(seed, Some(slow), async |control, host| {
+        lengths.insert(simulate(seed, Some(slow), async |control, host| {
             start(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(100)).await?;
                 let behind = disk.append("/data/behind", bytes(1));
@@ -309,7 +310,7 @@ fn an_append_that_the_process_did_not_survive_ends_at_a_page() {
             sleep(Duration::from_millis(5)).await;
             control.kill(host);
             process(&control, host, async |disk: Disk| {
-                assert!(disk.read("/data/behind").await.is_err(), "not begun");
+                assert!(disk.read("/data/behind").await.is_err(), "the queued append must not run");
                 disk.read(LOG).await.unwrap().len()
             })
             .await
@@ -319,10 +320,10 @@ fn an_append_that_the_process_did_not_survive_ends_at_a_page() {
 }
 
 #[test]
-fn after_a_failed_sync_a_second_one_succeeds_and_makes_nothing_durable() {
+fn retried_sync_succeeds_without_persisting_failed_data() {
     let mut lost = 0;
     for seed in 0..20 {
-        let read = world(seed, None, async move |control, host| {
+        let read = simulate(seed, None, async move |control, host| {
             let eio = rule(&[DiskOperation::Sync], 1.0, DiskEffect::Errno(libc::EIO));
             process(&control, host, async |disk: Disk| {
                 disk.append(LOG, bytes(100)).await.unwrap();
@@ -348,19 +349,19 @@ fn after_a_failed_sync_a_second_one_succeeds_and_makes_nothing_durable() {
         });
         assert_eq!(read[..100], bytes(100));
         assert_eq!(read.len(), 10_105);
-        assert_eq!(read[10_100..], bytes(5), "what came later is there");
+        assert_eq!(read[10_100..], bytes(5), "data synced later must survive");
         lost += usize::from(read[100..10_100].contains(&0));
     }
-    assert!(lost >= 10, "the middle is zeros: {lost} of 20");
+    assert!(lost >= 10, "data of the failed sync was lost in only {lost} of 20 runs");
 }
 
 #[test]
-fn mistakes_are_made_in_what_is_read_and_in_what_is_written() {
-    let mistake =
-        DiskEffect::Mistake { filling: ByteFilling::Zero, occurrences_max: 3, length_max: 10 };
+fn read_corruption_is_transient_and_write_corruption_persists() {
+    let corruption =
+        DiskEffect::Corrupt { filling: ByteFilling::Zero, occurrences_max: 3, length_max: 10 };
     for (operation, stays) in [(DiskOperation::Read, false), (DiskOperation::Append, true)] {
-        let zeros = world(1, None, async move |control, host| {
-            control.set_disk(host, vec![rule(&[operation], 1.0, mistake)]);
+        let zeros = simulate(1, None, async move |control, host| {
+            control.set_disk(host, vec![rule(&[operation], 1.0, corruption)]);
             let zeros = async |disk: Disk| {
                 let data = disk.read(LOG).await.unwrap();
                 data.iter().filter(|byte| **byte == 0).count()
@@ -379,7 +380,7 @@ fn mistakes_are_made_in_what_is_read_and_in_what_is_written() {
     }
 }
 
-// A log of records with checksums, and what becomes of it.
+// Crash-consistency tests with a log of checksummed records.
 
 fn checksum(data: &[u8]) -> u32 {
     let hash = |sum: u32, byte: &u8| (sum ^ u32::from(*byte)).wrapping_mul(16_777_619);
@@ -398,7 +399,8 @@ fn record(number: u32) -> Bytes {
     record.freeze()
 }
 
-/// The numbers of all records up to the first that is not whole, and where that begins.
+/// Returns the numbers of the records before the first corrupt or incomplete one, and that record's
+/// offset.
 fn parse(mut data: Bytes) -> (Vec<u32>, usize) {
     let (mut numbers, mut end) = (Vec::new(), 0);
     while data.len() >= 12 {
@@ -413,22 +415,22 @@ fn parse(mut data: Bytes) -> (Vec<u32>, usize) {
     (numbers, end)
 }
 
-/// How careful a writer is.
+/// The durability strategy of the log writer.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Care {
-    /// After a start it writes the log anew; after a failed sync it ends.
-    Good,
-    /// Acknowledges before the sync.
-    Hasty,
-    /// Tries a failed sync again.
-    Retrying,
+enum WriterMode {
+    /// Rewrites the log on startup and exits after a failed sync.
+    Correct,
+    /// Acknowledges a record before syncing it.
+    AckBeforeSync,
+    /// Retries a failed sync.
+    RetrySync,
 }
 
-/// The number of the next record of all, and the records that were acknowledged.
+/// The next record number, and the numbers of the acknowledged records.
 type Acknowledged = Arc<Mutex<(u32, Vec<u32>)>>;
 
-async fn write(disk: Disk, care: Care, acknowledged: Acknowledged) -> Result<(), BoxError> {
-    // What can be read need not be durable: a process before this one may have seen a sync fail.
+async fn write(disk: Disk, mode: WriterMode, acknowledged: Acknowledged) -> Result<(), BoxError> {
+    // Readable data may not be durable: a sync may have failed in a previous process.
     let mut end = match disk.read(LOG).await {
         Ok(data) => {
             let end = parse(data.clone()).1;
@@ -449,22 +451,22 @@ async fn write(disk: Disk, care: Care, acknowledged: Acknowledged) -> Result<(),
         acknowledged.lock().unwrap().0 += 1;
         let record = record(number);
         while disk.append(LOG, record.clone()).await.is_err() {
-            // The beginning of it may be there.
+            // The failed append may have written a prefix of the record.
             if disk.read(LOG).await?.len() as u64 > end {
                 disk.truncate(LOG, end).await?;
             }
             sleep(Duration::from_millis(10)).await;
         }
         end += record.len() as u64;
-        if care == Care::Hasty {
+        if mode == WriterMode::AckBeforeSync {
             acknowledged.lock().unwrap().1.push(number);
         }
         while let Err(error) = disk.sync(LOG).await {
-            if care != Care::Retrying {
+            if mode != WriterMode::RetrySync {
                 return Err(error.into());
             }
         }
-        if care != Care::Hasty {
+        if mode != WriterMode::AckBeforeSync {
             acknowledged.lock().unwrap().1.push(number);
         }
     }
@@ -480,38 +482,40 @@ enum Event {
     Heal,
 }
 
-fn rules_of(event: Event) -> Option<Vec<DiskRule>> {
-    let fails =
-        |operation, errno, chance| vec![rule(&[operation], chance, DiskEffect::Errno(errno))];
+fn disk_rules(event: Event) -> Option<Vec<DiskRule>> {
+    let fails = |operation, errno, probability| {
+        vec![rule(&[operation], probability, DiskEffect::Errno(errno))]
+    };
     match event {
-        Event::Sync(errno, chance) => Some(fails(DiskOperation::Sync, errno, chance)),
-        Event::Append(errno, chance) => Some(fails(DiskOperation::Append, errno, chance)),
+        Event::Sync(errno, probability) => Some(fails(DiskOperation::Sync, errno, probability)),
+        Event::Append(errno, probability) => Some(fails(DiskOperation::Append, errno, probability)),
         Event::Slow => Some(vec![rule(&[], 0.5, DiskEffect::Delay(Duration::from_millis(7)))]),
         Event::Heal => Some(vec![]),
         Event::Kill | Event::Power => None,
     }
 }
 
-/// What a writer acknowledged and what is there in the end.
-fn life(seed: u64, care: Care, events: Vec<(u64, Event)>) -> (Vec<u32>, Vec<u32>) {
+/// Runs a writer through `events` and returns the acknowledged records and the records on disk at
+/// the end.
+fn run_writer(seed: u64, mode: WriterMode, events: Vec<(u64, Event)>) -> (Vec<u32>, Vec<u32>) {
     let small = DiskSpeed { capacity_bytes: 30_000, ..SSD };
-    world(seed, Some(small), async move |control, host| {
+    simulate(seed, Some(small), async move |control, host| {
         let acknowledged = Acknowledged::default();
         let restart = || {
             let acknowledged = acknowledged.clone();
-            start(&control, host, async move |disk| write(disk, care, acknowledged).await);
+            start(&control, host, async move |disk| write(disk, mode, acknowledged).await);
         };
         restart();
         for (after_us, event) in events {
             let ended = tokio::time::timeout(Duration::from_micros(after_us), control.exit(host));
             if ended.await.is_ok() {
-                restart(); // a sync has failed
+                restart(); // the writer exited after a failed sync
             }
             match event {
                 Event::Kill => control.kill(host),
                 Event::Power => cycle_power(&control, host),
                 other => {
-                    control.set_disk(host, rules_of(other).unwrap());
+                    control.set_disk(host, disk_rules(other).unwrap());
                     continue;
                 }
             }
@@ -531,8 +535,8 @@ fn life(seed: u64, care: Care, events: Vec<(u64, Event)>) -> (Vec<u32>, Vec<u32>
     })
 }
 
-/// Whether all that was acknowledged is there, in order.
-fn is_kept((acknowledged, there): &(Vec<u32>, Vec<u32>)) -> bool {
+/// Returns true if the records on disk are in order and include every acknowledged record.
+fn is_durable((acknowledged, there): &(Vec<u32>, Vec<u32>)) -> bool {
     there.is_sorted_by(|one, next| one < next)
         && acknowledged.iter().all(|number| there.contains(number))
 }
@@ -541,8 +545,8 @@ fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         3 => Just(Event::Kill),
         4 => Just(Event::Power),
-        2 => (0.1..1.0).prop_map(|chance| Event::Sync(libc::EIO, chance)),
-        1 => (0.1..0.9).prop_map(|chance| Event::Append(libc::EIO, chance)),
+        2 => (0.1..1.0).prop_map(|probability| Event::Sync(libc::EIO, probability)),
+        1 => (0.1..0.9).prop_map(|probability| Event::Append(libc::EIO, probability)),
         1 => Just(Event::Slow),
         3 => Just(Event::Heal),
     ]
@@ -552,28 +556,28 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_careful_writer_never_loses_what_it_acknowledged(
+    fn correct_writer_never_loses_acknowledged_records(
         seed in any::<u64>(),
         events in proptest::collection::vec((0_u64..60_000, event()), 1..25),
     ) {
-        let life = life(seed, Care::Good, events);
-        prop_assert!(is_kept(&life), "{life:?}");
+        let records = run_writer(seed, WriterMode::Correct, events);
+        prop_assert!(is_durable(&records), "{records:?}");
     }
 }
 
 #[test]
-fn a_careful_writer_does_write() {
-    let (acknowledged, there) = life(1, Care::Good, vec![(50_000, Event::Kill)]);
+fn correct_log_writer_makes_progress_despite_kill() {
+    let (acknowledged, there) = run_writer(1, WriterMode::Correct, vec![(50_000, Event::Kill)]);
     assert!(acknowledged.len() > 30, "{acknowledged:?}");
     assert!(there.len() >= acknowledged.len());
 }
 
 #[test]
-fn a_careless_writer_is_caught() {
+fn incorrect_writers_lose_acknowledged_records() {
     let power = vec![(20_000, Event::Power)];
     let eio = vec![(10_000, Event::Sync(libc::EIO, 0.5)), (10_000, Event::Power)];
-    for (care, events) in [(Care::Hasty, power), (Care::Retrying, eio)] {
-        let caught = (0..20).filter(|seed| !is_kept(&life(*seed, care, events.clone())));
-        assert!(caught.count() >= 3, "{care:?}");
+    for (mode, events) in [(WriterMode::AckBeforeSync, power), (WriterMode::RetrySync, eio)] {
+        let caught = (0..20).filter(|seed| !is_durable(&run_writer(*seed, mode, events.clone())));
+        assert!(caught.count() >= 3, "{mode:?}");
     }
 }

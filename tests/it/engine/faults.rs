@@ -1,4 +1,4 @@
-//! What each fault does on the wire, as a process sees it.
+//! The effect of each fault on TCP connections, as observed by a process.
 
 use std::io;
 use std::time::Duration;
@@ -9,19 +9,19 @@ use squall_host::Host;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
 
-use super::common::{self, CLIENT, SERVER, ask, both_ways, connect, cut, echo};
+use super::common::{self, CLIENT, SERVER, both_ways, connect, cut, echo, ping};
 
-/// What the client returned, who is told which host the server is.
-fn story<T, F, Fut>(seed: u64, client: F) -> T
+/// Runs `client` against the echo server, passing it the server's host id, and returns its result.
+fn run_client<T, F, Fut>(seed: u64, client: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Host, Control, HostId) -> Fut + Send + 'static,
     Fut: Future<Output = T> + Send + 'static,
 {
-    common::story(seed, move |host, control| client(host, control, SERVER))
+    common::run_client(seed, move |host, control| client(host, control, SERVER))
 }
 
-/// Heals a partition after this time.
+/// Heals the partition after `wait`.
 fn heal_after(control: &Control, wait: Duration) {
     let healer = control.clone();
     tokio::spawn(async move {
@@ -31,29 +31,29 @@ fn heal_after(control: &Control, wait: Duration) {
 }
 
 #[test]
-fn without_faults_an_answer_takes_one_round_trip() {
-    let took = story(1, async |host, _, _| {
+fn response_takes_one_round_trip_without_faults() {
+    let took = run_client(1, async |host, _, _| {
         let mut stream = connect(&host).await.unwrap();
         let start = Instant::now();
-        assert_eq!(ask(&mut stream).await.unwrap(), b'x');
+        assert_eq!(ping(&mut stream).await.unwrap(), b'x');
         start.elapsed()
     });
     assert_eq!(took, Duration::from_micros(200));
 }
 
 #[test]
-fn a_port_without_a_listener_refuses_at_once() {
-    let error = story(1, async |host, _, _| {
+fn closed_port_refuses_connection() {
+    let error = run_client(1, async |host, _, _| {
         host.net.connect("10.0.0.2:81".parse().unwrap()).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(111), "{error}");
 }
 
 #[test]
-fn a_killed_process_ends_its_connections_at_once() {
-    let (idle, later) = story(1, async |host, control, server| {
+fn kill_closes_connections_immediately() {
+    let (idle, later) = run_client(1, async |host, control, server| {
         let mut idle = connect(&host).await.unwrap();
-        ask(&mut idle).await.unwrap();
+        ping(&mut idle).await.unwrap();
         control.kill(server);
         assert_eq!(control.exit(server).await, ProcessExit::Killed);
         let start = Instant::now();
@@ -64,14 +64,14 @@ fn a_killed_process_ends_its_connections_at_once() {
     });
     assert_eq!(idle.0, Ok(0), "FIN, since nothing was left unread");
     assert!(idle.1 <= Duration::from_millis(1), "{:?}", idle.1);
-    assert_eq!(later, Err(Some(111)), "the machine is there and refuses");
+    assert_eq!(later, Err(Some(111)), "the host is up, so the connection is refused");
 }
 
 #[test]
-fn a_killed_process_with_unread_data_resets() {
-    let error = story(1, async |host, control, server| {
+fn kill_with_unread_data_sends_rst() {
+    let error = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.pause(server);
         stream.write_all(b"unread").await.unwrap();
         sleep(Duration::from_millis(10)).await;
@@ -82,15 +82,15 @@ fn a_killed_process_with_unread_data_resets() {
 }
 
 #[test]
-fn a_dead_host_is_silent_and_then_unreachable() {
-    let (silence, connects) = story(1, async |host, control, server| {
+fn powered_off_host_drops_packets_then_is_unreachable() {
+    let (silence, connects) = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.power_off(server);
         let silence =
-            tokio::time::timeout(Duration::from_secs(10), ask(&mut stream)).await.is_err();
+            tokio::time::timeout(Duration::from_secs(10), ping(&mut stream)).await.is_err();
         drop(stream);
-        // Long after the neighbour entry has gone stale, been probed and failed.
+        // Wait until the neighbour (ARP) entry has gone stale, been probed and failed.
         sleep(Duration::from_secs(60)).await;
         let mut connects = Vec::new();
         for _ in 0..2 {
@@ -100,7 +100,7 @@ fn a_dead_host_is_silent_and_then_unreachable() {
         }
         (silence, connects)
     });
-    assert!(silence, "nobody says that the host is dead");
+    assert!(silence, "an open connection gets no error from a powered-off host");
     for (error, took_ms) in connects {
         assert_eq!(error, Some(113), "host unreachable");
         assert!(
@@ -111,12 +111,13 @@ fn a_dead_host_is_silent_and_then_unreachable() {
 }
 
 #[test]
-fn a_dead_host_that_was_idle_is_unreachable_after_14_s() {
-    // Measured between containers on Linux 6.18: 14.25 to 14.42 s when the entry was stale. The
-    // entry is believed for 5 s and probed for 3; the SYN at 11.3 s then waits 3 s for an answer.
-    let took = story(1, async |host, control, server| {
+fn powered_off_host_with_stale_arp_entry_is_unreachable_after_14_s() {
+    // Measured between containers on Linux 6.18: 14.25 to 14.42 s with a stale neighbour entry. The
+    // entry is used for 5 s and probed for 3 s; the SYN at 11.3 s then waits 3 s for ARP
+    // resolution.
+    let took = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         drop(stream);
         sleep(Duration::from_secs(75)).await;
         control.power_off(server);
@@ -129,12 +130,12 @@ fn a_dead_host_that_was_idle_is_unreachable_after_14_s() {
 }
 
 #[test]
-fn a_dead_host_that_was_busy_is_believed_in_for_longer() {
-    // Measured: 38.6 or 71 to 72 s, by how long the kernel drew to believe an entry.
+fn fresh_arp_entry_delays_host_unreachable_error() {
+    // Measured: 38.6 s or 71 to 72 s, depending on the neighbour entry's randomised reachable time.
     for seed in 0..8 {
-        let took = story(seed, async |host, control, server| {
+        let took = run_client(seed, async |host, control, server| {
             let mut stream = connect(&host).await.unwrap();
-            ask(&mut stream).await.unwrap();
+            ping(&mut stream).await.unwrap();
             drop(stream);
             control.power_off(server);
             let start = Instant::now();
@@ -147,29 +148,29 @@ fn a_dead_host_that_was_busy_is_believed_in_for_longer() {
 }
 
 #[test]
-fn a_host_without_an_open_connection_answers_old_ones_with_reset_after_its_return() {
-    let error = story(1, async |host, control, server| {
+fn rebooted_host_resets_old_connections() {
+    let error = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.power_off(server);
         control.power_on(server);
-        ask(&mut stream).await.unwrap_err()
+        ping(&mut stream).await.unwrap_err()
     });
     assert_eq!(error.raw_os_error(), Some(104), "{error}");
 }
 
 #[test]
-fn a_container_that_was_started_again_does_not_know_old_connections() {
-    let error = story(1, async |host, control, server| {
+fn restarted_container_resets_old_connections() {
+    let error = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.kill(server);
         sleep(Duration::from_millis(50)).await;
         control.unplug(server);
         sleep(Duration::from_millis(50)).await;
         control.plug(server);
         control.start(server, |host, shutdown| Box::pin(echo(host, shutdown)));
-        assert_eq!(stream.read(&mut [0; 8]).await.unwrap(), 0, "the FIN of before");
+        assert_eq!(stream.read(&mut [0; 8]).await.unwrap(), 0, "FIN from the killed process");
         stream.write_all(b"x").await.unwrap();
         sleep(Duration::from_millis(5)).await;
         stream.write_all(b"x").await.unwrap_err()
@@ -178,14 +179,14 @@ fn a_container_that_was_started_again_does_not_know_old_connections() {
 }
 
 #[test]
-fn a_partition_of_3_s_heals_at_the_next_retransmission() {
-    let took = story(1, async |host, control, _| {
+fn connection_recovers_at_first_retransmission_after_partition() {
+    let took = run_client(1, async |host, control, _| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         both_ways(&control, cut());
         let start = Instant::now();
         heal_after(&control, Duration::from_secs(3));
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         start.elapsed()
     });
     // About 206, 414, 838, 1670, 3300 ms: the first retry after the healing at 3000. Measured on
@@ -194,8 +195,8 @@ fn a_partition_of_3_s_heals_at_the_next_retransmission() {
 }
 
 #[test]
-fn a_lost_syn_is_retried_after_a_second() {
-    let took = story(1, async |host, control, _| {
+fn lost_syn_is_retransmitted_after_one_second() {
+    let took = run_client(1, async |host, control, _| {
         both_ways(&control, cut());
         heal_after(&control, Duration::from_millis(2_500));
         let start = Instant::now();
@@ -206,8 +207,8 @@ fn a_lost_syn_is_retried_after_a_second() {
 }
 
 #[test]
-fn a_connect_through_a_partition_times_out_after_131_s() {
-    let (error, took) = story(1, async |host, control, _| {
+fn connect_across_partition_times_out_after_131_s() {
+    let (error, took) = run_client(1, async |host, control, _| {
         both_ways(&control, cut());
         let start = Instant::now();
         (connect(&host).await.unwrap_err(), start.elapsed())
@@ -217,20 +218,23 @@ fn a_connect_through_a_partition_times_out_after_131_s() {
 }
 
 #[test]
-fn an_open_connection_through_a_partition_times_out_after_tcp_retries2() {
-    let (error, took) = story(1, async |host, control, _| {
+fn partitioned_connection_times_out_after_tcp_retries2() {
+    let (error, took) = run_client(1, async |host, control, _| {
         let mut stream = connect(&host).await.unwrap();
         both_ways(&control, cut());
         let start = Instant::now();
-        (ask(&mut stream).await.unwrap_err(), start.elapsed())
+        (ping(&mut stream).await.unwrap_err(), start.elapsed())
     });
     assert_eq!(error.raw_os_error(), Some(110), "{error}");
-    assert!((920..1_000).contains(&took.as_secs()), "ip-sysctl says at least 924.6 s: {took:?}");
+    assert!(
+        (920..1_000).contains(&took.as_secs()),
+        "ip-sysctl documents at least 924.6 s: {took:?}"
+    );
 }
 
 #[test]
-fn loss_delays_by_the_retransmission_schedule_and_loses_nothing() {
-    let mut took = story(7, async |host, control, _| {
+fn packet_loss_delays_data_by_retransmission_timeouts() {
+    let mut took = run_client(7, async |host, control, _| {
         let mut stream = connect(&host).await.unwrap();
         control.set_link(
             CLIENT,
@@ -240,7 +244,7 @@ fn loss_delays_by_the_retransmission_schedule_and_loses_nothing() {
         let mut took = Vec::new();
         for _ in 0..400 {
             let start = Instant::now();
-            assert_eq!(ask(&mut stream).await.unwrap(), b'x');
+            assert_eq!(ping(&mut stream).await.unwrap(), b'x');
             took.push(start.elapsed().as_millis());
         }
         took
@@ -252,8 +256,8 @@ fn loss_delays_by_the_retransmission_schedule_and_loses_nothing() {
 }
 
 #[test]
-fn a_paused_process_still_has_a_kernel() {
-    let (connected, answered) = story(1, async |host, control, server| {
+fn handshake_completes_while_process_is_paused() {
+    let (connected, answered) = run_client(1, async |host, control, server| {
         control.pause(server);
         let start = Instant::now();
         let mut stream = connect(&host).await.unwrap();
@@ -263,18 +267,21 @@ fn a_paused_process_still_has_a_kernel() {
             sleep(Duration::from_secs(5)).await;
             waker.resume(server);
         });
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         (connected, start.elapsed())
     });
-    assert!(connected < Duration::from_millis(1), "the backlog takes it: {connected:?}");
+    assert!(
+        connected < Duration::from_millis(1),
+        "the kernel completes the handshake: {connected:?}"
+    );
     assert_eq!(answered.as_secs(), 5);
 }
 
 #[test]
-fn a_reset_fault_is_seen_by_both_ends() {
-    let error = story(1, async |host, control, server| {
+fn reset_fault_causes_econnreset() {
+    let error = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.reset_connections(server, CLIENT);
         stream.read(&mut [0; 8]).await.unwrap_err()
     });
@@ -282,8 +289,8 @@ fn a_reset_fault_is_seen_by_both_ends() {
 }
 
 #[test]
-fn data_that_arrived_before_a_reset_is_read_first() {
-    let read = story(1, async |host, control, server| {
+fn data_received_before_reset_is_read_first() {
+    let read = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
         stream.write_all(b"abc").await.unwrap();
         sleep(Duration::from_millis(5)).await;
@@ -297,8 +304,8 @@ fn data_that_arrived_before_a_reset_is_read_first() {
 }
 
 #[test]
-fn a_large_transfer_survives_loss_in_order() {
-    let read = story(3, async |host, control, _| {
+fn large_transfer_is_intact_under_packet_loss() {
+    let read = run_client(3, async |host, control, _| {
         let stream = connect(&host).await.unwrap();
         both_ways(&control, Link { loss: PacketLoss::independent(0.05), ..Link::default() });
         let data: Vec<u8> = (0..1_000_000_u32).map(|n| (n % 251) as u8).collect();
@@ -313,15 +320,15 @@ fn a_large_transfer_survives_loss_in_order() {
 }
 
 #[test]
-fn jitter_delays_and_keeps_the_order() {
-    let (mut took, in_order) = story(3, async |host, control, _| {
+fn jitter_delays_data_and_preserves_order() {
+    let (mut took, in_order) = run_client(3, async |host, control, _| {
         let link = Link { jitter: Duration::from_millis(10), ..Link::default() };
         both_ways(&control, link);
         let mut stream = connect(&host).await.unwrap();
         let mut took = Vec::new();
         for _ in 0..100 {
             let start = Instant::now();
-            ask(&mut stream).await.unwrap();
+            ping(&mut stream).await.unwrap();
             took.push(start.elapsed().as_millis());
         }
         let data: Vec<u8> = (0..200_000_u32).map(|n| (n % 251) as u8).collect();
@@ -333,14 +340,14 @@ fn jitter_delays_and_keeps_the_order() {
         (took, received == data)
     });
     took.sort_unstable();
-    // One draw each way: acknowledgements travel with the data.
+    // One jitter sample per direction, because ACKs are piggybacked on the data.
     assert!((8..=11).contains(&took[50]), "{took:?}");
     assert!(took[99] <= 20 && in_order);
 }
 
 #[test]
-fn a_slow_reader_stops_the_writer() {
-    let (written, read) = story(1, async |host, control, server| {
+fn slow_reader_applies_backpressure() {
+    let (written, read) = run_client(1, async |host, control, server| {
         let mut stream = connect(&host).await.unwrap();
         control.pause(server);
         let block = vec![7; 64 * 1024];
@@ -358,13 +365,16 @@ fn a_slow_reader_stops_the_writer() {
         }
         (written, read)
     });
-    assert!((256 * 1024..1024 * 1024).contains(&written), "both buffers and no more: {written}");
+    assert!(
+        (256 * 1024..1024 * 1024).contains(&written),
+        "only the send and receive buffers may fill: {written}"
+    );
     assert_eq!(written, read);
 }
 
 #[test]
-fn a_terminated_process_ends_by_itself() {
-    let exit = story(1, async |_, control, server| {
+fn terminated_process_exits_gracefully() {
+    let exit = run_client(1, async |_, control, server| {
         control.terminate(server);
         control.exit(server).await
     });
@@ -372,21 +382,21 @@ fn a_terminated_process_ends_by_itself() {
 }
 
 #[test]
-fn a_full_backlog_drops_what_knocks() {
-    let (first, second, third) = story(1, async |host, _, _| {
-        // Nobody accepts here, and the backlog is one.
+fn full_backlog_drops_syn() {
+    let (first, second, third) = run_client(1, async |host, _, _| {
+        // A listener with a backlog of one that never accepts.
         let _listener = host.net.listen_with_backlog("127.0.0.1:81".parse().unwrap(), 1).unwrap();
-        let knock = async || {
+        let try_connect = async || {
             let connecting = host.net.connect("127.0.0.1:81".parse().unwrap());
             tokio::time::timeout(Duration::from_millis(500), connecting).await
         };
-        let first = knock().await;
-        let second = knock().await;
-        let third = knock().await.is_err();
-        let is_connected = |knocked: Result<io::Result<_>, _>| matches!(knocked, Ok(Ok(_)));
+        let first = try_connect().await;
+        let second = try_connect().await;
+        let third = try_connect().await.is_err();
+        let is_connected = |result: Result<io::Result<_>, _>| matches!(result, Ok(Ok(_)));
         (is_connected(first), is_connected(second), third)
     });
     assert!(first, "the kernel completes a handshake for the backlog");
-    assert!(second, "and for one more, as Linux does");
+    assert!(second, "Linux queues one more connection than the backlog");
     assert!(third, "the next SYN is dropped, and not refused");
 }

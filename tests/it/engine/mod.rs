@@ -1,8 +1,8 @@
-//! The engine from outside: what a host sees of time, network, disk and processors.
+//! Black-box tests of the engine: time, network, disk and CPU as observed by a host.
 //!
-//! Not beside the engine, since all of its crate is optimised, and these tests would take two minutes to build.
+//! They are not in the engine crate because it is built with optimisation, which would make them
+//! take two minutes to compile.
 
-mod broken;
 mod clock;
 mod cluster;
 mod common;
@@ -13,6 +13,7 @@ mod faults;
 mod partitions;
 mod redirect;
 mod saturation;
+mod simulator_errors;
 mod streams;
 mod tcp;
 mod volume;

@@ -1,4 +1,4 @@
-//! Ports that lead to other ports, and hosts that share a network, as seen on the wire.
+//! Port redirection, and hosts that share a network namespace.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 const SERVER: HostId = HostId(1);
 
-/// Says to each connection which port it came to, from where, and then echoes.
+/// Sends the local port and the peer address on each new connection, then echoes.
 async fn serve(host: Host, port: u16) -> Result<(), BoxError> {
     let mut listener = host.net.listen(SocketAddr::from(([0, 0, 0, 0], port)))?;
     loop {
@@ -39,7 +39,7 @@ async fn idle() -> Result<(), BoxError> {
     std::future::pending().await
 }
 
-/// A connection to the server's port, and what it said first.
+/// Connects to `port` on the server and returns the stream and the greeting line.
 async fn greet(host: &Host, port: u16) -> Result<(TcpStream, String), i32> {
     greet_at(host, SocketAddr::from(([10, 0, 0, 1], port))).await
 }
@@ -47,7 +47,11 @@ async fn greet(host: &Host, port: u16) -> Result<(TcpStream, String), i32> {
 async fn greet_at(host: &Host, to: SocketAddr) -> Result<(TcpStream, String), i32> {
     let errno = |error: io::Error| error.raw_os_error().unwrap_or(-1);
     let mut stream = host.net.connect(to).await.map_err(errno)?;
-    assert_eq!(stream.peer_addr().unwrap(), to, "what was asked for");
+    assert_eq!(
+        stream.peer_addr().unwrap(),
+        to,
+        "the peer address must be the original destination"
+    );
     let mut greeting = String::new();
     loop {
         match stream.read_u8().await.map_err(errno)? {
@@ -62,8 +66,8 @@ async fn echo(stream: &mut TcpStream) -> io::Result<u8> {
     stream.read_u8().await
 }
 
-/// A server on ports 80 and 81, and a client that runs `story`.
-fn world<T, F, Fut>(story: F) -> T
+/// Runs `root_task` on a client host, with a server listening on ports 80 and 81.
+fn simulate<T, F, Fut>(root_task: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Control, Host) -> Fut + Send + 'static,
@@ -82,8 +86,8 @@ where
         start(&control, server);
         control.start(client, |_, _| Box::pin(idle()));
         let handle = control.clone();
-        let told = control.run_beside(client, move |host| Box::pin(story(handle, host)));
-        told.await.unwrap()
+        let task = control.exec(client, move |host| Box::pin(root_task(handle, host)));
+        task.await.unwrap()
     });
     outcome.unwrap().value
 }
@@ -98,8 +102,8 @@ fn start(control: &Control, server: HostId) {
 }
 
 #[test]
-fn new_connections_lead_to_the_other_port_and_old_ones_stay() {
-    world(async |control, client| {
+fn redirect_applies_only_to_new_connections() {
+    simulate(async |control, client| {
         let (mut before, greeting) = greet(&client, 80).await.unwrap();
         assert_eq!(greeting, "80 10.0.0.2");
         control.redirect(SERVER, 80, Some(81));
@@ -116,9 +120,9 @@ fn new_connections_lead_to_the_other_port_and_old_ones_stay() {
 
 #[test]
 fn loopback_is_not_redirected() {
-    let greetings = world(async |control, _| {
+    let greetings = simulate(async |control, _| {
         control.redirect(SERVER, 80, Some(81));
-        let beside = control.run_beside(SERVER, |host| {
+        let beside = control.exec(SERVER, |host| {
             Box::pin(async move {
                 let mut greetings = Vec::new();
                 for address in ["127.0.0.1:80", "10.0.0.1:80"] {
@@ -134,24 +138,24 @@ fn loopback_is_not_redirected() {
 }
 
 #[test]
-fn a_port_that_leads_nowhere_refuses_and_a_killed_process_closes() {
-    world(async |control, client| {
+fn redirect_propagates_refusal_fin_and_rst() {
+    simulate(async |control, client| {
         control.redirect(SERVER, 80, Some(82));
         assert_eq!(greet(&client, 80).await.map(drop), Err(libc::ECONNREFUSED));
         control.redirect(SERVER, 80, Some(81));
         let (mut open, _) = greet(&client, 80).await.unwrap();
         control.kill(SERVER);
-        assert_eq!(open.read(&mut [0; 8]).await.unwrap(), 0, "FIN finds its way");
+        assert_eq!(open.read(&mut [0; 8]).await.unwrap(), 0, "FIN must pass through the redirect");
         open.write_all(b"x").await.unwrap();
         sleep(Duration::from_millis(5)).await;
         let error = open.write_all(b"x").await.unwrap_err();
-        assert_eq!(error.raw_os_error(), Some(libc::EPIPE), "and so does RST");
+        assert_eq!(error.raw_os_error(), Some(libc::EPIPE), "RST must pass through the redirect");
     });
 }
 
 #[test]
-fn many_connections_with_the_same_ports_again_and_again() {
-    world(async |control, client| {
+fn redirect_can_be_toggled_repeatedly() {
+    simulate(async |control, client| {
         for round in 0..50 {
             let to = (round % 2 == 0).then_some(81);
             control.redirect(SERVER, 80, to);
@@ -166,8 +170,8 @@ fn many_connections_with_the_same_ports_again_and_again() {
 }
 
 #[test]
-fn a_joined_host_has_the_same_network_and_a_life_of_its_own() {
-    world(async |control, client| {
+fn hosts_sharing_a_network_namespace_have_independent_lifecycles() {
+    simulate(async |control, client| {
         let spec = JoinSpec { name: "sidecar".to_owned(), ..JoinSpec::default() };
         let beside = control.join(SERVER, spec);
         control.start(beside, |host, _| Box::pin(serve(host, 90)));
@@ -176,8 +180,8 @@ fn a_joined_host_has_the_same_network_and_a_life_of_its_own() {
         let (mut side, greeting) = greet(&client, 90).await.unwrap();
         assert_eq!(greeting, "90 10.0.0.2");
 
-        // They reach each other over loopback, and share the ports.
-        let reached = control.run_beside(beside, |host| {
+        // Joined hosts share the loopback interface and the port space.
+        let reached = control.exec(beside, |host| {
             Box::pin(async move {
                 let taken = host.net.listen("0.0.0.0:80".parse().unwrap());
                 let to = "127.0.0.1:80".parse().unwrap();
@@ -189,7 +193,7 @@ fn a_joined_host_has_the_same_network_and_a_life_of_its_own() {
         assert_eq!(taken, Some(libc::EADDRINUSE));
         assert_eq!(greeting, "80 127.0.0.1");
 
-        // One pauses, the other goes on.
+        // Pausing one host does not affect the other.
         control.pause(SERVER);
         assert_eq!(echo(&mut side).await.unwrap(), b'x');
         let waiting = tokio::spawn(async move {
@@ -202,7 +206,7 @@ fn a_joined_host_has_the_same_network_and_a_life_of_its_own() {
         let (mut main, echoed) = waiting.await.unwrap();
         assert_eq!(echoed.unwrap(), b'x');
 
-        // One dies, the other goes on, both ways.
+        // Killing either host does not affect the other.
         control.kill(SERVER);
         assert_eq!(main.read(&mut [0; 8]).await.unwrap(), 0);
         assert_eq!(echo(&mut side).await.unwrap(), b'x');
@@ -214,7 +218,7 @@ fn a_joined_host_has_the_same_network_and_a_life_of_its_own() {
         assert_eq!(side.read(&mut [0; 8]).await.unwrap(), 0);
         assert_eq!(echo(&mut main).await.unwrap(), b'x');
 
-        // Power is common.
+        // Powering off kills both hosts.
         control.start(beside, |host, _| Box::pin(serve(host, 90)));
         control.power_off(SERVER);
         assert_eq!(control.exit(SERVER).await, ProcessExit::Killed);

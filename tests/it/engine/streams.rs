@@ -1,8 +1,8 @@
-//! Whatever the wires do, a stream gives the bytes that went in, in their order.
+//! Property test: TCP delivers all bytes in order under any combination of link faults.
 //!
-//! Loss stays below what exhausts `tcp_retries2` by chance, and the server stays: the kernel of a
-//! process that has ended gives up after 8 retries without a word, as Linux does, and a client that
-//! only reads then waits for ever.
+//! Loss is kept too low to exhaust `tcp_retries2`. The server never exits, because an orphaned
+//! socket is dropped silently after 8 retries, as on Linux, and a client that only reads would then
+//! block forever.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,30 +10,31 @@ use std::time::Duration;
 use proptest::prelude::*;
 use squall_engine::{Config, Control, HostSpec, Link, run};
 use squall_fault::link::{
-    GilbertElliott, JitterDistribution, LinkRate, PacketChance, PacketLoss, PacketReorder,
+    GilbertElliott, JitterDistribution, LinkRate, PacketLoss, PacketProbability, PacketReorder,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// A round trip fails with 0.28 at most, sixteen in a row with one in a thousand million.
+/// Maximum packet loss rate. At this rate, a round trip fails with probability at most 0.28, and
+/// sixteen consecutive round trips fail with probability about 1e-9.
 const LOSS_MAX: f64 = 0.12;
 
 #[derive(Clone, Debug)]
 struct Case {
     seed: u64,
     link: Link,
-    /// When the link takes shorter packets from then on, and how long they may be.
+    /// The time (ms) at which the link's MTU changes, and the new MTU.
     narrowed: (u64, u16),
-    /// How much, and how long to rest after it.
+    /// The length of each write in bytes, and the pause after it in milliseconds.
     writes: Vec<(usize, u64)>,
     read_size: usize,
 }
 
 fn loss() -> impl Strategy<Value = PacketLoss> {
     let random = (0.0..LOSS_MAX, 0.0..0.5_f64).prop_map(|(probability, correlation)| {
-        PacketLoss::Random(PacketChance { probability, correlation })
+        PacketLoss::Random(PacketProbability { probability, correlation })
     });
-    // Short bursts: the state changes with packets and not with time, so that a lone segment's sixteen
-    // attempts may all fall into a long one.
+    // Keep bursts short: the state changes per packet, not over time, so all sixteen attempts of a
+    // single segment could fall into one long burst.
     let bursts = (0.0..0.05_f64, 0.2..0.9_f64).prop_map(|(to_bad, loss_when_bad)| {
         PacketLoss::GilbertElliott(GilbertElliott {
             to_bad,
@@ -54,7 +55,7 @@ fn rate() -> impl Strategy<Value = Option<LinkRate>> {
     }))
 }
 
-/// All that can be wrong with a link at once.
+/// Generates a link with all impairments combined.
 fn link() -> impl Strategy<Value = Link> {
     let distribution = prop_oneof![
         Just(JitterDistribution::Above),
@@ -75,9 +76,9 @@ fn link() -> impl Strategy<Value = Link> {
                 distribution,
                 jitter_correlation,
                 loss,
-                duplicate: PacketChance::independent(duplicate),
-                corrupt: PacketChance::independent(corrupt),
-                reorder: PacketReorder { chance: PacketChance::independent(reorder), gap },
+                duplicate: PacketProbability::independent(duplicate),
+                corrupt: PacketProbability::independent(corrupt),
+                reorder: PacketReorder { chance: PacketProbability::independent(reorder), gap },
                 rate,
                 mtu,
             }
@@ -99,11 +100,11 @@ fn case() -> impl Strategy<Value = Case> {
     })
 }
 
-/// What a client reads of what it sent, after a server sent it back until its end.
-fn there_and_back(case: &Case) -> (Vec<u8>, Vec<u8>) {
+/// Sends data through an echo server and returns the bytes sent and the bytes received.
+fn echo_transfer(case: &Case) -> (Vec<u8>, Vec<u8>) {
     let config = Config { seed: case.seed, link: case.link, ..Config::default() };
     let case = case.clone();
-    let story = async move |control: Control| {
+    let root_task = async move |control: Control| {
         let add = |last| {
             let addresses = vec![IpAddr::from([10, 0, 0, last])];
             control.add_host(HostSpec {
@@ -114,13 +115,13 @@ fn there_and_back(case: &Case) -> (Vec<u8>, Vec<u8>) {
             })
         };
         let (server, client) = (add(1), add(2));
-        let world = control.clone();
+        let handle = control.clone();
         tokio::spawn(async move {
             let (after_ms, mtu) = case.narrowed;
             tokio::time::sleep(Duration::from_millis(after_ms)).await;
             let link = Link { mtu, ..case.link };
-            world.set_link(server, client, link);
-            world.set_link(client, server, link);
+            handle.set_link(server, client, link);
+            handle.set_link(client, server, link);
         });
         control.start(server, |host, _| {
             Box::pin(async move {
@@ -138,7 +139,7 @@ fn there_and_back(case: &Case) -> (Vec<u8>, Vec<u8>) {
                 Ok(())
             })
         });
-        let talk = control.run_beside(client, move |host| {
+        let talk = control.exec(client, move |host| {
             Box::pin(async move {
                 let stream = host.net.connect("10.0.0.1:80".parse().unwrap()).await.unwrap();
                 let (mut reader, mut writer) = tokio::io::split(stream);
@@ -166,15 +167,15 @@ fn there_and_back(case: &Case) -> (Vec<u8>, Vec<u8>) {
         });
         talk.await.unwrap()
     };
-    run(config, story).unwrap().value
+    run(config, root_task).unwrap().value
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(128) })]
 
     #[test]
-    fn bytes_come_back_whole_and_in_order(case in case()) {
-        let (sent, received) = there_and_back(&case);
+    fn tcp_delivers_all_bytes_in_order(case in case()) {
+        let (sent, received) = echo_transfer(&case);
         prop_assert!(sent == received, "{} bytes sent, {} received", sent.len(), received.len());
     }
 }

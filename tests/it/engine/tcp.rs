@@ -1,24 +1,27 @@
-//! TCP's repair and its patience, as they show on the wire.
+//! TCP loss recovery, congestion control and timeouts.
 
 use std::time::Duration;
 
 use squall_engine::{Control, Link};
-use squall_fault::link::{JitterDistribution, LinkRate, PacketChance, PacketLoss, PacketReorder};
+use squall_fault::link::{
+    JitterDistribution, LinkRate, PacketLoss, PacketProbability, PacketReorder,
+};
 use squall_host::net::{KeepaliveSettings, TcpStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::common::{CLIENT, SERVER, ask, both_ways, connect, cut, data_sent, story, traced};
+use super::common::{CLIENT, SERVER, both_ways, connect, cut, data_sent, ping, run_client, traced};
 
 const SEGMENT: usize = 1_448;
-/// Round trips until the kernel knows how long one takes; the first waited for ARP.
+/// Number of round trips needed for the RTT estimate to converge. The first round trip is slower,
+/// because it includes ARP resolution.
 const WARM: usize = 40;
 
 fn delay(ms: u64) -> Link {
     Link { latency: Duration::from_millis(ms), ..Link::default() }
 }
 
-/// Cuts the way to the server for this long, and leaves its delay as it is.
+/// Drops client-to-server packets for `wait`, then restores `link`.
 async fn cut_for(control: &Control, wait: Duration, link: Link) {
     let is_cut = Link { is_cut: true, ..link };
     control.set_link(CLIENT, SERVER, is_cut);
@@ -26,8 +29,8 @@ async fn cut_for(control: &Control, wait: Duration, link: Link) {
     control.set_link(CLIENT, SERVER, link);
 }
 
-/// Sends and reads back; how long that took, and whether it was the same.
-async fn there_and_back(stream: TcpStream, length: usize) -> (Duration, bool) {
+/// Sends `length` bytes and reads the echo. Returns the elapsed time and whether the data matched.
+async fn echo_transfer(stream: TcpStream, length: usize) -> (Duration, bool) {
     let data: Vec<u8> = (0..length).map(|n| (n % 251) as u8).collect();
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (start, sent) = (Instant::now(), data.clone());
@@ -42,17 +45,17 @@ async fn there_and_back(stream: TcpStream, length: usize) -> (Duration, bool) {
 }
 
 #[test]
-fn a_lone_lost_segment_is_repeated_after_206_and_414_ms() {
+fn single_lost_segment_is_retransmitted_after_206_and_414_ms() {
     let (_, trace) = traced(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         both_ways(&control, cut());
-        timeout(Duration::from_secs(4), ask(&mut stream)).await.unwrap_err();
+        timeout(Duration::from_secs(4), ping(&mut stream)).await.unwrap_err();
     });
     let sent = data_sent(&trace);
     let first = sent[1].0;
     let repeats: Vec<f64> = sent[2..].iter().map(|sent| sent.0 - first).collect();
-    // Linux 6.18, measured: 206, 414, 838, 1670, 3334 ms; the first is the probe of the tail.
+    // Measured on Linux 6.18: 206, 414, 838, 1670, 3334 ms. The first is the tail loss probe.
     let expected = [(204.0, 208.0), (408.0, 416.0), (816.0, 856.0), (1_632.0, 1_700.0)];
     for (repeat, (least, most)) in repeats.iter().zip(expected) {
         assert!((least..=most).contains(repeat), "{repeats:?}");
@@ -61,13 +64,13 @@ fn a_lone_lost_segment_is_repeated_after_206_and_414_ms() {
 }
 
 #[test]
-fn a_lost_tail_of_several_segments_is_probed_after_two_round_trips() {
+fn tail_loss_probe_is_sent_after_two_round_trips() {
     let ((), trace) = traced(1, async |host, control| {
         let link = delay(10);
         both_ways(&control, link);
         let mut stream = connect(&host).await.unwrap();
         for _ in 0..WARM {
-            ask(&mut stream).await.unwrap();
+            ping(&mut stream).await.unwrap();
         }
         let cutter = control.clone();
         tokio::spawn(async move { cut_for(&cutter, Duration::from_millis(5), link).await });
@@ -77,7 +80,8 @@ fn a_lost_tail_of_several_segments_is_probed_after_two_round_trips() {
     });
     let sent = &data_sent(&trace)[WARM..];
     let first = sent[0].0;
-    // Four lost; at 2 * 20 + 8 ms the last one again; its SACK brings the other three at once.
+    // Four segments are lost. The last is retransmitted at 2 * 20 + 8 ms, and its SACK triggers
+    // retransmission of the other three.
     let (probe, rest) = (sent[4], &sent[5..8]);
     assert_eq!(probe.1, 1 + (WARM + 3 * SEGMENT) as u64, "{sent:?}");
     assert!((48.0..=58.0).contains(&(probe.0 - first)), "{sent:?}");
@@ -88,46 +92,46 @@ fn a_lost_tail_of_several_segments_is_probed_after_two_round_trips() {
 }
 
 #[test]
-fn several_holes_are_filled_within_a_round_trip_of_showing() {
+fn sack_recovers_multiple_losses_in_one_round_trip() {
     let ((took, is_same), trace) = traced(5, async |host, control| {
         let link = delay(10);
         both_ways(&control, link);
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         let lossy = Link { loss: PacketLoss::independent(0.3), ..link };
-        let world = control.clone();
+        let handle = control.clone();
         tokio::spawn(async move {
-            world.set_link(CLIENT, SERVER, lossy);
+            handle.set_link(CLIENT, SERVER, lossy);
             sleep(Duration::from_millis(5)).await;
-            world.set_link(CLIENT, SERVER, link);
+            handle.set_link(CLIENT, SERVER, link);
         });
         sleep(Duration::from_millis(1)).await;
-        there_and_back(stream, 10 * SEGMENT).await
+        echo_transfer(stream, 10 * SEGMENT).await
     });
     assert!(is_same);
     let sent = data_sent(&trace);
     let lost = trace.matches("client lost tcp").count();
-    assert!(lost >= 2, "the seed makes several holes: {lost}");
+    assert!(lost >= 2, "the seed must drop several segments: {lost}");
     assert!(took < Duration::from_millis(80), "{took:?}: {sent:?}");
-    assert_eq!(sent.len(), 1 + 10 + lost, "each hole is filled once: {sent:?}");
+    assert_eq!(sent.len(), 1 + 10 + lost, "each lost segment is retransmitted once: {sent:?}");
 }
 
 #[test]
-fn a_bottleneck_is_filled_and_nobody_starves() {
-    // 1 MB/s, 40 ms of round trip, room for 64 KB in the queue.
-    let (alone, shares) = story(3, async |host, control| {
+fn flows_saturate_and_share_bottleneck() {
+    // 1 MB/s, 40 ms RTT, 64 KB queue.
+    let (alone, shares) = run_client(3, async |host, control| {
         let rate =
             LinkRate { bytes_per_second: 1_000_000, burst_bytes: 10_000, queue_bytes: 64_000 };
         let link = Link { rate: Some(rate), ..delay(20) };
         both_ways(&control, link);
         let stream = connect(&host).await.unwrap();
-        let (alone, is_same) = there_and_back(stream, 4_000_000).await;
+        let (alone, is_same) = echo_transfer(stream, 4_000_000).await;
         assert!(is_same);
         let start = Instant::now();
         let mut both = Vec::new();
         for _ in 0..2 {
             let stream = connect(&host).await.unwrap();
-            both.push(tokio::spawn(there_and_back(stream, 4_000_000)));
+            both.push(tokio::spawn(echo_transfer(stream, 4_000_000)));
         }
         let mut shares = Vec::new();
         for transfer in both {
@@ -146,27 +150,27 @@ fn a_bottleneck_is_filled_and_nobody_starves() {
 }
 
 #[test]
-fn a_long_way_doubles_the_window_from_ten_segments_on() {
+fn slow_start_doubles_window_from_ten_segments() {
     let ((took, _), _) = traced(1, async |host, control| {
         both_ways(&control, delay(50));
         let stream = connect(&host).await.unwrap();
-        there_and_back(stream, 40 * SEGMENT).await
+        echo_transfer(stream, 40 * SEGMENT).await
     });
-    // 10, 20 and then the last 10 out; a round trip each, and they come back as they arrive.
+    // Slow start sends 10, 20 and then the last 10 segments, one round trip each.
     assert!((290..320).contains(&took.as_millis()), "{took:?}");
 }
 
 #[test]
-fn a_delay_that_jumps_costs_spurious_repeats_and_no_more() {
-    let took = story(1, async |host, control| {
+fn spurious_retransmissions_after_latency_jump_add_no_delay() {
+    let took = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         both_ways(&control, delay(600));
-        sleep(Duration::from_millis(1)).await; // links change when the task has come to rest
+        sleep(Duration::from_millis(1)).await; // link changes take effect when the task yields
         let mut took = Vec::new();
         for _ in 0..12 {
             let start = Instant::now();
-            ask(&mut stream).await.unwrap();
+            ping(&mut stream).await.unwrap();
             took.push(start.elapsed().as_millis());
         }
         took
@@ -175,30 +179,30 @@ fn a_delay_that_jumps_costs_spurious_repeats_and_no_more() {
 }
 
 #[test]
-fn the_timeout_follows_the_round_trip() {
+fn retransmission_timeout_adapts_to_rtt() {
     let ((), trace) = traced(1, async |host, control| {
         both_ways(&control, delay(600));
         let mut stream = connect(&host).await.unwrap();
         for _ in 0..8 {
-            ask(&mut stream).await.unwrap();
+            ping(&mut stream).await.unwrap();
         }
     });
     assert_eq!(data_sent(&trace).len(), 8, "nothing was sent twice");
 }
 
 #[test]
-fn disorder_does_not_pass_for_loss_for_long() {
+fn reordering_causes_few_spurious_retransmissions() {
     let ((took, is_same), trace) = traced(2, async |host, control| {
         let link = Link {
             jitter: Duration::from_millis(2),
             distribution: JitterDistribution::Normal,
-            reorder: PacketReorder { chance: PacketChance::independent(0.05), gap: 1 },
-            duplicate: PacketChance::independent(0.05),
+            reorder: PacketReorder { chance: PacketProbability::independent(0.05), gap: 1 },
+            duplicate: PacketProbability::independent(0.05),
             ..delay(10)
         };
         both_ways(&control, link);
         let stream = connect(&host).await.unwrap();
-        there_and_back(stream, 1_000_000).await
+        echo_transfer(stream, 1_000_000).await
     });
     assert!(is_same);
     let (sent, segments) = (data_sent(&trace).len(), 1_000_000 / SEGMENT);
@@ -207,25 +211,25 @@ fn disorder_does_not_pass_for_loss_for_long() {
 }
 
 #[test]
-fn segments_follow_the_smallest_mtu() {
+fn segment_size_adapts_to_path_mtu() {
     let ((_, is_same), trace) = traced(1, async |host, control| {
         let stream = connect(&host).await.unwrap();
         let link = Link { mtu: 576, ..Link::default() };
         both_ways(&control, link);
         sleep(Duration::from_millis(1)).await;
-        there_and_back(stream, 20_000).await
+        echo_transfer(stream, 20_000).await
     });
     assert!(is_same);
     let sent = data_sent(&trace);
     let too_long = sent.iter().filter(|sent| sent.2 > 524).count();
-    assert!(too_long > 0 && too_long <= 10, "the first window finds out: {too_long}");
+    assert!(too_long > 0 && too_long <= 10, "only the first window may exceed the MTU: {too_long}");
     let (start, end) = (sent[0].0, sent.last().unwrap().0);
-    assert!(end - start < 10.0, "nobody waits for a timeout: {}", end - start);
+    assert!(end - start < 10.0, "path MTU discovery must not wait for a timeout: {}", end - start);
 }
 
 #[test]
-fn keep_alive_finds_a_dead_host_and_leaves_a_quiet_one_alone() {
-    let (quiet, dead) = story(1, async |host, control| {
+fn keepalive_detects_unreachable_peer_and_keeps_idle_connection() {
+    let (quiet, dead) = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         let keepalive = KeepaliveSettings {
             idle: Duration::from_secs(10),
@@ -233,25 +237,25 @@ fn keep_alive_finds_a_dead_host_and_leaves_a_quiet_one_alone() {
             count: 3,
         };
         stream.set_keepalive(keepalive).unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         let quiet = timeout(Duration::from_secs(600), stream.read_u8()).await.is_err();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         both_ways(&control, cut());
         let start = Instant::now();
         let error = stream.read_u8().await.unwrap_err();
         (quiet, (error.raw_os_error(), start.elapsed()))
     });
-    assert!(quiet, "probes that are answered change nothing");
-    // 10 s of silence, three questions 2 s apart, and 2 s for the last answer.
+    assert!(quiet, "acknowledged probes keep the connection open");
+    // 10 s idle, three probes 2 s apart, and a 2 s timeout for the last probe.
     assert_eq!(dead.0, Some(110));
     assert!((16.0..17.5).contains(&dead.1.as_secs_f64()), "{:?}", dead.1);
 }
 
 #[test]
-fn without_keep_alive_a_reader_never_finds_out() {
-    let silent = story(1, async |host, control| {
+fn read_from_dead_peer_blocks_without_keepalive() {
+    let silent = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         control.power_off(SERVER);
         timeout(Duration::from_secs(20_000), stream.read_u8()).await.is_err()
     });
@@ -259,23 +263,24 @@ fn without_keep_alive_a_reader_never_finds_out() {
 }
 
 #[test]
-fn the_user_timeout_bounds_what_stays_unacknowledged() {
-    let (error, took) = story(1, async |host, control| {
+fn user_timeout_aborts_connection_with_unacknowledged_data() {
+    let (error, took) = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         stream.set_user_timeout(Duration::from_secs(5)).unwrap();
-        ask(&mut stream).await.unwrap();
+        ping(&mut stream).await.unwrap();
         both_ways(&control, cut());
         let start = Instant::now();
-        (ask(&mut stream).await.unwrap_err(), start.elapsed())
+        (ping(&mut stream).await.unwrap_err(), start.elapsed())
     });
     assert_eq!(error.raw_os_error(), Some(110));
-    // Counted from the first timeout, 0.4 s after the segment was sent.
+    // The user timeout starts at the first retransmission timeout, 0.4 s after the segment was
+    // sent.
     assert!((5.0..6.0).contains(&took.as_secs_f64()), "{took:?}");
 }
 
 #[test]
-fn a_shut_window_is_asked_for_as_long_as_it_is_answered() {
-    let is_open = story(1, async |host, control| {
+fn acknowledged_zero_window_probes_keep_connection_open() {
+    let is_open = run_client(1, async |host, control| {
         let mut stream = connect(&host).await.unwrap();
         control.pause(SERVER);
         let block = vec![0; 64 * 1024];

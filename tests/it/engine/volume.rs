@@ -17,12 +17,12 @@ const FAR: DiskSpeed = DiskSpeed {
     capacity_bytes: 1 << 20,
 };
 
-fn host(control: &Control, name: &str, folder: &str, inside: &str) -> HostId {
+fn host(control: &Control, name: &str, directory: &str, inside: &str) -> HostId {
     let id = control.add_host(HostSpec { name: name.to_owned(), ..HostSpec::default() });
     control.mount(
         id,
         HostMount {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             volume: "volume".to_owned(),
             inside: inside.to_owned(),
             speed: Some(FAR),
@@ -31,7 +31,7 @@ fn host(control: &Control, name: &str, folder: &str, inside: &str) -> HostId {
     id
 }
 
-/// Runs `work` as the host's process and answers with what it found.
+/// Runs `work` as the host's process and returns its result.
 async fn on<T, F, Fut>(control: &Control, id: HostId, work: F) -> T
 where
     T: Send + 'static,
@@ -50,23 +50,23 @@ where
     value
 }
 
-fn world<T, F, Fut>(story: F) -> T
+fn simulate<T, F, Fut>(root_task: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Control) -> Fut + Send + 'static,
     Fut: Future<Output = T> + Send + 'static,
 {
-    seeded(1, story)
+    seeded(1, root_task)
 }
 
-fn seeded<T, F, Fut>(seed: u64, story: F) -> T
+fn seeded<T, F, Fut>(seed: u64, root_task: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Control) -> Fut + Send + 'static,
     Fut: Future<Output = T> + Send + 'static,
 {
     let config = Config { seed, ..Config::default() };
-    run(config, story).unwrap().value
+    run(config, root_task).unwrap().value
 }
 
 async fn write(disk: Disk, path: &'static str, text: &'static str) -> std::io::Result<()> {
@@ -74,8 +74,8 @@ async fn write(disk: Disk, path: &'static str, text: &'static str) -> std::io::R
 }
 
 #[test]
-fn what_one_host_writes_another_reads_at_its_own_path() {
-    world(async move |control: Control| {
+fn hosts_share_volume_at_different_mount_points() {
+    simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
         let other = host(&control, "other", "/home/shared", "/");
         on(&control, one, |disk| write(disk, "/nfs/sub/file", "text")).await.unwrap();
@@ -86,13 +86,13 @@ fn what_one_host_writes_another_reads_at_its_own_path() {
         })
         .await;
         assert_eq!((&read[..], names), (&b"text"[..], vec!["sub".to_owned()]));
-        assert!(own.is_err(), "its own disk has nothing there");
+        assert!(own.is_err(), "the file must not exist on the local disk");
     });
 }
 
 #[test]
-fn a_mount_may_show_a_part_of_the_volume() {
-    world(async move |control: Control| {
+fn mount_can_expose_volume_subdirectory() {
+    simulate(async move |control: Control| {
         let one = host(&control, "one", "/a", "/");
         let other = host(&control, "other", "/b", "/sub");
         on(&control, one, |disk| write(disk, "/a/sub/file", "text")).await.unwrap();
@@ -102,21 +102,21 @@ fn a_mount_may_show_a_part_of_the_volume() {
 }
 
 #[test]
-fn it_outlives_the_power_the_disk_and_the_host_of_who_wrote() {
-    // What a loss of power leaves is drawn.
+fn volume_data_survives_loss_of_writing_host() {
+    // The data that survives a power loss depends on the seed.
     for seed in 0..20 {
-        seeded(seed, outlives);
+        seeded(seed, assert_volume_survives);
     }
 }
 
-async fn outlives(control: Control) {
+async fn assert_volume_survives(control: Control) {
     let one = host(&control, "one", "/nfs", "/");
-    // Not synced, not even its name.
+    // Neither the file nor its directory entry is synced.
     on(&control, one, |disk| write(disk, "/nfs/file", "text")).await.unwrap();
     on(&control, one, |disk| write(disk, "/own", "text")).await.unwrap();
     control.power_off(one);
     control.power_on(one);
-    control.keep_on_disk(one, Vec::new());
+    control.retain_on_disk(one, Vec::new());
     let [far, own] = on(&control, one, async move |disk| {
         [disk.read("/nfs/file").await, disk.read("/own").await]
     })
@@ -130,8 +130,8 @@ async fn outlives(control: Control) {
 }
 
 #[test]
-fn a_volume_takes_its_own_time_and_delays_no_other_disk() {
-    world(async move |control: Control| {
+fn volume_latency_does_not_affect_local_disk() {
+    simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
         let times = on(&control, one, async move |disk| {
             let from = Instant::now();
@@ -152,8 +152,8 @@ fn a_volume_takes_its_own_time_and_delays_no_other_disk() {
 }
 
 #[test]
-fn nothing_is_renamed_from_one_disk_to_another() {
-    world(async move |control: Control| {
+fn rename_across_disks_fails_with_exdev() {
+    simulate(async move |control: Control| {
         let one = host(&control, "one", "/nfs", "/");
         let [across, within] = on(&control, one, async move |disk| {
             write(disk.clone(), "/nfs/a", "text").await.unwrap();

@@ -1,4 +1,4 @@
-# Three machines on which a file of `programs` starts what it likes, and one that uses it.
+# Three hosts that run the functions `one`, `two` and `three` of a file in `programs`, and one host that probes them.
 services:
   one: &machine
     image: guest

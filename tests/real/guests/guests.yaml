@@ -1,31 +1,31 @@
 scenario: guests
-about: >
-  A real program that no part of Squall was made for is killed and cut off, and serves again. `../guests.sh` plays it with
-  each program of this folder.
+description: >
+  A real program without specific support in Squall is killed and partitioned, and must recover. `../guests.sh` runs this
+  scenario once for each file in `programs`.
 
 system:
   compose: docker-compose.yml
   real: [guest]
 
 clients:
-  - {name: user, get: http://localhost:8080/, every: 1500ms, timeout: 5s}
+  - {name: user, get: http://localhost:8080/, think_time: 1500ms, timeout: 5s}
 
 phases:
   - phase: starting
     for: 15s
-  - phase: well
+  - phase: baseline
     for: 5s
     expect: {success: 100%}
   - phase: killed
     for: 15s
     steps: [{at: 1s, kill: one, for: 2s}]
-  - phase: well after it was killed
+  - phase: recovered from kill
     for: 5s
     expect: {success: 100%}
-  - phase: cut off
+  - phase: partitioned
     for: 20s
     steps: [{at: 1s, isolate: one, for: 4s}]
-  - phase: well after it was cut off
+  - phase: recovered from partition
     for: 5s
     expect: {success: 100%}
 

@@ -1,12 +1,11 @@
-//! What a failure looks like, whatever breaks, and files in place of code. The simplest test is in
-//! `first.rs`.
+//! Failure reports, random faults and scenario files. See `first.rs` for the simplest test.
 
 use notes_example::{Acknowledge, Client, Config, Notes, run};
 use squall::fault::{between, kill, partition};
 use squall::strategies::{Budget, config, faults, for_all, try_for_all};
 use squall::{Failure, Host, Test, millis, secs};
 
-/// Writes a note every 100 ms; in the end, those that were acknowledged and those of the backup.
+/// Writes a note every 100 ms. Returns the acknowledged IDs and the backup's final contents.
 async fn write(host: Host) -> (Vec<String>, Notes) {
     let (primary, backup) = (Client::new(&host, "primary:8080"), Client::new(&host, "backup:8080"));
     let mut acknowledged = Vec::new();
@@ -27,7 +26,7 @@ fn notes(acknowledge: Acknowledge) -> Test {
     test.service("backup", |host, shutdown| run(Config::default(), host, shutdown));
     let writer = test.workload("writer", write);
     test.check("every acknowledged note is on the backup", move |run| {
-        let (acknowledged, kept) = run.saw(&writer);
+        let (acknowledged, kept) = run.output(&writer);
         assert!(acknowledged.len() > 10, "only {} of 100 acknowledged", acknowledged.len());
         for id in acknowledged {
             assert!(kept.contains_key(id), "{id} was acknowledged and is gone");
@@ -37,33 +36,34 @@ fn notes(acknowledge: Acknowledge) -> Test {
 }
 
 #[test]
-fn acknowledging_early_is_found() {
+fn early_acknowledgement_is_detected() {
     let failure = notes(Acknowledge::Early)
         .fault(kill("primary").at(secs(2)).lasting(secs(1)))
         .fault(partition(between("primary", "backup")).at(secs(5)).lasting(secs(2)))
         .seeds(0..20)
         .try_run();
-    let text = failure.expect_err("the defect is found").to_string();
+    let text = failure.expect_err("the bug should be detected").to_string();
     println!("{text}");
     for wanted in [
         "no acknowledged note is lost, seed 0",
-        "✗ broken   every acknowledged note is on the backup   note-",
+        "FAIL   every acknowledged note is on the backup   note-",
         "was acknowledged and is gone",
         r#"test.fault(partition(between("primary", "backup")).at(secs(5)).lasting(secs(2)));"#,
-        "replay: SQUALL_SEED=0 cargo test -p notes-example -- --exact faults::acknowledging_early_is_found",
+        "replay: SQUALL_SEED=0 cargo test -p notes-example -- --exact faults::early_acknowledgement_is_detected",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");
     }
 }
 
-/// Up to four faults of any kind, on either of the two or the writer's way to them.
-fn whatever() -> Budget {
+/// Returns a fault budget that allows up to four faults of any kind on the primary, the backup or
+/// their links.
+fn fault_budget() -> Budget {
     Budget::new(["primary", "backup"], secs(10))
 }
 
 #[test]
-fn no_acknowledged_note_is_lost_whatever_breaks() {
-    for_all(config(12, 1), faults(whatever()), |faults| {
+fn no_acknowledged_note_is_lost_under_random_faults() {
+    for_all(config(12, 1), faults(fault_budget()), |faults| {
         let mut test = notes(Acknowledge::Safe);
         test.faults(faults).seeds(0..2);
         test
@@ -71,30 +71,30 @@ fn no_acknowledged_note_is_lost_whatever_breaks() {
 }
 
 #[test]
-fn acknowledging_early_is_found_and_reduced_to_one_fault() {
-    let found = try_for_all(config(12, 1), faults(whatever()), |faults| {
+fn early_acknowledgement_failure_shrinks_to_one_fault() {
+    let found = try_for_all(config(12, 1), faults(fault_budget()), |faults| {
         let mut test = notes(Acknowledge::Early);
         test.faults(faults).seeds(0..2);
         test
     });
-    let Err(Failure::Seed(failed)) = found else { panic!("the defect is found") };
+    let Err(Failure::Seed(failed)) = found else { panic!("the bug should be detected") };
     println!("{failed}");
     assert_eq!(failed.faults.len(), 1, "{:?}", failed.faults);
     let trace = |failed: &squall::failure::Failed| {
         let record = failed.cause.as_ref().unwrap();
         record.summary.trace_hash.clone()
     };
-    // As pasted into a test of its own, it is the same run.
+    // Replaying the shrunk faults in a separate test produces the same trace.
     let mut alone = notes(Acknowledge::Early);
     alone.faults(failed.faults.clone()).seeds(failed.seed);
     let Err(Failure::Seed(again)) = alone.try_run() else {
-        panic!("the reduced schedule fails alone")
+        panic!("the shrunk schedule should also fail")
     };
     assert_eq!(trace(&again), trace(&failed));
 }
 
 #[test]
-fn the_compose_file_and_a_scenario_file_say_the_same() {
+fn scenario_file_with_compose_file_passes() {
     Test::from_file("tests/kill-primary.yaml")
         .program("example/notes", notes_example::load)
         .seeds(0..5)

@@ -1,7 +1,7 @@
-//! All that a first test takes: the system, somebody who uses it, what breaks, what must hold.
+//! A minimal test: services, a workload, faults and a check.
 
 use notes_example::{Client, Config, run};
-use squall::fault::{kill, of, partition, power_off};
+use squall::fault::{all_links, kill, partition, power_off};
 use squall::{Host, Test, millis, secs};
 
 #[test]
@@ -23,8 +23,8 @@ fn no_acknowledged_note_is_lost() {
         acknowledged
     });
     test.fault(kill("primary").at(secs(2)).lasting(secs(1)));
-    test.fault(partition(of("backup")).at(secs(4)).lasting(secs(2)));
+    test.fault(partition(all_links("backup")).at(secs(4)).lasting(secs(2)));
     test.fault(power_off("backup").at(secs(7)).lasting(secs(1)));
-    test.check("all are kept", move |run| assert!(run.saw(&lost).is_empty()));
+    test.check("all are kept", move |run| assert!(run.output(&lost).is_empty()));
     test.seeds(0..20).run();
 }

@@ -1,4 +1,4 @@
-//! Notes under faults: first the shortest test, then a defect that proptest reduces.
+//! Fault tests for the notes service: a minimal test, and a bug that proptest shrinks.
 #![allow(clippy::unwrap_used)]
 
 mod faults;

@@ -1,4 +1,4 @@
-//! The program itself, as it is deployed, in a simulated network.
+//! Runs the production binary in a simulated network.
 
 use squall::fault::{between, kill, partition};
 use squall::invariant::{Counted, NoLostWrite, Recovers};
@@ -21,9 +21,9 @@ fn no_parcel_is_lost_when_the_database_dies() {
         .method(Method::POST, "")
         .rate(5)
         .timeout(secs(5));
-    test.phase("well", secs(5)).success("100%");
+    test.phase("baseline", secs(5)).success("100%");
     test.phase("without database, then without rates", secs(10));
-    test.phase("well again", secs(10));
+    test.phase("recovered", secs(10));
     test.fault(kill("db").at(secs(6)).lasting(secs(3)));
     test.fault(partition(between("parcels", "rates")).at(secs(11)).lasting(secs(3)));
     test.invariant(NoLostWrite(Counted { writes: "customers".into(), reads: "office".into() }));

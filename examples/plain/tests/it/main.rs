@@ -1,3 +1,3 @@
-//! What users see of this service when its database or a neighbour fails.
+//! Tests the service's behaviour when its database or its upstream service fails.
 
 mod faults;

@@ -1,28 +1,28 @@
-//! The shop and its database lose each other for two seconds, in turmoil's network and with Squall's doubles.
+//! Partitions the shop from its database for 2 s, using turmoil's network and Squall's emulators.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
 
-use squall_turmoil::Program;
+use squall_turmoil::HostProgram;
 use tokio::time::sleep;
 use turmoil::net::TcpStream;
 use turmoil_example::{etcd, postgres, sell};
 
 #[derive(Debug, PartialEq)]
 struct Outcome {
-    /// How many orders were stored during the partition.
+    /// Number of orders stored during the partition.
     meanwhile: i64,
-    /// All orders at the end, with their prices.
+    /// All stored orders, as (ID, price).
     orders: Vec<(i32, i32)>,
-    /// When the shop had made up for the partition.
+    /// Simulated time at which the shop had caught up after the partition.
     caught_up: Duration,
 }
 
-fn play(seed: u64) -> Outcome {
-    let db = Program::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
+fn simulate(seed: u64) -> Outcome {
+    let db = HostProgram::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
     let urls =
         ["--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://etcd:2379"];
-    let member = Program::new(squall_etcd::load).args(urls);
+    let member = HostProgram::new(squall_etcd::load).args(urls);
 
     let mut sim = turmoil::Builder::new()
         .rng_seed(seed)
@@ -36,7 +36,7 @@ fn play(seed: u64) -> Outcome {
         Ok(())
     });
 
-    let (tell, told) = std::sync::mpsc::channel();
+    let (sender, receiver) = std::sync::mpsc::channel();
     sim.client("owner", async move {
         let db = loop {
             match postgres(&TcpStream::connect).await {
@@ -70,16 +70,16 @@ fn play(seed: u64) -> Outcome {
         let rows = db.query("SELECT id, price FROM orders ORDER BY id", &[]);
         let orders = rows.await?.into_iter().map(|row| (row.get(0), row.get(1)));
         let orders = orders.collect();
-        tell.send(Outcome { meanwhile, orders, caught_up })?;
+        sender.send(Outcome { meanwhile, orders, caught_up })?;
         Ok(())
     });
     sim.run().unwrap();
-    told.recv().unwrap()
+    receiver.recv().unwrap()
 }
 
 #[test]
-fn no_order_is_lost_while_the_database_is_away() {
-    let outcome = play(7);
+fn no_order_is_lost_during_database_partition() {
+    let outcome = simulate(7);
     assert_eq!(outcome.meanwhile, 0);
     let orders = &outcome.orders;
     let expected: Vec<i32> = (1..=orders.len() as i32).collect();
@@ -87,6 +87,6 @@ fn no_order_is_lost_while_the_database_is_away() {
     assert_eq!(ids, expected);
     assert_eq!((orders[0].1, orders[39].1), (10, 12));
 
-    assert_eq!(outcome, play(7), "a seed gives the same outcome twice");
-    assert_ne!(outcome.caught_up, play(8).caught_up);
+    assert_eq!(outcome, simulate(7), "the same seed must give the same outcome");
+    assert_ne!(outcome.caught_up, simulate(8).caught_up);
 }

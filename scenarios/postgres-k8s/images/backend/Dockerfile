@@ -1,9 +1,9 @@
-# Build the binary first, at the root: cargo build --release --bin squall-node
+# Build the binary first, in the repository root: cargo build --release --bin squall-service
 FROM debian:bookworm-slim
 
-COPY target/release/squall-node /usr/local/bin/squall-node
+COPY target/release/squall-service /usr/local/bin/squall-service
 
-# By number, so that the kubelet can see that it is not root.
+# A numeric uid lets the kubelet verify that the user is not root.
 USER 65534
 EXPOSE 8000
-CMD ["squall-node", "users-api"]
+CMD ["squall-service", "users-api"]

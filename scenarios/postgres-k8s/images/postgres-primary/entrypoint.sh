@@ -1,24 +1,24 @@
 #!/usr/bin/env bash
-# Creates the database cluster in an empty volume, runs /docker-entrypoint-initdb.d/*.sql and *.sh on
-# it, then becomes the server. The arguments are the server's.
+# Creates the database cluster in an empty volume, runs /docker-entrypoint-initdb.d/*.sql and *.sh, then execs
+# the server with the given arguments.
 #
-#   POSTGRES_USER      the superuser (postgres)
-#   POSTGRES_PASSWORD  its password; required
-#   POSTGRES_DB        the database that is made (POSTGRES_USER)
+#   POSTGRES_USER      superuser name (default: postgres)
+#   POSTGRES_PASSWORD  superuser password; required
+#   POSTGRES_DB        database to create (default: POSTGRES_USER)
 set -euo pipefail
 
 user=${POSTGRES_USER:-postgres}
 database=${POSTGRES_DB:-$user}
 scripts=/docker-entrypoint-initdb.d
 
-# While the scripts run, nobody but they can connect: there is a local socket alone.
+# While the init scripts run, the server listens only on its Unix socket.
 initialise() {
     local password_file socket script
     password_file=$(mktemp)
     printf '%s\n' "$POSTGRES_PASSWORD" > "$password_file"
     initdb --username="$user" --auth-local=trust --auth-host=scram-sha-256 --pwfile="$password_file"
     rm "$password_file"
-    # initdb admits the loopback only; `hba_file` among the arguments overrules this.
+    # initdb allows only loopback connections. An `hba_file` argument overrides this file.
     echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
 
     socket=$(mktemp -d)
@@ -41,7 +41,7 @@ initialise() {
     rm -r "$socket"
 }
 
-# The mark is made last: a first start that broke off begins anew.
+# The marker file is created last, so an interrupted initialization starts over.
 mark=$PGDATA/entrypoint.done
 if [ ! -e "$mark" ]; then
     if [ -z "${POSTGRES_PASSWORD:-}" ]; then

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Waits for the primary, copies it when there is no data yet, and becomes its standby. The arguments are
-# the server's.
+# Waits for the primary, takes a base backup if there is no data yet, and execs the server as a standby with the
+# given arguments.
 #
-#   PRIMARY_HOST          the primary's name; required
-#   PRIMARY_PORT          its port (5432)
-#   REPLICATION_USER      who copies and follows; required
-#   REPLICATION_PASSWORD  its password; required
+#   PRIMARY_HOST          primary's host name; required
+#   PRIMARY_PORT          primary's port (default: 5432)
+#   REPLICATION_USER      replication role; required
+#   REPLICATION_PASSWORD  password of that role; required
 set -euo pipefail
 
 : "${PRIMARY_HOST:?}" "${REPLICATION_USER:?}" "${REPLICATION_PASSWORD:?}"
 port=${PRIMARY_PORT:-5432}
 
-# The kubelet starts this anew if it ends, but waiting here is cheaper than its back-off.
+# The kubelet would restart the container, but polling here is faster than its backoff.
 until getent hosts "$PRIMARY_HOST" >/dev/null; do
     echo "entrypoint: no address for $PRIMARY_HOST yet"
     sleep 1
@@ -22,10 +22,10 @@ until pg_isready --quiet --host="$PRIMARY_HOST" --port="$port"; do
 done
 
 copy() {
-    # What an interrupted copy left is of no use.
+    # Discard the remains of an interrupted backup.
     rm -rf "$PGDATA"
     install -d -m 0700 "$PGDATA"
-    # -R writes primary_conninfo, and the password with it.
+    # -R writes primary_conninfo, including the password.
     PGPASSWORD=$REPLICATION_PASSWORD pg_basebackup \
         --host="$PRIMARY_HOST" --port="$port" --username="$REPLICATION_USER" \
         --pgdata="$PGDATA" --format=plain --wal-method=stream --progress --write-recovery-conf \
@@ -33,8 +33,8 @@ copy() {
 }
 
 if [ ! -e "$PGDATA/entrypoint.done" ]; then
-    # Each copy begins with a checkpoint, and the one of another replica may remove the log that this
-    # copy still needs: "requested WAL segment … has already been removed".
+    # Each backup starts with a checkpoint, and another replica's checkpoint may remove
+    # WAL that this backup needs: "requested WAL segment … has already been removed".
     until copy; do
         echo "entrypoint: the copy failed"
         sleep 2

@@ -1,5 +1,5 @@
-# The exercise's backend: an error of the database is a 200 with a text, and it is ready whenever its
-# process answers.
+# The backend of the original exercise: it returns 200 with an error text
+# when the database fails, and is ready whenever its process responds.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -8,5 +8,5 @@ resources:
 configMapGenerator:
   - {name: haproxy-config, files: [haproxy.cfg]}
   - {name: nginx-config, files: [nginx.conf]}
-# What is in `base` uses them by these names.
+# The manifests in `base` refer to the generated resources by these names.
 generatorOptions: {disableNameSuffixHash: true}

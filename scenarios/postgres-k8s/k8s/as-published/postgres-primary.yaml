@@ -1,4 +1,4 @@
-# Asynchronous: the primary answers a commit before any replica has it.
+# Asynchronous replication: the primary acknowledges a commit before any replica has it.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -1,4 +1,4 @@
-# Without a readiness probe: a replica gets sessions while it still copies the data.
+# No readiness probe: a replica receives connections while its base backup is still running.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,6 +1,6 @@
 -- Runs once, when the primary's volume is empty.
 
--- There is no standby yet that a commit could wait for.
+-- No standby exists yet, so a synchronous commit would block.
 SET synchronous_commit TO local;
 
 CREATE ROLE repl WITH REPLICATION LOGIN PASSWORD 'repl';

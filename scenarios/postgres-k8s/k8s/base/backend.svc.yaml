@@ -1,4 +1,4 @@
-# One virtual address for whoever wants just any backend.
+# A cluster IP that balances across all backends.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +12,7 @@ spec:
       port: 8000
       targetPort: 8000
 ---
-# The backends themselves, for nginx, whose log and X-Upstream-Addr then say which one it was.
+# Headless Service for nginx, so that its log and X-Upstream-Addr identify the backend pod.
 apiVersion: v1
 kind: Service
 metadata:

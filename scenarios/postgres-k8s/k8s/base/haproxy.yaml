@@ -21,7 +21,7 @@ spec:
               containerPort: 5432
             - name: stats
               containerPort: 8404
-          # Not a connection to 5432: HAProxy would log each one as a session of its own.
+          # Do not probe port 5432: HAProxy would log each probe as a session.
           readinessProbe:
             httpGet:
               path: /stats

@@ -1,4 +1,4 @@
-# What both variants have in common.
+# Resources shared by both variants.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: highload-dns
@@ -14,5 +14,5 @@ configMapGenerator:
   - {name: postgres-hba, files: [pg_hba.conf]}
 secretGenerator:
   - {name: postgres-init, files: [001_init.sql]}
-# The variants use them by these names.
+# The variants refer to the generated resources by these names.
 generatorOptions: {disableNameSuffixHash: true}

@@ -1,4 +1,4 @@
-# Headless: its name leads to each replica, and HAProxy makes a server of each.
+# Headless: the name resolves to every replica, and HAProxy creates a server for each address.
 apiVersion: v1
 kind: Service
 metadata:

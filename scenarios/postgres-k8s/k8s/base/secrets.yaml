@@ -1,5 +1,5 @@
-# The passwords of the exercise. They stand here in the open because the lab is one; what reads them
-# would not notice another source.
+# The passwords of the original exercise, in plain text because this is
+# an example. The consumers work with any other source of these Secrets.
 apiVersion: v1
 kind: Secret
 metadata:

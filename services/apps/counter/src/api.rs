@@ -1,7 +1,8 @@
-//! The routes and their answers (SYSTEMS.md 2.4 of the lab: any method, these bodies).
+//! HTTP routes and responses. They match the reference system (SYSTEMS.md 2.4) and accept any
+//! method.
 //!
-//! What a client may believe of `/increment` is in the status: 200 applied; 422 and 503 certainly not
-//! applied; 504 and 500 unknown. Reads fail with the original's 500 and its text.
+//! The status of `/increment` gives the outcome: 200 applied; 422 and 503 definitely not applied;
+//! 504 and 500 indeterminate. Failed reads return the original service's 500 and error text.
 
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ pub(crate) struct CounterService {
     pub(crate) shed: LoadShedder,
 }
 
-/// The keys are in the original's order, which is the alphabet's.
+/// JSON response body. Keys are in alphabetical order, as in the original service.
 #[derive(Serialize)]
 struct Body<'a> {
     content: &'a str,
@@ -50,31 +51,31 @@ pub(crate) fn router(app: CounterService) -> Router {
         .route("/fetch", any(fetch))
         .route("/livez", any(async || "ok"))
         .route("/metrics", any(metrics))
-        // As Go's mux answers.
+        // Same response as Go's `ServeMux`.
         .fallback(async || text(StatusCode::NOT_FOUND, "404 page not found\n"))
         .with_state(Arc::new(app))
 }
 
 async fn meaning(State(app): State<Arc<CounterService>>) -> Response {
-    app.told("meaning of life = 42")
+    app.ok_response("meaning of life = 42")
 }
 
-/// Whether increments would go well: a read that needs a quorum, and how many members there are.
+/// Checks that increments can succeed by making a quorum read, and reports the etcd member count.
 async fn health(State(app): State<Arc<CounterService>>) -> Response {
-    let (_permit, deadline) = match app.begin() {
+    let (_permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
     let deadline = deadline.at_most(app.config.etcd_timeout);
-    let quorum = app.reads.is_there_a_quorum(deadline);
+    let quorum = app.reads.has_quorum(deadline);
     match futures::future::join(quorum, app.reads.members(deadline)).await {
-        (true, Ok(members)) => app.told(&format!("etcd members = {members}")),
+        (true, Ok(members)) => app.ok_response(&format!("etcd members = {members}")),
         _ => failed("Error, Etcd is not ready or not accessible"),
     }
 }
 
 async fn fetch(State(app): State<Arc<CounterService>>) -> Response {
-    let (_permit, deadline) = match app.begin() {
+    let (_permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
@@ -84,26 +85,27 @@ async fn fetch(State(app): State<Arc<CounterService>>) -> Response {
         app.reads.read(deadline).await
     };
     match read.and_then(|known| known.value) {
-        Some(value) => app.told(&format!("count value = {value}")),
+        Some(value) => app.ok_response(&format!("count value = {value}")),
         None => failed("Error happened fetching key"),
     }
 }
 
 async fn increment(State(app): State<Arc<CounterService>>) -> Response {
-    let (permit, deadline) = match app.begin() {
+    let (permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => {
             app.metrics.shed.add();
             return refusal;
         }
     };
-    // A task of its own: what has begun goes on when the client leaves, so that no lock stays behind.
+    // Spawn a task so that the increment completes, and releases its lock, even if the client
+    // disconnects.
     let task = {
         let app = app.clone();
         tokio::spawn(async move {
             let _permit = permit;
-            let answer = app.increments.one(deadline).await;
-            app.metrics.answered(&answer);
+            let answer = app.increments.increment(deadline).await;
+            app.metrics.record_outcome(&answer);
             answer
         })
     };
@@ -128,13 +130,14 @@ async fn increment(State(app): State<Arc<CounterService>>) -> Response {
 
 async fn metrics(State(app): State<Arc<CounterService>>) -> MetricsPage {
     let etcd_calls = app.store.etcd.calls();
-    app.metrics.page(etcd_calls, app.shed.inside())
+    app.metrics.page(etcd_calls, app.shed.in_flight())
 }
 
 impl CounterService {
-    /// A request in progress and until when it is of use; or the refusal when there are too many.
-    #[expect(clippy::result_large_err, reason = "it is the answer, and rare")]
-    fn begin(&self) -> Result<(ShedderPermit, Deadline), Response> {
+    /// Admits a request and returns its permit and deadline, or a 503 response if too many are in
+    /// flight.
+    #[expect(clippy::result_large_err, reason = "the error is the HTTP response, and is rare")]
+    fn admit(&self) -> Result<(ShedderPermit, Deadline), Response> {
         match self.shed.try_enter() {
             Ok(permit) => Ok((permit, Deadline::after(self.config.request_timeout))),
             Err(_) => {
@@ -144,7 +147,7 @@ impl CounterService {
         }
     }
 
-    fn told(&self, content: &str) -> Response {
+    fn ok_response(&self, content: &str) -> Response {
         json(&Body {
             content,
             message: "Status OK",

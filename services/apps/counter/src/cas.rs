@@ -1,4 +1,4 @@
-//! Mode `cas`: each request compares and sets by itself, and backs off when another one was faster.
+//! Mode `cas`: each request runs its own compare-and-set and backs off on conflict.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::error::IncrementError;
 use crate::store::{CounterAddition, CounterStore, TransactionOutcome};
 
-/// From about one commit's time to what some dozen of them take.
+/// Backoff between compare-and-set attempts, from about one etcd commit latency to a few dozen.
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(1),
     cap: Duration::from_millis(100),
@@ -17,7 +17,7 @@ const BACKOFF: Backoff = Backoff {
     tries: u32::MAX,
 };
 
-/// Adds one; the value that it became.
+/// Increments the counter and returns the new value.
 pub(crate) async fn increment(
     store: &CounterStore,
     random: &Mutex<RandomGenerator>,
@@ -26,7 +26,7 @@ pub(crate) async fn increment(
     let slot = store.slot();
     let mut known = store.known(deadline).await.map_err(not_applied)?;
     for tried in 1.. {
-        if known.room() < 1 {
+        if known.headroom() < 1 {
             known = store.read(deadline).await.map_err(not_applied)?;
         }
         let value = known.value.and_then(|value| value.checked_add(1));
@@ -49,7 +49,7 @@ pub(crate) async fn increment(
     Err(IncrementError::NotApplied(why.to_owned()))
 }
 
-/// A read that failed has changed nothing.
+/// Maps a failed read to `NotApplied`, since a read changes nothing.
 fn not_applied(error: squall_etcd_client::Error) -> IncrementError {
     IncrementError::NotApplied(error.to_string())
 }

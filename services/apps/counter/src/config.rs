@@ -1,4 +1,5 @@
-//! Flags and environment, read. Names are the lab's where it has one; a flag goes before the variable.
+//! Parses flags and environment variables. Names match the reference system; flags override
+//! variables.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -6,48 +7,51 @@ use std::time::Duration;
 use squall_etcd_client::{EtcdEndpoints, EtcdLimits};
 use squall_host::environment::listen_address;
 use squall_host::serve::Http;
-use squall_host::{Diagnostic, Diagnostics, Environment, Launch};
+use squall_host::{Diagnostic, Diagnostics, Environment, ProcessSpec};
 
-/// What the service is told, by these variables and with these defaults.
+/// Configuration of the counter service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// Flag `-server-addr` (`:8080`), or `LISTEN`: where it listens.
+    /// Listen address (`-server-addr` or `LISTEN`). Default: `:8080`.
     pub listen: SocketAddr,
-    /// `ETCD_ENDPOINTS` (`http://localhost:2379`): the members of etcd, with commas between them.
+    /// Comma-separated etcd endpoints (`ETCD_ENDPOINTS`). Default: `http://localhost:2379`.
     pub endpoints: EtcdEndpoints,
-    /// Flag `-mode`, or `INCREMENT_MODE` (`coalesced`): how increments are made.
+    /// Increment strategy (`-mode` or `INCREMENT_MODE`). Default: `coalesced`.
     pub mode: IncrementMode,
-    /// `FETCH` (`linearizable`): how `/fetch` reads; `serializable` may be stale and needs no quorum.
+    /// If true (`FETCH=serializable`), `/fetch` needs no quorum and may be stale. Default:
+    /// `linearizable`.
     pub fetch_serializable: bool,
-    /// `MY_POD_NAME` (`unknown`): name of this instance, for answers and for its keys.
+    /// Instance name, used in responses and etcd keys (`MY_POD_NAME`). Default: `unknown`.
     pub pod: String,
-    /// `MY_POD_NAMESPACE` (`unknown`): its namespace, for its keys.
+    /// Instance namespace, used in etcd keys (`MY_POD_NAMESPACE`). Default: `unknown`.
     pub namespace: String,
-    /// `MY_NODE_NAME` (`unknown`): name of the machine, for answers.
+    /// Node name, used in responses (`MY_NODE_NAME`). Default: `unknown`.
     pub node: String,
-    /// `REQUEST_TIMEOUT_MS` (5000): no request is answered later.
+    /// Maximum time to respond to a request (`REQUEST_TIMEOUT_MS`). Default: 5s.
     pub request_timeout: Duration,
-    /// `ETCD_TIMEOUT_MS` (2000): for one call to etcd, over all members; one member has half of it.
+    /// Timeout of one etcd call across all members (`ETCD_TIMEOUT_MS`); each attempt gets half.
+    /// Default: 2s.
     pub etcd_timeout: Duration,
-    /// `LOCK_TTL_S` (5): seconds until the lock of a dead holder is free, in mode `lock`.
+    /// Lease TTL of the lock in mode `lock`, in seconds (`LOCK_TTL_S`). Default: 5.
     pub lock_ttl_s: u16,
-    /// `LOG_STEPS` (`off`): whether mode `lock-early-release` tells each read and write in a line.
+    /// If true, mode `lock-early-release` logs each read and write (`LOG_STEPS`). Default: `off`.
     pub log_steps: bool,
-    /// `IN_FLIGHT_MAX` (1024): requests in progress; more are refused with 503 at once.
+    /// Maximum requests in flight; further ones get 503 immediately (`IN_FLIGHT_MAX`). Default:
+    /// 1024.
     pub in_flight_max: usize,
-    /// Clients at a time, and how long it serves on after it is told to stop: see [`Http::configured`].
+    /// Connection limit and shutdown timing; see [`Http::configured`].
     pub http: Http,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IncrementMode {
-    /// The original's: a lock that is given back before the value is read. Loses increments.
+    /// Releases the lock before reading the value, as the original service does. Loses increments.
     LockEarlyRelease,
-    /// The lock is held over the write, and the write is refused to whoever has lost it.
+    /// Holds the lock during the write, which etcd rejects if the lock was lost.
     Lock,
-    /// Each request compares and sets.
+    /// One compare-and-set per request.
     Cas,
-    /// One compare-and-set for all that wait in this instance.
+    /// One compare-and-set for all requests queued in this instance.
     Coalesced,
 }
 
@@ -65,8 +69,8 @@ impl IncrementMode {
 }
 
 impl Config {
-    /// Reads flags and environment; complains about every value that makes no sense.
-    pub fn read(launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Parses flags and environment variables, and reports every invalid value.
+    pub fn read(launch: &ProcessSpec) -> Result<Self, Diagnostics> {
         let mut environment = Environment::new(launch);
         let mut config = Self {
             listen: environment.parsed("LISTEN", (Ipv4Addr::UNSPECIFIED, 8_080).into()),
@@ -94,8 +98,10 @@ impl Config {
                 ("mode", _) => config.set_mode("-mode", text, &mut environment),
                 (_, Some(listen)) => config.listen = listen,
                 (_, None) => {
-                    let complaint = Diagnostic::new(format!("-{flag}=`{text}`: no address"));
-                    environment.problem(complaint.help("it is `:8080` or `127.0.0.1:8080`"));
+                    let diagnostic = Diagnostic::new(format!("-{flag}=`{text}`: invalid address"));
+                    environment.report(
+                        diagnostic.help("expected an address such as `:8080` or `127.0.0.1:8080`"),
+                    );
                 }
             }
         }
@@ -103,7 +109,7 @@ impl Config {
         Ok(config)
     }
 
-    /// One try has half of a call's time, so that there is time for another member.
+    /// Gives each attempt half of the call timeout, which leaves time to try another member.
     pub(crate) fn etcd_limits(&self) -> EtcdLimits {
         let each = self.etcd_timeout / 2;
         EtcdLimits {
@@ -117,9 +123,9 @@ impl Config {
         match IncrementMode::ALL.into_iter().find(|mode| mode.name() == text) {
             Some(mode) => self.mode = mode,
             None => {
-                let complaint = Diagnostic::new(format!("{name}=`{text}`: no such mode"));
-                environment.problem(
-                    complaint.help("it is `lock-early-release`, `lock`, `cas` or `coalesced`"),
+                let diagnostic = Diagnostic::new(format!("{name}=`{text}`: unknown mode"));
+                environment.report(
+                    diagnostic.help("expected `lock-early-release`, `lock`, `cas` or `coalesced`"),
                 );
             }
         }
@@ -134,15 +140,15 @@ mod tests {
 
     fn read(args: &[&str], env: &[(&str, &str)]) -> Result<Config, Diagnostics> {
         let env = env.iter();
-        Config::read(&Launch {
+        Config::read(&ProcessSpec {
             args: args.iter().map(|arg| (*arg).to_owned()).collect(),
             env: env.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
-            ..Launch::default()
+            ..ProcessSpec::default()
         })
     }
 
     #[test]
-    fn what_the_lab_sets_is_read() {
+    fn parses_settings_of_example_deployment() {
         let env = [
             ("ETCD_ENDPOINTS", "http://etcd0:2379,http://etcd1:2379"),
             ("MY_POD_NAME", "counter-1"),
@@ -156,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_flag_goes_before_the_variable_and_that_before_the_default() {
+    fn last_flag_overrides_variable_and_default() {
         let mode = |args: &[&str], env: &[(&str, &str)]| read(args, env).unwrap().mode.name();
         let env = [("INCREMENT_MODE", "cas")];
         assert_eq!(mode(&[], &[]), "coalesced");
@@ -167,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_without_sense_is_named() {
+    fn every_invalid_value_is_reported() {
         let env = [
             ("ETCD_ENDPOINTS", "https://etcd0"),
             ("INCREMENT_MODE", "fast"),
@@ -180,7 +186,7 @@ mod tests {
         for (name, value) in env {
             assert!(error.contains(&format!("{name}=`{value}`")), "{error}");
         }
-        for part in ["`run`", "-server-addr=`x`", "`-mode` lacks"] {
+        for part in ["`run`", "-server-addr=`x`", "`-mode` requires"] {
             assert!(error.contains(part), "{part}: {error}");
         }
     }

@@ -1,9 +1,9 @@
-//! Mode `lock-early-release`: what the original does, defect and all.
+//! Mode `lock-early-release`: reproduces the original service, including its bug.
 //!
-//! Each request takes the lock under a lease of its own, and gives it back at once, as the original's
-//! deferred unlock is followed by a real one. So nothing protects the get and the put behind it. Besides,
-//! the value passes through one variable that all requests of the process share. Increments get lost without
-//! any fault. What is not kept of the original: waits without end, and the exit on an etcd error.
+//! Each request acquires the lock under its own lease and releases it immediately, because the
+//! original follows its deferred unlock with an explicit one. The get and put that follow are
+//! unprotected, and the value passes through a variable shared by all requests, so increments are
+//! lost even without faults. Not reproduced: unbounded waits, and exiting on an etcd error.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -15,14 +15,15 @@ use crate::error::IncrementError;
 use crate::mutex;
 use crate::store::{CounterStore, KEY};
 
-/// Of the lease of a session (etcd's client: `concurrency.NewSession`), in seconds.
+/// Session lease TTL in seconds, as in etcd's `concurrency.NewSession`.
 const SESSION_TTL_S: i64 = 60;
 
 pub(crate) struct EarlyRelease {
     store: Arc<CounterStore>,
-    /// The original's `globalCounter`.
+    /// The counter value shared by all requests without synchronization (`globalCounter` in the
+    /// original service).
     shared: AtomicI64,
-    /// Where it tells what was read and written.
+    /// Log for reads and writes, if `LOG_STEPS` is on.
     steps: Option<StandardOutput>,
 }
 
@@ -31,47 +32,52 @@ impl EarlyRelease {
         Self { store, shared: AtomicI64::new(0), steps }
     }
 
-    /// A line that `squall history --draw` knows (docs/src/history.md).
-    fn tell(&self, op: &str, value: i64) {
+    /// Logs an operation in the format that `squall history` parses (docs/src/history.md).
+    fn log_step(&self, op: &str, value: i64) {
         if let Some(out) = &self.steps {
             out.line(&format!(r#"{{"counter":1,"op":"{op}","value":{value}}}"#));
         }
     }
 
-    /// Adds one to what was read; the value that was shared when it was done.
+    /// Increments the counter. Returns `self.shared` after the write, which a concurrent request
+    /// may have changed.
     pub(crate) async fn increment(&self, deadline: Deadline) -> Result<i64, IncrementError> {
         let etcd = &self.store.etcd;
-        let session = etcd.grant(SESSION_TTL_S, deadline).await.map_err(before)?;
-        let locked = self.locked(session.id(), deadline).await;
-        // Closing the session deletes what is left of the lock.
+        let session = etcd.grant(SESSION_TTL_S, deadline).await.map_err(not_applied)?;
+        let locked = self.increment_with_lease(session.id(), deadline).await;
+        // Closing the session deletes the lock key, if it still exists.
         let closing = Deadline::after(self.store.etcd_timeout);
         let _ = etcd.revoke(session.id(), closing).await;
         locked
     }
 
-    async fn locked(&self, lease: i64, deadline: Deadline) -> Result<i64, IncrementError> {
+    async fn increment_with_lease(
+        &self,
+        lease: i64,
+        deadline: Deadline,
+    ) -> Result<i64, IncrementError> {
         let etcd = &self.store.etcd;
         let lock = mutex::key(lease);
-        let mine = mutex::want(&self.store, &lock, lease, deadline).await;
-        let waited = mutex::wait(etcd, mine.map_err(before)?, deadline).await;
-        waited.map_err(before)?;
+        let mine = mutex::enqueue(&self.store, &lock, lease, deadline).await;
+        let waited = mutex::wait(etcd, mine.map_err(not_applied)?, deadline).await;
+        waited.map_err(not_applied)?;
         let unlocked = etcd.delete(&lock, None, deadline).await;
-        unlocked.map_err(before)?;
-        // From here on nothing is protected.
-        let read = self.store.read(deadline).await.map_err(before)?;
+        unlocked.map_err(not_applied)?;
+        // The lock is already released, so the rest is unprotected.
+        let read = self.store.read(deadline).await.map_err(not_applied)?;
         let value = read.value.ok_or(IncrementError::Overflow)?;
-        self.tell("read", value);
+        self.log_step("read", value);
         self.shared.store(value, Ordering::Relaxed);
         let next = self.shared.load(Ordering::Relaxed).checked_add(1);
         self.shared.store(next.ok_or(IncrementError::Overflow)?, Ordering::Relaxed);
         let next = self.shared.load(Ordering::Relaxed);
         etcd.put(KEY, &next.to_string(), None, deadline).await?;
-        self.tell("wrote", next);
+        self.log_step("wrote", next);
         Ok(self.shared.load(Ordering::Relaxed))
     }
 }
 
-/// Before the put nothing is applied, whatever else became of the lock.
-fn before(error: squall_etcd_client::Error) -> IncrementError {
+/// Maps an error before the put to `NotApplied`, whatever the state of the lock.
+fn not_applied(error: squall_etcd_client::Error) -> IncrementError {
     IncrementError::NotApplied(error.to_string())
 }

@@ -1,15 +1,15 @@
-//! Why an increment was not acknowledged, as far as its caller is concerned.
+//! Errors of an increment.
 
-/// An increment that is not acknowledged. What a client may believe is in the variant.
+/// An unacknowledged increment. The variant indicates whether it may have been applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum IncrementError {
-    /// It certainly was not applied and never will be.
+    /// The increment was not applied and never will be.
     #[error("not applied: {0}")]
     NotApplied(String),
-    /// It may be applied, or be applied yet.
+    /// The increment may have been applied, or may still be applied.
     #[error("unknown whether it was applied: {0}")]
     Unknown(String),
-    /// It was not applied, as the value does not fit into 64 bits.
+    /// The increment was not applied because the value would overflow an `i64`.
     #[error("not applied: the counter's value would not fit into 64 bits")]
     Overflow,
 }

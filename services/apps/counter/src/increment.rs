@@ -1,4 +1,4 @@
-//! The four modes behind one face.
+//! A common interface to the four increment modes.
 
 use std::sync::Arc;
 
@@ -15,18 +15,18 @@ use crate::queue::IncrementQueue;
 use crate::store::CounterStore;
 use crate::worker::IncrementWorker;
 
-/// How this instance adds to the counter.
+/// How this instance increments the counter.
 pub(crate) enum IncrementStrategy {
-    /// See [`crate::early`].
+    /// Releases the lock before reading the counter, which loses increments; see [`crate::early`].
     Early(EarlyRelease),
-    /// See [`crate::cas`].
+    /// Runs one compare-and-set per request; see [`crate::cas`].
     Cas(Arc<CounterStore>, Box<Mutex<RandomGenerator>>),
-    /// See [`crate::worker`].
+    /// Queues increments for a background worker; see [`crate::worker`].
     Queued(IncrementQueue),
 }
 
 impl IncrementStrategy {
-    /// In the mode that the configuration asks for.
+    /// Creates the configured strategy and, for queued modes, its worker.
     pub(crate) fn new(
         config: &Config,
         store: &Arc<CounterStore>,
@@ -55,8 +55,8 @@ impl IncrementStrategy {
         }
     }
 
-    /// Adds one; the value that it became.
-    pub(crate) async fn one(&self, deadline: Deadline) -> Result<i64, IncrementError> {
+    /// Increments the counter and returns the new value.
+    pub(crate) async fn increment(&self, deadline: Deadline) -> Result<i64, IncrementError> {
         match self {
             Self::Early(early) => early.increment(deadline).await,
             Self::Cas(store, random) => cas::increment(store, random, deadline).await,

@@ -1,19 +1,19 @@
-//! A highly available counter: increments over HTTP, kept in etcd, in four modes.
+//! A highly available HTTP counter stored in etcd, with four increment modes.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`] | flags and environment, read |
-//! | `api` | the routes and their answers |
-//! | `increment` | the four modes behind one interface |
-//! | `store`, `value` | the key in etcd; a transaction on it that happens once or never |
-//! | `cas` | mode `cas`: each request compares and sets |
-//! | `worker`, `queue` | modes `coalesced` and `lock`: one transaction at a time, for all that wait or for one |
-//! | `lock`, `mutex` | etcd's mutex, held over the write |
-//! | `early` | mode `lock-early-release`: the original's, which loses increments |
-//! | `reads` | linearizable reads, shared by all requests that wait |
-//! | `metrics` | what is counted |
+//! | [`config`] | flags and environment variables |
+//! | `api` | HTTP routes |
+//! | `increment` | common interface to the four modes |
+//! | `store`, `value` | the etcd key and at-most-once transactions on it |
+//! | `cas` | mode `cas`: one compare-and-set per request |
+//! | `worker`, `queue` | modes `coalesced` and `lock`: a queue served by one transaction at a time |
+//! | `lock`, `mutex` | etcd's mutex, held during the write |
+//! | `early` | mode `lock-early-release`: the original behaviour, which loses increments |
+//! | `reads` | linearizable reads shared by concurrent requests |
+//! | `metrics` | Prometheus metrics |
 //!
-//! Deliberately absent: more than one counter.
+//! Out of scope: multiple counters.
 
 mod api;
 mod cas;
@@ -34,7 +34,7 @@ use std::sync::Arc;
 
 use squall_etcd_client::EtcdClient;
 use squall_host::net::ListenError;
-use squall_host::{Diagnostics, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, Shutdown};
 use squall_resilient::{Deadline, LoadShedder, RandomGenerator};
 use tokio::task::JoinSet;
 
@@ -45,13 +45,13 @@ use crate::metrics::CounterMetrics;
 use crate::reads::CounterReads;
 use crate::store::CounterStore;
 
-/// Reads flags and environment; see [`Config`].
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads the program from its flags and environment; see [`Config`].
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = Config::read(launch)?;
-    Ok(Loaded::server(config.listen, config, run))
+    Ok(Program::server(config.listen, config, run))
 }
 
-/// Serves until a stop is asked for and what is in progress is done, or the grace period is over.
+/// Serves until shutdown, then until in-flight requests finish or the grace period expires.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), ListenError> {
     let listener = host.net.listen(config.listen)?;
     let http = config.http;
@@ -65,7 +65,7 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), L
     let store = Arc::new(store);
     let (increments, worker) = IncrementStrategy::new(&config, &store, random, &host.out);
     let (stop, stopped) = Shutdown::new();
-    let mut tasks = JoinSet::new(); // ends with this function
+    let mut tasks = JoinSet::new(); // aborted when this function returns
     if let Some(worker) = worker {
         tasks.spawn(worker.run(stopped));
     }
@@ -78,11 +78,11 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), L
         shed: shed.clone(),
     });
     let deadline = Deadline::from(http.serve(listener, router, shutdown).await);
-    // Increments whose clients have left are in progress, too.
-    let _ = deadline.bound(shed.emptied()).await;
+    // Also wait for increments whose clients have disconnected.
+    let _ = deadline.bound(shed.drain()).await;
     stop.request();
     let last = Deadline::after(tidy_timeout);
     let _ = last.bound(tasks.join_next()).await;
-    store.tidy(last).await;
+    store.delete_markers(last).await;
     Ok(())
 }

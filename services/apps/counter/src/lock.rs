@@ -1,13 +1,13 @@
-//! Mode `lock`: etcd's mutex, held over the write.
+//! Mode `lock`: etcd's mutex, held during the write.
 //!
-//! The mutex alone does not protect: a holder that is paused for longer than its lease lives on as if it
-//! were the owner (etcd's documentation, "why etcd", on `IsOwner`). So the write is a transaction that compares the creation
-//! revision of the owner's key. It is deleted with the lease and never comes back with the same one, so the
-//! write of who has lost the lock is refused by etcd itself: the fence. The same transaction deletes the
-//! key, so the lock is free as soon as the value is written, and that takes no call of its own.
+//! The mutex alone is not safe: a holder that is paused past its lease TTL continues as if it were
+//! the owner (see `IsOwner` in etcd's "why etcd" documentation). So the write is a transaction
+//! fenced by the creation revision of the owner's key. The key is deleted with the lease and never
+//! reappears with the same revision, so etcd rejects writes from former owners. The same
+//! transaction deletes the key, which releases the lock without an extra call.
 //!
-//! The transaction compares the value's revision, too, as in the other modes. That keeps the count right
-//! while instances in different modes run at a time, as during a rolling update.
+//! As in the other modes, the transaction also compares the value's revision. This keeps the count
+//! correct when instances run in different modes, such as during a rolling update.
 
 use squall_etcd_client::client::{Compare, CompareOp, TxnOp};
 use squall_etcd_client::{Error, RenewedLease};
@@ -16,15 +16,16 @@ use squall_resilient::Deadline;
 use crate::mutex;
 use crate::store::CounterStore;
 
-/// This instance's part in the mutex: one session, kept alive, for all of its requests.
+/// This instance's state for the etcd mutex. All requests share one session, whose lease is renewed
+/// periodically.
 pub(crate) struct MutexHolder {
     ttl_s: u16,
     session: Option<RenewedLease>,
-    /// Whether the session's key may be there.
-    wants: bool,
+    /// True if the session's lock key may exist in etcd.
+    key_may_exist: bool,
 }
 
-/// The mutex is this instance's, as far as it knows.
+/// An acquired mutex. Ownership may have been lost since, so writes must be fenced.
 pub(crate) struct Owned {
     key: String,
     mine: i64,
@@ -32,11 +33,11 @@ pub(crate) struct Owned {
 
 impl MutexHolder {
     pub(crate) fn new(ttl_s: u16) -> Self {
-        Self { ttl_s, session: None, wants: false }
+        Self { ttl_s, session: None, key_may_exist: false }
     }
 
-    /// Waits until the mutex is this instance's. When there is no time left, it goes on wanting it.
-    pub(crate) async fn own(
+    /// Acquires the mutex. On timeout, the instance keeps its position in the wait queue.
+    pub(crate) async fn acquire(
         &mut self,
         store: &CounterStore,
         deadline: Deadline,
@@ -47,40 +48,40 @@ impl MutexHolder {
         };
         let lease = self.session.insert(session).id();
         let key = mutex::key(lease);
-        self.wants = true;
-        let wanted = mutex::want(store, &key, lease, deadline).await;
+        self.key_may_exist = true;
+        let wanted = mutex::enqueue(store, &key, lease, deadline).await;
         if matches!(wanted, Err(Error::Refused(_))) {
-            self.session = None; // it has ended
+            self.session = None; // the lease has expired
         }
         let mine = wanted?;
         if mutex::wait(&store.etcd, mine, deadline).await? {
-            store.read(deadline).await?; // the owner before has changed it
+            store.read(deadline).await?; // the previous owner changed the value
         }
         Ok(Owned { key, mine })
     }
 
-    /// The write has given the mutex back.
+    /// Records that the write transaction released the mutex.
     pub(crate) fn released(&mut self) {
-        self.wants = false;
+        self.key_may_exist = false;
     }
 
-    /// Gives the mutex back, or the place among those who wait for it, if there is one. By ending the
-    /// session: if that fails, the lease is not renewed any more and ends by itself.
-    pub(crate) async fn let_go(&mut self, store: &CounterStore) {
-        if let Some(session) = self.session.take_if(|_| self.wants) {
+    /// Releases the mutex, or leaves its wait queue, by revoking the session. If the revocation
+    /// fails, the lease is no longer renewed and expires.
+    pub(crate) async fn release(&mut self, store: &CounterStore) {
+        if let Some(session) = self.session.take_if(|_| self.key_may_exist) {
             let _ = session.revoke(Deadline::after(store.etcd_timeout)).await;
         }
-        self.wants = false;
+        self.key_may_exist = false;
     }
 
     pub(crate) async fn end(mut self, store: &CounterStore) {
-        self.wants = true;
-        self.let_go(store).await;
+        self.key_may_exist = true;
+        self.release(store).await;
     }
 }
 
 impl Owned {
-    /// What holds only as long as the mutex is this instance's.
+    /// Returns a comparison that succeeds only while this instance owns the mutex.
     pub(crate) fn guard(&self) -> Compare {
         Compare::create_revision(self.key.as_str(), CompareOp::Equal, self.mine)
     }

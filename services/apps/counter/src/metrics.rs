@@ -1,4 +1,4 @@
-//! What the instance counted since it started.
+//! Prometheus metrics of a counter instance.
 
 use squall_host::metrics::{MetricCounter, MetricsPage};
 
@@ -10,17 +10,17 @@ pub(crate) struct CounterMetrics {
     not_applied: MetricCounter,
     unknown: MetricCounter,
     overflow: MetricCounter,
-    /// Increments that were refused because too many requests were in progress.
+    /// Increments rejected because too many requests were in flight.
     pub(crate) shed: MetricCounter,
-    /// Transactions that add to the counter, repetitions and refused ones included.
+    /// Increment transactions, including retries and conflicts.
     pub(crate) batches: MetricCounter,
-    /// Those that were refused because the value had changed, or the lock was lost.
+    /// Transactions that failed because the value had changed or the lock was lost.
     pub(crate) conflicts: MetricCounter,
 }
 
 impl CounterMetrics {
-    /// Counts an increment that was looked at.
-    pub(crate) fn answered(&self, answer: &Result<i64, IncrementError>) {
+    /// Counts the outcome of an admitted increment.
+    pub(crate) fn record_outcome(&self, answer: &Result<i64, IncrementError>) {
         match answer {
             Ok(_) => self.applied.add(),
             Err(IncrementError::NotApplied(_)) => self.not_applied.add(),

@@ -1,6 +1,7 @@
-//! etcd's mutex (client v3, `concurrency/mutex.go`): a key for each who wants it, the oldest one owns it.
+//! etcd's mutex (client v3, `concurrency/mutex.go`): each contender creates a key, and the oldest
+//! key is the owner.
 //!
-//! The mutex alone excludes nobody for sure, see [`crate::lock`].
+//! The mutex alone does not guarantee exclusion; see [`crate::lock`].
 
 use squall_etcd_client::client::{
     Compare, CompareOp, GetOptions, PutOptions, SortOrder, SortTarget, Txn, TxnOp, WatchOptions,
@@ -11,16 +12,18 @@ use squall_resilient::Deadline;
 
 use crate::store::{CounterStore, KEY, gets, revision};
 
-/// The original's prefix, to which etcd's client adds another slash.
+/// The lock key prefix of the original service, including the second slash that etcd's client
+/// appends.
 const PREFIX: &str = "/distributed-lock//";
 
-/// The key by which a lease's owner wants the mutex.
+/// Returns the lock key for a lease.
 pub(crate) fn key(lease: i64) -> String {
     format!("{PREFIX}{lease:x}")
 }
 
-/// Makes this lease's key, if it is not there, and reads the counter: the key's creation revision.
-pub(crate) async fn want(
+/// Creates the lease's lock key if missing and reads the counter. Returns the key's creation
+/// revision.
+pub(crate) async fn enqueue(
     store: &CounterStore,
     key: &str,
     lease: i64,
@@ -31,14 +34,14 @@ pub(crate) async fn want(
     let reads = [TxnOp::get(key, None), TxnOp::get(KEY, None)];
     let [mine, counter] = reads.clone();
     let txn = Txn::new().when([missing]).and_then([mine, counter, put]).or_else(reads);
-    // Twice is as good as once: the second finds the key of the first.
+    // Idempotent: a retry finds the key that the first attempt created.
     let response = store.etcd.txn(&txn, EtcdCallKind::Read, deadline).await?;
     let [mine, counter] = gets(&response);
-    store.heard(counter.as_ref(), revision(&response));
+    store.record_response(counter.as_ref(), revision(&response));
     Ok(mine.map_or(revision(&response), |mine| mine.create_revision()))
 }
 
-/// Waits until no older key is there; whether there was one.
+/// Waits until no older lock key exists. Returns true if it had to wait.
 pub(crate) async fn wait(etcd: &EtcdClient, mine: i64, deadline: Deadline) -> Result<bool, Error> {
     let older = GetOptions::new()
         .with_prefix()

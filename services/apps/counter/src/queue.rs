@@ -1,7 +1,7 @@
-//! Increments that wait for a transaction, in order of arrival. Whoever leaves before being taken knows that
-//! nothing was applied.
+//! FIFO queue of increments waiting for a transaction. An increment that times out while queued is
+//! definitely not applied.
 //!
-//! Deliberately absent: a bound; there are as many as requests in progress, which are bounded.
+//! The queue needs no bound of its own because in-flight requests are limited.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::error::IncrementError;
 use crate::store::TransactionOutcome;
 
-/// The part of a caller's time that is left for telling it.
+/// `1 / MARGIN` of a caller's timeout is reserved for delivering the result.
 const MARGIN: u32 = 20;
 
 #[derive(Clone, Default)]
@@ -31,17 +31,17 @@ struct Waiting {
     pending: VecDeque<Pending>,
 }
 
-/// An increment that waits for its value.
+/// A queued increment.
 pub(crate) struct Pending {
     number: u64,
-    /// Until when it must be served: a little before its caller leaves, so that whoever can be told what
-    /// became of it is told that, and not that nobody knows.
+    /// The increment's deadline. It is slightly earlier than the caller's, so that the result
+    /// arrives before the caller times out.
     pub(crate) deadline: Deadline,
     reply: oneshot::Sender<Result<i64, IncrementError>>,
 }
 
 impl IncrementQueue {
-    /// Adds one, and waits for its value.
+    /// Queues an increment and waits for the new value.
     pub(crate) async fn increment(&self, deadline: Deadline) -> Result<i64, IncrementError> {
         let (reply, answer) = oneshot::channel();
         let number = {
@@ -70,8 +70,8 @@ impl IncrementQueue {
         }
     }
 
-    /// Returns once somebody waits. Cancel safe.
-    pub(crate) async fn filled(&self) {
+    /// Waits until the queue is not empty. Cancel safe.
+    pub(crate) async fn wait_non_empty(&self) {
         while self.is_empty() {
             self.0.arrived.notified().await;
         }
@@ -81,14 +81,15 @@ impl IncrementQueue {
         self.lock().pending.is_empty()
     }
 
-    /// Takes at most so many from the front.
+    /// Removes up to `max` increments from the front.
     pub(crate) fn take(&self, max: usize) -> Vec<Pending> {
         let mut waiting = self.lock();
         let n = max.min(waiting.pending.len());
         waiting.pending.drain(..n).collect()
     }
 
-    /// Tells each of those taken its value, puts back who can be served yet, tells the others what is known.
+    /// Completes a batch: sends each caller its value or error, or requeues increments that can be
+    /// retried.
     pub(crate) fn settle(
         &self,
         taken: Vec<Pending>,
@@ -101,9 +102,9 @@ impl IncrementQueue {
                     pending.answer(Ok(before + nth));
                 }
             }
-            Ok(TransactionOutcome::Stale) => self.give_back(taken),
+            Ok(TransactionOutcome::Stale) => self.requeue(taken),
             Err(undone @ IncrementError::NotApplied(_)) => {
-                self.give_back(taken);
+                self.requeue(taken);
                 return Err(undone);
             }
             Err(undone) => {
@@ -116,8 +117,8 @@ impl IncrementQueue {
         Ok(())
     }
 
-    /// Puts those back to the front that certainly were not applied.
-    fn give_back(&self, taken: Vec<Pending>) {
+    /// Puts increments that were definitely not applied back at the front of the queue.
+    fn requeue(&self, taken: Vec<Pending>) {
         let mut waiting = self.lock();
         for pending in taken.into_iter().rev() {
             if pending.deadline.is_over() {
@@ -126,7 +127,8 @@ impl IncrementQueue {
             } else if !pending.reply.is_closed() {
                 waiting.pending.push_front(pending);
             }
-            // Who has left meanwhile was told that nobody knows; it is not to be applied late.
+            // A caller that timed out already got an indeterminate result; do not apply its
+            // increment late.
         }
     }
 
@@ -142,7 +144,7 @@ impl IncrementQueue {
 }
 
 impl Pending {
-    /// Tells who waits, if somebody still does.
+    /// Sends the result to the caller, if it is still waiting.
     pub(crate) fn answer(self, answer: Result<i64, IncrementError>) {
         let _ = self.reply.send(answer);
     }

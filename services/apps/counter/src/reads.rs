@@ -1,8 +1,9 @@
-//! Linearizable reads that are shared, and how many members etcd has.
+//! Shared linearizable reads, and the etcd member count.
 //!
-//! A few reads are under way at a time. Whoever comes meanwhile waits for the next one, which serves all who wait:
-//! it begins after each of them has come, so each is told a value that was current after its request. A
-//! linearizable read costs etcd a round among its members, whoever asks; so this is what reads under load cost.
+//! Only a few reads run concurrently. Requests that arrive meanwhile share the next read. It starts
+//! after all of them arrived, so each gets a value that was current after its request. Every
+//! linearizable read costs etcd a round trip among its members, so sharing bounds the cost under
+//! load.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,18 +16,19 @@ use tokio::time::Instant;
 
 use crate::store::{CounterStore, KnownCounter};
 
-/// For how long the number of members is taken as it was. Members come and go by an operator's hand.
+/// How long the member count is cached. Only an operator changes membership.
 const MEMBERS_FRESH: Duration = Duration::from_secs(1);
 
-/// For how long a read that went well proves that there is a quorum. Whoever is asked "are you healthy" can
-/// only tell of the past; this is far less than between two probes.
+/// How long a successful read counts as proof of a quorum. Much shorter than a health probe
+/// interval.
 const QUORUM_FRESH: Duration = Duration::from_millis(100);
 
-/// Reads that are under way at a time. With one alone, who comes just after it began would wait for two.
+/// Maximum concurrent etcd reads. A request cannot use a read that is already running, so with a
+/// limit of 1 it would wait for that read and then for its own.
 const READS_MAX: usize = 4;
 
-/// What a reader is told; `None` when it could not be read.
-type Told = oneshot::Sender<Option<KnownCounter>>;
+/// Delivers the result of a read; `None` if it failed.
+type ReadSender = oneshot::Sender<Option<KnownCounter>>;
 
 pub(crate) struct CounterReads {
     store: Arc<CounterStore>,
@@ -37,9 +39,9 @@ pub(crate) struct CounterReads {
 #[derive(Default)]
 struct Waiting {
     reading: usize,
-    /// When the last read began that went well.
-    went_well: Option<Instant>,
-    readers: Vec<Told>,
+    /// Start time of the last successful read.
+    last_success: Option<Instant>,
+    readers: Vec<ReadSender>,
 }
 
 impl CounterReads {
@@ -47,18 +49,19 @@ impl CounterReads {
         Arc::new(Self { store, waiting: Mutex::default(), members: Mutex::default() })
     }
 
-    /// The key as the group has it, by a read that begins after this is called; `None` without a quorum.
+    /// Returns the counter from a linearizable read that starts after this call, or `None` without
+    /// a quorum.
     pub(crate) async fn read(self: &Arc<Self>, deadline: Deadline) -> Option<KnownCounter> {
-        let (told, answer) = oneshot::channel();
+        let (reported, answer) = oneshot::channel();
         let begins = {
             let mut waiting = self.waiting.lock();
-            waiting.readers.push(told);
+            waiting.readers.push(reported);
             let begins = waiting.reading < READS_MAX;
             waiting.reading += usize::from(begins);
             begins
         };
         if begins {
-            // A task of its own, so that it goes on for the others when this reader leaves.
+            // Spawn a task so that the read continues for other readers if this one is cancelled.
             tokio::spawn(self.clone().serve());
         }
         match deadline.bound(answer).await {
@@ -67,14 +70,14 @@ impl CounterReads {
         }
     }
 
-    /// Whether there is a quorum, by a read that began just now or begins now.
-    pub(crate) async fn is_there_a_quorum(self: &Arc<Self>, deadline: Deadline) -> bool {
-        let last = self.waiting.lock().went_well;
+    /// Returns true if a recent or new linearizable read succeeded.
+    pub(crate) async fn has_quorum(self: &Arc<Self>, deadline: Deadline) -> bool {
+        let last = self.waiting.lock().last_success;
         last.is_some_and(|last| last.elapsed() < QUORUM_FRESH)
             || self.read(deadline).await.is_some()
     }
 
-    /// How many members etcd has, by what one of them said lately.
+    /// Returns the etcd member count, which may be cached.
     pub(crate) async fn members(&self, deadline: Deadline) -> Result<usize, Error> {
         let last = *self.members.lock();
         if let Some((when, count)) = last
@@ -87,7 +90,7 @@ impl CounterReads {
         Ok(count)
     }
 
-    /// Reads for all who wait, again and again until nobody does.
+    /// Serves batches of waiting readers until none is left.
     async fn serve(self: Arc<Self>) {
         loop {
             let readers = {
@@ -101,9 +104,9 @@ impl CounterReads {
             let began = Instant::now();
             let deadline = Deadline::after(self.store.etcd_timeout);
             let known = self.store.read(deadline).await.ok();
-            self.waiting.lock().went_well = known.map(|_| began);
+            self.waiting.lock().last_success = known.map(|_| began);
             for reader in readers {
-                let _ = reader.send(known); // it may have left
+                let _ = reader.send(known); // the reader may have been cancelled
             }
         }
     }

@@ -1,18 +1,20 @@
-//! The counter's key in etcd, and a transaction on it that is applied once or never.
+//! The counter's etcd key, and transactions on it that are applied at most once.
 //!
-//! **Exactness under lost answers.** Every transaction compares the key's modification revision with the one
-//! that was read, and puts, beside the new value, its own number under a key of this instance, the marker.
-//! When its answer is lost, the same transaction is run again:
-//! - It succeeds: then the first one was not applied, and as the revision has changed, never will be.
-//! - Its compare fails and the marker bears its number: the first one was applied.
-//! - Its compare fails and the marker bears another: the first one was not applied, and never will be, as a
-//!   key's modification revision never comes back.
+//! **Lost responses.** Every transaction compares the key's modification revision with the one last
+//! read. It writes the new value, and writes its own id to a per-instance marker key. If the
+//! response is lost, the same transaction is retried:
+//! - The retry succeeds: the first attempt was not applied, and never will be because the revision
+//!   has changed.
+//! - The comparison fails and the marker holds this id: the first attempt was applied.
+//! - The comparison fails and the marker holds another id: the first attempt was not applied, and
+//!   never will be because a modification revision never recurs.
 //!
-//! So the repetition is the question and the fence in one. A marker is written by one transaction at a time
-//! (whoever uses it holds its [`MarkerSlot`]); a transaction that was given up unresolved cannot confuse the next
-//! one of its slot: it can be applied only before it, as both change the key.
+//! The retry thus both determines the outcome and fences the first attempt. A [`MarkerSlot`] gives
+//! one transaction at a time exclusive use of a marker. An abandoned transaction cannot affect the
+//! next one in its slot: both change the key, so it can only be applied first.
 //!
-//! Not covered: a key that is deleted by somebody else, made and deleted again while an answer is awaited.
+//! Not handled: another client deleting, recreating and deleting the key while a response is
+//! outstanding.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,10 +32,10 @@ use crate::error::IncrementError;
 use crate::metrics::CounterMetrics;
 use crate::value::parse;
 
-/// The counter's key: decimal text (the lab's).
+/// The counter's key, as in the reference system. Its value is decimal text.
 pub(crate) const KEY: &str = "key";
 
-/// Between repetitions of a transaction whose answers are lost.
+/// Delay between retries of a transaction whose response was lost.
 const REPEAT_PAUSE: Duration = Duration::from_millis(10);
 
 pub(crate) struct CounterStore {
@@ -41,30 +43,32 @@ pub(crate) struct CounterStore {
     pub(crate) etcd_timeout: Duration,
     metrics: Arc<CounterMetrics>,
     markers: String,
-    numbers: Mutex<Numbers>,
+    numbers: Mutex<IdAllocator>,
     known: Mutex<Option<KnownCounter>>,
 }
 
-/// What a response said about the key.
+/// The state of the counter's key according to an etcd response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KnownCounter {
-    /// The counter's value; `None` when 64 bits do not hold it.
+    /// The counter's value; `None` if it overflows an `i64`.
     pub(crate) value: Option<i64>,
     /// The key's modification revision; 0 when it is missing.
     revision: i64,
-    /// The group's revision when this was so.
+    /// The cluster revision of the response.
     at: i64,
 }
 
-/// Marker keys and transactions' numbers that are handed out.
+/// Allocates transaction ids, and indexes of the marker keys that record which transaction was
+/// applied.
 #[derive(Debug, Default)]
-struct Numbers {
+struct IdAllocator {
     transactions: u64,
     slots: usize,
     free: Vec<usize>,
 }
 
-/// The right to use one marker. Back with the store when dropped.
+/// Exclusive use of one marker key: an etcd key to which a transaction writes its id, to show that
+/// it was applied. Released on drop.
 pub(crate) struct MarkerSlot<'a> {
     store: &'a CounterStore,
     slot: usize,
@@ -82,12 +86,14 @@ pub(crate) struct CounterAddition<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransactionOutcome {
     Applied,
-    /// It was not, and never will be: the key has changed, or the guard does not hold.
+    /// The transaction was not applied and never will be: the counter has changed or the lock was
+    /// lost.
     Stale,
 }
 
 impl CounterStore {
-    /// `name` is this instance's, for its markers; two with the same name do not mix them up.
+    /// Creates the store. `name` is the instance name used in etcd keys; a random suffix separates
+    /// instances with the same name.
     pub(crate) fn new(
         etcd: EtcdClient,
         etcd_timeout: Duration,
@@ -105,7 +111,8 @@ impl CounterStore {
         }
     }
 
-    /// What was last heard of the key: perhaps stale, as the transaction then finds out.
+    /// Returns the counter's cached state, or reads it from etcd. A stale cache is safe: the next
+    /// transaction fails its revision comparison.
     pub(crate) async fn known(&self, deadline: Deadline) -> Result<KnownCounter, Error> {
         let known = *self.known.lock();
         match known {
@@ -114,16 +121,16 @@ impl CounterStore {
         }
     }
 
-    /// The key as the group has it now (a linearizable read).
+    /// Reads the key with a linearizable read.
     pub(crate) async fn read(&self, deadline: Deadline) -> Result<KnownCounter, Error> {
         let deadline = deadline.at_most(self.etcd_timeout);
         let response = self.etcd.get(KEY, None, deadline).await?;
-        let known = KnownCounter::of_get(&response);
-        self.learn(known);
+        let known = KnownCounter::from_get(&response);
+        self.update_cache(known);
         Ok(known)
     }
 
-    /// The key as some member has it, perhaps stale (a serializable read).
+    /// Reads the key with a serializable read, which may be stale.
     pub(crate) async fn read_stale(&self, deadline: Deadline) -> Result<KnownCounter, Error> {
         let get = |client: &squall_etcd_client::client::Client| {
             let mut kv = client.kv_client();
@@ -132,10 +139,10 @@ impl CounterStore {
         };
         let deadline = deadline.at_most(self.etcd_timeout);
         let response = self.etcd.call(EtcdCallKind::Local, deadline, get).await?;
-        Ok(KnownCounter::of_get(&response))
+        Ok(KnownCounter::from_get(&response))
     }
 
-    /// Runs a transaction until it is known what became of it, or the deadline is over.
+    /// Runs a transaction, retrying until its outcome is known or the deadline passes.
     pub(crate) async fn add(
         &self,
         addition: CounterAddition<'_>,
@@ -151,7 +158,7 @@ impl CounterStore {
             match self.etcd.txn(&txn, EtcdCallKind::Write, each).await {
                 Ok(response) if response.succeeded() => {
                     let revision = revision(&response);
-                    self.learn(KnownCounter {
+                    self.update_cache(KnownCounter {
                         value: Some(addition.value),
                         revision,
                         at: revision,
@@ -160,7 +167,7 @@ impl CounterStore {
                 }
                 Ok(response) => {
                     let [key, last] = gets(&response);
-                    self.heard(key.as_ref(), revision(&response));
+                    self.record_response(key.as_ref(), revision(&response));
                     let was_applied = last.is_some_and(|last| last.value() == number.as_bytes());
                     if unknown.is_some() && was_applied {
                         return Ok(TransactionOutcome::Applied);
@@ -172,7 +179,7 @@ impl CounterStore {
                 Err(error) if unknown.is_none() => {
                     return Err(IncrementError::NotApplied(error.to_string()));
                 }
-                // This one was not done; of the one before nobody knows yet.
+                // This attempt was not applied, but an earlier one is still indeterminate.
                 Err(_) => {}
             }
             sleep(REPEAT_PAUSE.min(deadline.remaining())).await;
@@ -185,7 +192,7 @@ impl CounterStore {
         }
     }
 
-    /// A marker that nobody else uses meanwhile.
+    /// Reserves an unused marker key, in which a transaction records its id.
     pub(crate) fn slot(&self) -> MarkerSlot<'_> {
         let mut numbers = self.numbers.lock();
         let slot = numbers.free.pop().unwrap_or_else(|| {
@@ -195,11 +202,12 @@ impl CounterStore {
         MarkerSlot { store: self, slot }
     }
 
-    /// Deletes this instance's markers; one that ends otherwise leaves them behind.
-    pub(crate) async fn tidy(&self, deadline: Deadline) {
+    /// Deletes the marker keys in which this instance recorded transaction ids. A crash leaves them
+    /// behind.
+    pub(crate) async fn delete_markers(&self, deadline: Deadline) {
         if self.numbers.lock().slots > 0 {
             let all = DeleteOptions::new().with_prefix();
-            // What remains are some bytes that nobody reads.
+            // A failure only leaves a few unused keys.
             let _ = self.etcd.delete(&self.markers, Some(all), deadline).await;
         }
     }
@@ -210,12 +218,12 @@ impl CounterStore {
         numbers.transactions
     }
 
-    /// Takes note of what a response said about the key at a revision of the group.
-    pub(crate) fn heard(&self, key: Option<&KeyValue>, at: i64) {
-        self.learn(KnownCounter::of(key, at));
+    /// Caches the state of the key from a response at cluster revision `at`.
+    pub(crate) fn record_response(&self, key: Option<&KeyValue>, at: i64) {
+        self.update_cache(KnownCounter::from_key(key, at));
     }
 
-    fn learn(&self, new: KnownCounter) {
+    fn update_cache(&self, new: KnownCounter) {
         let mut known = self.known.lock();
         if known.is_none_or(|known| known.at <= new.at) {
             *known = Some(new);
@@ -224,16 +232,16 @@ impl CounterStore {
 }
 
 impl KnownCounter {
-    pub(crate) fn room(self) -> i64 {
+    pub(crate) fn headroom(self) -> i64 {
         self.value.map_or(0, |value| i64::MAX - value)
     }
 
-    fn of_get(response: &GetResponse) -> Self {
+    fn from_get(response: &GetResponse) -> Self {
         let at = response.header().map_or(0, |header| header.revision());
-        Self::of(response.kvs().first(), at)
+        Self::from_key(response.kvs().first(), at)
     }
 
-    fn of(key: Option<&KeyValue>, at: i64) -> Self {
+    fn from_key(key: Option<&KeyValue>, at: i64) -> Self {
         Self {
             value: key.map_or(Some(0), |key| parse(key.value())),
             revision: key.map_or(0, KeyValue::mod_revision),
@@ -267,12 +275,12 @@ impl Drop for MarkerSlot<'_> {
     }
 }
 
-/// The group's revision after a transaction.
+/// Returns the cluster revision after a transaction.
 pub(crate) fn revision(response: &TxnResponse) -> i64 {
     response.header().map_or(0, |header| header.revision())
 }
 
-/// The first keys that a transaction's first reads found.
+/// Returns the first key found by each of a transaction's first `N` reads.
 pub(crate) fn gets<const N: usize>(response: &TxnResponse) -> [Option<KeyValue>; N] {
     let mut responses = response.op_responses().into_iter();
     std::array::from_fn(|_| match responses.next() {

@@ -1,9 +1,10 @@
-//! Modes `coalesced` and `lock`: increments wait in a queue, and one transaction at a time adds them.
+//! Modes `coalesced` and `lock`: queued increments are applied by one transaction at a time.
 //!
-//! In mode `coalesced` a transaction is for all that wait in this instance. While it is under way, the next
-//! ones gather; so the rate grows with the load, and a commit's time is the latency. Each caller gets a value
-//! of its own, in order of arrival; and as one transaction is over before the next begins, values are in
-//! real-time order. In mode `lock` a transaction is for one, and this instance owns the lock meanwhile.
+//! In mode `coalesced`, a transaction covers all increments queued in this instance while the next
+//! batch accumulates. Throughput therefore grows with load, and latency is about one commit. Each
+//! caller gets a distinct value in arrival order, and since transactions do not overlap, values
+//! follow real-time order. In mode `lock`, a transaction covers one increment and runs while this
+//! instance owns the lock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,34 +18,34 @@ use crate::lock::MutexHolder;
 use crate::queue::IncrementQueue;
 use crate::store::{CounterAddition, CounterStore, MarkerSlot, TransactionOutcome};
 
-/// After a transaction that certainly was not applied for want of etcd, before the next one.
-const REST: Duration = Duration::from_millis(20);
+/// Delay before the next transaction after a failure, such as etcd being unavailable.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 pub(crate) struct IncrementWorker {
     pub(crate) store: Arc<CounterStore>,
     pub(crate) queue: IncrementQueue,
-    /// In mode `lock`.
+    /// Mutex state; `Some` only in mode `lock`.
     pub(crate) holder: Option<MutexHolder>,
 }
 
 impl IncrementWorker {
-    /// Serves the queue until it is told to stop, which is when nobody waits any more.
+    /// Serves the queue until `stop` is requested, which happens after all requests have finished.
     pub(crate) async fn run(mut self, stop: Shutdown) {
         let store = self.store.clone();
         let slot = store.slot();
         loop {
             tokio::select! {
                 biased;
-                () = self.queue.filled() => {}
+                () = self.queue.wait_non_empty() => {}
                 () = stop.requested() => break,
             }
             if self.round(&slot).await.is_err() {
-                sleep(REST).await;
+                sleep(RETRY_DELAY).await;
             }
             if let Some(holder) = &mut self.holder
                 && self.queue.is_empty()
             {
-                holder.let_go(&store).await;
+                holder.release(&store).await;
             }
         }
         if let Some(holder) = self.holder {
@@ -52,19 +53,19 @@ impl IncrementWorker {
         }
     }
 
-    /// One transaction. Whoever is not served by it and has time waits again; the error is why.
+    /// Runs one transaction. Increments that were not applied are requeued if they have time left.
     async fn round(&mut self, slot: &MarkerSlot<'_>) -> Result<(), IncrementError> {
         let store = &self.store;
         let step = Deadline::after(store.etcd_timeout);
         let owned = match &mut self.holder {
-            Some(holder) => Some(holder.own(store, step).await?),
+            Some(holder) => Some(holder.acquire(store, step).await?),
             None => None,
         };
         let mut known = store.known(step).await?;
-        if known.room() < 1 {
+        if known.headroom() < 1 {
             known = store.read(step).await?;
         }
-        let (Some(before), room @ 1..) = (known.value, known.room()) else {
+        let (Some(before), room @ 1..) = (known.value, known.headroom()) else {
             for pending in self.queue.take(usize::MAX) {
                 pending.answer(Err(IncrementError::Overflow));
             }
@@ -76,12 +77,12 @@ impl IncrementWorker {
         };
         let taken = self.queue.take(most);
         let Some(deadline) = taken.iter().map(|pending| pending.deadline).max() else {
-            return Ok(()); // everybody left meanwhile
+            return Ok(()); // all callers timed out
         };
         let (guard, also) = owned.map(|owned| (owned.guard(), owned.release())).unzip();
         let addition = CounterAddition {
             known,
-            value: before + taken.len() as i64, // there is room
+            value: before + taken.len() as i64, // cannot overflow: limited by the headroom
             slot,
             guard,
             also,

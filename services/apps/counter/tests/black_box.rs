@@ -1,4 +1,4 @@
-//! The service on a real socket, with an etcd behind it that fails as it is told to.
+//! Tests the counter service over a real socket, against a fake etcd with scripted failures.
 
 #![allow(clippy::unwrap_used)]
 
@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use scripted::{Call, Fault, Scripted, no_leader, timed_out};
-use squall_host::{Host, Launch, Shutdown, Trigger};
+use squall_host::{Host, ProcessSpec, Shutdown, Trigger};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-/// The longest that anything here may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for every wait, generous enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Service {
     host: Host,
@@ -28,7 +28,7 @@ struct Service {
     ended: JoinHandle<bool>,
 }
 
-/// The status, and the body.
+/// HTTP status and body.
 type Answer = (u16, String);
 
 impl Service {
@@ -45,9 +45,9 @@ impl Service {
     async fn start_at(host: Host, endpoints: &str, mode: &str, env: &[(&str, &str)]) -> Self {
         let any = "127.0.0.1:0".parse().unwrap();
         let address = host.net.listen(any).unwrap().local_addr().unwrap();
-        let mut launch = Launch {
+        let mut launch = ProcessSpec {
             args: vec![format!("-server-addr={address}"), format!("-mode={mode}")],
-            ..Launch::default()
+            ..ProcessSpec::default()
         };
         let all = [
             ("ETCD_ENDPOINTS", endpoints),
@@ -84,17 +84,17 @@ impl Service {
             let (head, body) = answer.split_once("\r\n\r\n").unwrap();
             (head.to_lowercase(), body.to_owned())
         };
-        tokio::time::timeout(PATIENCE, exchange).await.unwrap()
+        tokio::time::timeout(TIMEOUT, exchange).await.unwrap()
     }
 
-    /// So many increments, all at the same time.
+    /// Sends `n` concurrent increments.
     async fn increments(&self, n: usize) -> Vec<Answer> {
         join_all((0..n).map(|_| self.get("/increment"))).await
     }
 
     async fn end(self) {
         self.stop.request();
-        let ended = tokio::time::timeout(PATIENCE, self.ended).await;
+        let ended = tokio::time::timeout(TIMEOUT, self.ended).await;
         assert!(ended.unwrap().unwrap());
     }
 }
@@ -105,7 +105,7 @@ async fn until(mut is_so: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waited).await.unwrap();
+    tokio::time::timeout(TIMEOUT, waited).await.unwrap();
 }
 
 fn value((status, body): &Answer) -> i64 {
@@ -119,7 +119,7 @@ fn healthy() -> Scripted {
     Scripted::new(|_| Fault::None)
 }
 
-/// Only what counts fails like this.
+/// Returns a fault selector that applies `fault` only to etcd calls that write the counter.
 fn counting(mut fault: impl FnMut(usize) -> Fault + Send + 'static) -> impl FnMut(&Call) -> Fault {
     let mut nth = 0;
     move |call| {
@@ -133,7 +133,7 @@ fn counting(mut fault: impl FnMut(usize) -> Fault + Send + 'static) -> impl FnMu
 }
 
 #[tokio::test]
-async fn paths_bodies_and_statuses_are_the_originals() {
+async fn routes_match_original_service() {
     let etcd = healthy();
     let service = Service::start(&etcd, "coalesced", &[]).await;
     let tail = r#""message":"Status OK","node":"node-1","pod":"pod-1"}"#;
@@ -163,7 +163,7 @@ async fn paths_bodies_and_statuses_are_the_originals() {
 }
 
 #[tokio::test]
-async fn what_is_stored_is_read_as_the_original_reads_it() {
+async fn stored_value_is_parsed_like_original_service() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"key", b" 4x1\n", 0, 1));
     let service = Service::start(&etcd, "cas", &[]).await;
@@ -172,7 +172,7 @@ async fn what_is_stored_is_read_as_the_original_reads_it() {
 }
 
 #[tokio::test]
-async fn no_increment_is_lost_or_counted_twice_when_answers_are_lost() {
+async fn increments_apply_exactly_once_when_responses_are_lost() {
     for mode in ["cas", "coalesced", "lock"] {
         let faults = counting(|nth| match nth % 5 {
             0 | 3 => Fault::After(timed_out()),
@@ -196,7 +196,7 @@ async fn no_increment_is_lost_or_counted_twice_when_answers_are_lost() {
 }
 
 #[tokio::test]
-async fn an_answer_that_is_lost_with_its_connection_is_found_out() {
+async fn outcome_is_resolved_after_connection_loss() {
     for mode in ["cas", "coalesced", "lock"] {
         let held = Arc::new(Semaphore::new(0));
         let gate = held.clone();
@@ -238,7 +238,7 @@ async fn waiting_increments_share_a_transaction_in_order_of_arrival() {
 }
 
 #[tokio::test]
-async fn the_originals_way_loses_increments() {
+async fn releasing_lock_early_loses_increments() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(counting(move |_| Fault::Gate(held.clone())));
@@ -253,7 +253,7 @@ async fn the_originals_way_loses_increments() {
 }
 
 #[tokio::test]
-async fn who_has_lost_the_lock_cannot_write() {
+async fn former_lock_owner_cannot_write() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(counting(move |_| Fault::Gate(held.clone())));
@@ -269,7 +269,7 @@ async fn who_has_lost_the_lock_cannot_write() {
 }
 
 #[tokio::test]
-async fn the_lock_is_waited_for_and_given_back() {
+async fn lock_mode_waits_for_lock_and_releases_it() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"/distributed-lock//7", b"", 0, 1));
     let service = Service::start(&etcd, "lock", &[]).await;
@@ -288,7 +288,7 @@ async fn the_lock_is_waited_for_and_given_back() {
 }
 
 #[tokio::test]
-async fn who_gives_up_waiting_for_the_lock_leaves_the_line() {
+async fn lock_waiter_timeout_deletes_its_key() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"/distributed-lock//7", b"", 0, 1));
     let env = [("REQUEST_TIMEOUT_MS", "300"), ("ETCD_TIMEOUT_MS", "200")];
@@ -298,7 +298,7 @@ async fn who_gives_up_waiting_for_the_lock_leaves_the_line() {
 }
 
 #[tokio::test]
-async fn the_status_says_whether_it_may_be_applied() {
+async fn status_distinguishes_failed_from_indeterminate() {
     let env = [("REQUEST_TIMEOUT_MS", "400"), ("ETCD_TIMEOUT_MS", "200")];
     for mode in ["cas", "coalesced", "lock"] {
         let etcd = Scripted::new(counting(|_| Fault::Silent));
@@ -310,20 +310,20 @@ async fn the_status_says_whether_it_may_be_applied() {
         let (head, _) = service.whole("/increment").await;
         assert!(head.starts_with("http/1.1 503"), "{mode}: {head}");
         assert!(head.contains("retry-after: 1"), "{mode}: {head}");
-        // And it recovers.
+        // The service recovers when etcd does.
         etcd.script(|_| Fault::None);
         until(async || service.get("/increment").await.0 == 200).await;
     }
 }
 
 #[tokio::test]
-async fn who_waits_behind_an_open_question_is_certainly_not_applied() {
+async fn increment_queued_behind_indeterminate_transaction_is_not_applied() {
     let etcd = Scripted::new(counting(|_| Fault::Silent));
     let env = [("REQUEST_TIMEOUT_MS", "600"), ("ETCD_TIMEOUT_MS", "200")];
     let service = Service::start(&etcd, "coalesced", &env).await;
     let second = async {
         until(async || etcd.seen("txn") > 0).await;
-        // Whoever is behind is not taken before the first one's time is over.
+        // The second request stays queued until the first one times out.
         service.get("/increment").await
     };
     let (first, second) = tokio::join!(service.get("/increment"), second);
@@ -333,7 +333,7 @@ async fn who_waits_behind_an_open_question_is_certainly_not_applied() {
 }
 
 #[tokio::test]
-async fn without_a_quorum_it_is_not_healthy_and_lives() {
+async fn quorum_loss_fails_healthz_but_not_livez() {
     let fault = |call: &Call| match call.what {
         "read" => Fault::Before(no_leader()),
         _ => Fault::None,
@@ -351,7 +351,7 @@ async fn without_a_quorum_it_is_not_healthy_and_lives() {
         assert_eq!(service.get("/fetch").await, (500, why.to_owned()));
         assert_eq!(service.get("/livez").await.0, 200);
         assert_eq!(service.get("/static").await.0, 200);
-        // Health follows the quorum there and back.
+        // Health follows the quorum as it is restored and lost again.
         etcd.script(|_| Fault::None);
         until(async || service.get("/healthz").await.0 == 200).await;
         etcd.script(|_| Fault::Before(no_leader()));
@@ -360,7 +360,7 @@ async fn without_a_quorum_it_is_not_healthy_and_lives() {
 }
 
 #[tokio::test]
-async fn without_any_etcd_it_lives_and_finds_it_when_it_comes() {
+async fn service_starts_without_etcd_and_connects_later() {
     let host = Host::real();
     let any = "127.0.0.1:0".parse().unwrap();
     let address = host.net.listen(any).unwrap().local_addr().unwrap();
@@ -376,7 +376,7 @@ async fn without_any_etcd_it_lives_and_finds_it_when_it_comes() {
 }
 
 #[tokio::test]
-async fn what_is_taken_is_answered_when_it_stops() {
+async fn shutdown_completes_admitted_requests() {
     for mode in ["cas", "coalesced", "lock"] {
         let gate = Arc::new(Semaphore::new(0));
         let held = gate.clone();
@@ -398,7 +398,7 @@ async fn what_is_taken_is_answered_when_it_stops() {
 }
 
 #[tokio::test]
-async fn more_than_the_bound_are_refused_at_once() {
+async fn requests_over_in_flight_limit_get_503() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(counting(move |_| Fault::Gate(held.clone())));
@@ -415,7 +415,7 @@ async fn more_than_the_bound_are_refused_at_once() {
 }
 
 #[tokio::test]
-async fn what_64_bits_do_not_hold_is_an_error() {
+async fn counter_overflow_returns_422() {
     for mode in ["cas", "coalesced", "lock", "lock-early-release"] {
         let etcd = healthy();
         let almost = (i64::MAX - 1).to_string();
@@ -428,7 +428,7 @@ async fn what_64_bits_do_not_hold_is_an_error() {
 }
 
 #[tokio::test]
-async fn a_refusal_for_good_is_told_with_its_reason() {
+async fn permanent_etcd_error_is_included_in_response() {
     let full = || Status::resource_exhausted("etcdserver: mvcc: database space exceeded");
     let etcd = Scripted::new(counting(move |_| Fault::Before(full())));
     let service = Service::start(&etcd, "cas", &[]).await;
@@ -437,7 +437,7 @@ async fn a_refusal_for_good_is_told_with_its_reason() {
 }
 
 #[tokio::test]
-async fn a_read_that_is_shared_began_after_each_reader_had_come() {
+async fn coalesced_read_starts_after_all_its_requests_arrived() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(move |call| match call.what {
@@ -447,7 +447,7 @@ async fn a_read_that_is_shared_began_after_each_reader_had_come() {
     let service = Service::start(&etcd, "coalesced", &[]).await;
     let later = async {
         until(async || etcd.seen("read") == 1).await;
-        // The first read has its answer. Whoever comes now must not be told that.
+        // The first read already has its result, so later readers must not share it.
         etcd.data(|data| data.put(b"key", b"7", 0, data.revision));
         let opening = async {
             tokio::time::sleep(Duration::from_millis(100)).await;

@@ -1,16 +1,16 @@
-//! The routes and their answers (scenarios/splitdim/README.md, "The store").
+//! HTTP routes and responses (scenarios/splitdim/README.md).
 //!
-//! | status | when | was anything changed? |
+//! | status | cause | applied? |
 //! |---|---|---|
-//! | 200 | done, and durable | as asked |
-//! | 400, 405, 413, 422, 428 | the request, its size, its idempotency key or its versions | no |
-//! | 408 | the body did not come in time | no |
-//! | 503 with `Retry-After` | too much waits for the log | no |
-//! | 504 | the log took too long | unknown to the client; it is as good as done unless the store dies |
+//! | 200 | success; the change is durable | yes |
+//! | 400, 405, 413, 422, 428 | invalid request, size, idempotency key or version | no |
+//! | 408 | timeout reading the body | no |
+//! | 503 with `Retry-After` | the log backlog is full | no |
+//! | 504 | timeout waiting for the log | indeterminate; applied unless the store crashes |
 //!
-//! What is answered rests on what is durable: not only reads and successes, but also the entries in a
-//! transaction's 428. If they were told before, and the power went, another change could get the same
-//! version, and the client would overwrite it, sure of what it read.
+//! Responses expose only durable state. This includes the entries in a transaction's 428 response:
+//! otherwise, after a power loss, a different change could get the same version and the client
+//! would overwrite it unknowingly.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -28,30 +28,32 @@ use squall_host::metrics::MetricsPage;
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::{EqualValue, RequestLimits};
-use crate::figures::KvstoreMetrics;
 use crate::log::commit::{BatchFull, SharedStore, SyncWait};
+use crate::metrics::KvstoreMetrics;
 use crate::snapshot::to_json;
-use crate::store::{NoPut, NoTransaction, StoreDecision, StoreOperation, VersionedEntry};
+use crate::store::{
+    PutSkipReason, StoreDecision, StoreOperation, TransactionSkipReason, VersionedEntry,
+};
 use crate::wire::{PutBody, TransactionBody, decode};
 
 const ID_BYTES_MAX: usize = 64;
 
 struct App {
     commit: Arc<SharedStore>,
-    figures: Arc<KvstoreMetrics>,
+    counters: Arc<KvstoreMetrics>,
     limits: RequestLimits,
     accepts_equal: bool,
 }
 
-type Answer = Result<Response, Refusal>;
+type Answer = Result<Response, ErrorResponse>;
 
-enum Refusal {
+enum ErrorResponse {
     Text(StatusCode, Cow<'static, str>),
-    /// 428 with the entries as they are, as JSON.
+    /// A 428 response with the current entries as JSON.
     Current(Vec<u8>),
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {
         match self {
             Self::Current(entries) => as_json(StatusCode::PRECONDITION_REQUIRED, entries),
@@ -69,7 +71,7 @@ impl IntoResponse for Refusal {
 
 pub(crate) fn router(
     commit: Arc<SharedStore>,
-    figures: Arc<KvstoreMetrics>,
+    counters: Arc<KvstoreMetrics>,
     limits: RequestLimits,
     equal_value: EqualValue,
 ) -> Router {
@@ -84,13 +86,13 @@ pub(crate) fn router(
         .layer(DefaultBodyLimit::max(limits.body_bytes_max))
         .with_state(Arc::new(App {
             commit,
-            figures,
+            counters,
             limits,
             accepts_equal: equal_value == EqualValue::Accept,
         }))
 }
 
-/// A key's value, by the query or by the body.
+/// Returns the value of the key given in the query string or the body.
 async fn read(State(app): State<Arc<App>>, request: Request) -> Answer {
     let deadline = app.begin();
     let key = match *request.method() {
@@ -100,16 +102,16 @@ async fn read(State(app): State<Arc<App>>, request: Request) -> Answer {
             let id = pairs.into_iter().find(|(name, _)| name == "id");
             id.map(|(_, key)| key)
                 .filter(|key| !key.is_empty())
-                .ok_or_else(|| bad("No transaction id supplied as query parameter"))?
+                .ok_or_else(|| bad_request("No transaction id supplied as query parameter"))?
         }
         Method::POST => {
             let body = app.body(request, deadline).await?;
-            let key: Option<String> = decode(&body).map_err(bad)?;
-            key.filter(|key| !key.is_empty()).ok_or_else(|| bad("no key in the body"))?
+            let key: Option<String> = decode(&body).map_err(bad_request)?;
+            key.filter(|key| !key.is_empty()).ok_or_else(|| bad_request("no key in the body"))?
         }
-        _ => return Err(refuse(StatusCode::METHOD_NOT_ALLOWED, "")),
+        _ => return Err(error_response(StatusCode::METHOD_NOT_ALLOWED, "")),
     };
-    let ((value, version), wait) = app.commit.look(|store| {
+    let ((value, version), wait) = app.commit.read(|store| {
         let (value, version, batch) = store.get(&key);
         ((value, version), batch)
     });
@@ -126,16 +128,16 @@ async fn read(State(app): State<Arc<App>>, request: Request) -> Answer {
 async fn put(State(app): State<Arc<App>>, request: Request) -> Answer {
     let deadline = app.begin();
     let body = app.body(request, deadline).await?;
-    let put = match decode::<PutBody>(&body).map_err(bad)? {
+    let put = match decode::<PutBody>(&body).map_err(bad_request)? {
         Some(PutBody(put)) if !put.key.is_empty() => put,
-        _ => return Err(bad("")),
+        _ => return Err(bad_request("")),
     };
     app.check_key(&put.key)?;
     let accepts_equal = app.accepts_equal;
     let (no, wait) = app.change(|store| store.put(put, accepts_equal))?;
-    if let Some(NoPut::Mismatch) = no {
-        app.figures.conflicts.add();
-        return Err(refuse(StatusCode::PRECONDITION_REQUIRED, ""));
+    if let Some(PutSkipReason::Mismatch) = no {
+        app.counters.conflicts.add();
+        return Err(error_response(StatusCode::PRECONDITION_REQUIRED, ""));
     }
     app.durable(wait, deadline).await?;
     Ok(StatusCode::OK.into_response())
@@ -143,7 +145,7 @@ async fn put(State(app): State<Arc<App>>, request: Request) -> Answer {
 
 async fn list(State(app): State<Arc<App>>) -> Answer {
     let deadline = app.begin();
-    let (body, wait) = app.commit.look(|store| {
+    let (body, wait) = app.commit.read(|store| {
         let (entries, batch) = store.entries();
         let mut body = vec![b'['];
         for entry in entries {
@@ -168,30 +170,30 @@ async fn reset(State(app): State<Arc<App>>) -> Answer {
 
 async fn transaction(State(app): State<Arc<App>>, request: Request) -> Answer {
     let deadline = app.begin();
-    let id = idempotency_key(request.headers()).map_err(bad)?;
+    let id = idempotency_key(request.headers()).map_err(bad_request)?;
     let body = app.body(request, deadline).await?;
-    let puts = decode::<TransactionBody>(&body).map_err(bad)?;
+    let puts = decode::<TransactionBody>(&body).map_err(bad_request)?;
     let puts = puts.map_or_else(Vec::new, |TransactionBody(puts)| puts);
     if puts.len() > app.limits.puts_max {
         let most = app.limits.puts_max;
         let text = format!("{} puts in a transaction, at most {most} may be", puts.len());
-        return Err(refuse(StatusCode::PAYLOAD_TOO_LARGE, text));
+        return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
     puts.iter().try_for_each(|put| app.check_key(&put.key))?;
     let (no, wait) = app.change(|store| store.transaction(id, puts))?;
     app.durable(wait, deadline).await?;
     match no {
         None => Ok(StatusCode::OK.into_response()),
-        Some(NoTransaction::Repeated) => {
-            app.figures.repeats.add();
+        Some(TransactionSkipReason::Repeated) => {
+            app.counters.repeats.add();
             Ok(StatusCode::OK.into_response())
         }
-        Some(NoTransaction::Reused) => {
+        Some(TransactionSkipReason::Reused) => {
             let text = "the idempotency key is that of another transaction, which was applied";
-            Err(refuse(StatusCode::UNPROCESSABLE_ENTITY, text))
+            Err(error_response(StatusCode::UNPROCESSABLE_ENTITY, text))
         }
-        Some(NoTransaction::Mismatch(current)) => {
-            app.figures.conflicts.add();
+        Some(TransactionSkipReason::Mismatch(current)) => {
+            app.counters.conflicts.add();
             let mut body = vec![b'['];
             for entry in &current {
                 if body.len() > 1 {
@@ -201,64 +203,68 @@ async fn transaction(State(app): State<Arc<App>>, request: Request) -> Answer {
                 to_json(&mut body, &VersionedEntry { key, value, version });
             }
             body.push(b']');
-            Err(Refusal::Current(body))
+            Err(ErrorResponse::Current(body))
         }
     }
 }
 
 async fn metrics(State(app): State<Arc<App>>) -> MetricsPage {
     let ((keys, repeats), _) =
-        app.commit.look(|store| ((store.len(), store.repeats().in_order().len()), 0));
-    app.figures.page(keys, repeats, app.commit.durable())
+        app.commit.read(|store| ((store.len(), store.idempotency_keys().in_order().len()), 0));
+    app.counters.page(keys, repeats, app.commit.durable())
 }
 
 impl App {
-    /// A request has come; when its answer must be given.
+    /// Counts a new request and returns its deadline.
     fn begin(&self) -> Instant {
-        self.figures.requests.add();
+        self.counters.requests.add();
         Instant::now() + self.limits.timeout
     }
 
-    async fn body(&self, request: Request<Body>, deadline: Instant) -> Result<Bytes, Refusal> {
+    async fn body(
+        &self,
+        request: Request<Body>,
+        deadline: Instant,
+    ) -> Result<Bytes, ErrorResponse> {
         match timeout_at(deadline, Bytes::from_request(request, &())).await {
-            Ok(read) => read.map_err(|error| refuse(error.status(), error.body_text())),
-            Err(_) => Err(refuse(StatusCode::REQUEST_TIMEOUT, "")),
+            Ok(read) => read.map_err(|error| error_response(error.status(), error.body_text())),
+            Err(_) => Err(error_response(StatusCode::REQUEST_TIMEOUT, "")),
         }
     }
 
     fn change<R>(
         &self,
         decide: impl FnOnce(&crate::store::VersionedStore) -> StoreDecision<R>,
-    ) -> Result<(Option<R>, SyncWait), Refusal> {
+    ) -> Result<(Option<R>, SyncWait), ErrorResponse> {
         match self.commit.change(decide) {
             Ok(done) => {
                 if done.0.is_none() {
-                    self.figures.changes.add();
+                    self.counters.changes.add();
                 }
                 Ok(done)
             }
             Err(BatchFull) => {
-                self.figures.shed.add();
+                self.counters.shed.add();
                 let text = "too much waits for the log; nothing was changed";
-                Err(refuse(StatusCode::SERVICE_UNAVAILABLE, text))
+                Err(error_response(StatusCode::SERVICE_UNAVAILABLE, text))
             }
         }
     }
 
-    async fn durable(&self, wait: SyncWait, deadline: Instant) -> Result<(), Refusal> {
+    async fn durable(&self, wait: SyncWait, deadline: Instant) -> Result<(), ErrorResponse> {
         timeout_at(deadline, wait.durable()).await.map_err(|_| {
-            self.figures.late.add();
+            self.counters.late.add();
             let text = "the log took too long; whether this is durable is unknown";
-            refuse(StatusCode::GATEWAY_TIMEOUT, text)
+            error_response(StatusCode::GATEWAY_TIMEOUT, text)
         })
     }
 
-    fn check_key(&self, key: &str) -> Result<(), Refusal> {
+    fn check_key(&self, key: &str) -> Result<(), ErrorResponse> {
         let most = self.limits.key_bytes_max;
         if key.len() <= most {
             Ok(())
         } else {
-            Err(bad(format!("a key of {} bytes, at most {most} may be", key.len())))
+            Err(bad_request(format!("a key of {} bytes, at most {most} may be", key.len())))
         }
     }
 }
@@ -282,12 +288,12 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, &'static str> 
     }
 }
 
-fn bad(text: impl Into<Cow<'static, str>>) -> Refusal {
-    refuse(StatusCode::BAD_REQUEST, text)
+fn bad_request(text: impl Into<Cow<'static, str>>) -> ErrorResponse {
+    error_response(StatusCode::BAD_REQUEST, text)
 }
 
-fn refuse(status: StatusCode, text: impl Into<Cow<'static, str>>) -> Refusal {
-    Refusal::Text(status, text.into())
+fn error_response(status: StatusCode, text: impl Into<Cow<'static, str>>) -> ErrorResponse {
+    ErrorResponse::Text(status, text.into())
 }
 
 fn json(status: StatusCode, value: &impl Serialize) -> Response {

@@ -1,52 +1,55 @@
-//! The environment, read; and which of the commands the arguments ask for.
+//! Parses environment variables and selects the subcommand.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use squall_host::{Diagnostic, Diagnostics, Environment, Launch};
+use squall_host::{Diagnostic, Diagnostics, Environment, ProcessSpec};
 
 use crate::tool::LogToolCommand;
 
-/// What the service is told, by these variables and with these defaults.
+/// Configuration of the key-value store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// `LISTEN` (`0.0.0.0:8081`): where it listens.
+    /// Listen address (`LISTEN`). Default: `0.0.0.0:8081`.
     pub listen: SocketAddr,
-    /// `KVSTORE_DATA` (`/var/lib/kvstore`): the folder of its log and snapshots.
-    pub folder: String,
-    /// `KVSTORE_EQUAL_VALUE` (`refuse`): what an equal value at a stale version is.
+    /// Directory for the log and snapshots (`KVSTORE_DATA`). Default: `/var/lib/kvstore`.
+    pub directory: String,
+    /// How to handle a put whose value equals the stored value but whose version is stale
+    /// (`KVSTORE_EQUAL_VALUE`). Default: `refuse`.
     pub equal_value: EqualValue,
-    /// `KVSTORE_COMPACT_BYTES` (4194304): a log that is longer, and twice as long as the last snapshot, is replaced by
-    /// a snapshot.
+    /// The log is compacted into a snapshot when it exceeds both this size and twice the last
+    /// snapshot (`KVSTORE_COMPACT_BYTES`). Default: 4 MiB.
     pub compact_bytes: u64,
-    /// `KVSTORE_KEYS_MAX` (262144): idempotency keys that are remembered.
+    /// Number of idempotency keys retained (`KVSTORE_KEYS_MAX`). Default: 262144.
     pub keys_max: usize,
     pub limits: RequestLimits,
-    /// `KVSTORE_BATCH_BYTES_MAX` (8388608): what may wait for the log before changes are shed (503).
+    /// Log backlog in bytes above which changes get 503 (`KVSTORE_BATCH_BYTES_MAX`). Default: 8
+    /// MiB.
     pub batch_bytes_max: usize,
-    /// `CONNECTIONS_MAX` (4096): clients at a time.
+    /// Maximum concurrent connections (`CONNECTIONS_MAX`). Default: 4096.
     pub connections_max: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestLimits {
-    /// `KVSTORE_BODY_BYTES_MAX` (1048576): of its body.
+    /// Maximum request body size (`KVSTORE_BODY_BYTES_MAX`). Default: 1 MiB.
     pub body_bytes_max: usize,
-    /// `KVSTORE_KEY_BYTES_MAX` (1024): of a key.
+    /// Maximum key length in bytes (`KVSTORE_KEY_BYTES_MAX`). Default: 1024.
     pub key_bytes_max: usize,
-    /// `KVSTORE_PUTS_MAX` (4096): of a transaction.
+    /// Maximum puts per transaction (`KVSTORE_PUTS_MAX`). Default: 4096.
     pub puts_max: usize,
-    /// `KVSTORE_REQUEST_TIMEOUT_MS` (10000): for its body, and then for the log: no answer comes later.
+    /// Timeout for reading the body and syncing the log (`KVSTORE_REQUEST_TIMEOUT_MS`). Default:
+    /// 10s.
     pub timeout: Duration,
 }
 
-/// What a put of the value that is there already is, at a version that is not.
+/// How to handle a put that has the current value but a stale version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EqualValue {
-    /// 428 as any other.
+    /// Return 428, as for any version mismatch.
     Refuse,
-    /// 200, and nothing changes. That is the original's rule, by which it loses money: two that read
-    /// the same balance and make it the same are both told that they did.
+    /// Return 200 and change nothing. This is the original's rule, and it loses money: two clients
+    /// that read the same balance and write the same result both succeed.
     Accept,
 }
 
@@ -57,11 +60,11 @@ pub(crate) enum ProgramTask {
 }
 
 impl ProgramTask {
-    /// Reads the arguments, and the environment for the service.
-    pub(crate) fn read(launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Parses the arguments and, if there is no subcommand, the service's environment.
+    pub(crate) fn read(launch: &ProcessSpec) -> Result<Self, Diagnostics> {
         match launch.args.split_first() {
             None => Ok(Self::Serve(Box::new(Config::read(launch)?))),
-            Some((first, rest)) if first == "log" => Ok(Self::Log(LogToolCommand::read(rest)?)),
+            Some((first, rest)) if first == "log" => Ok(Self::Log(LogToolCommand::parse(rest)?)),
             Some((first, _)) => Err(Diagnostic::new(format!("unexpected argument `{first}`"))
                 .help("the service is configured by its environment; the only command is `log`")
                 .into()),
@@ -70,17 +73,17 @@ impl ProgramTask {
 }
 
 impl Config {
-    /// Reads the environment; complains about every value that makes no sense.
-    pub fn read(launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Parses environment variables and reports every invalid value.
+    pub fn read(launch: &ProcessSpec) -> Result<Self, Diagnostics> {
         let mut environment = Environment::new(launch);
         let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 8_081);
-        let folder = environment.text(&["KVSTORE_DATA"], "/var/lib/kvstore");
-        if !folder.starts_with('/') {
-            environment.complain("KVSTORE_DATA", &folder, "a path from / on is needed");
+        let directory = environment.text(&["KVSTORE_DATA"], "/var/lib/kvstore");
+        if !directory.starts_with('/') {
+            environment.report_invalid("KVSTORE_DATA", &directory, "expected an absolute path");
         }
         let config = Self {
             listen: environment.parsed("LISTEN", any),
-            folder: folder.trim_end_matches('/').to_owned(),
+            directory: directory.trim_end_matches('/').to_owned(),
             equal_value: environment.choice(
                 "KVSTORE_EQUAL_VALUE",
                 [("refuse", EqualValue::Refuse), ("accept", EqualValue::Accept)],
@@ -107,25 +110,25 @@ impl Config {
 mod tests {
     use super::*;
 
-    fn launch(args: &[&str], env: &[(&str, &str)]) -> Launch {
+    fn launch(args: &[&str], env: &[(&str, &str)]) -> ProcessSpec {
         let pair = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        Launch {
+        ProcessSpec {
             args: args.iter().map(|arg| (*arg).to_owned()).collect(),
             env: env.iter().map(pair).collect(),
-            ..Launch::default()
+            ..ProcessSpec::default()
         }
     }
 
     #[test]
-    fn an_empty_environment_is_good() {
+    fn empty_environment_gives_defaults() {
         let config = Config::read(&launch(&[], &[])).unwrap();
         assert_eq!(config.listen, "0.0.0.0:8081".parse().unwrap());
-        assert_eq!(config.folder, "/var/lib/kvstore");
+        assert_eq!(config.directory, "/var/lib/kvstore");
         assert_eq!(config.equal_value, EqualValue::Refuse);
     }
 
     #[test]
-    fn every_value_without_sense_is_named() {
+    fn every_invalid_value_is_reported() {
         let env = [
             ("LISTEN", "8081"),
             ("KVSTORE_DATA", "here"),
@@ -141,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_argument_is_named() {
+    fn unknown_argument_is_reported() {
         let error = ProgramTask::read(&launch(&["serve"], &[])).unwrap_err().to_string();
         assert!(error.contains("`serve`"), "{error}");
     }

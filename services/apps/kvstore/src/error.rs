@@ -1,59 +1,58 @@
-//! Why the store, or a command on its log, ended.
+//! Fatal errors of the store and its `log` subcommands.
 
 use std::io;
 
 use squall_host::net::ListenError;
 
-/// Why the service or a command ended.
+/// A fatal error of the service or a subcommand.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Its port is taken, or the address is not this machine's.
+    /// The port is in use, or the address is not local.
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// The disk failed. What of the last batch is durable is unknown, nobody was told that it is, and
-    /// the next start finds out.
+    /// A disk operation failed. The last batch was not acknowledged; recovery determines whether it
+    /// is durable.
     #[error("cannot {what} {path}")]
     Disk {
-        /// `append to`, `sync`, `append to and sync`, `read`, `rename`, `remove`, `list`.
+        /// The failed operation: `append to`, `sync`, `append to and sync`, `read`, `rename`,
+        /// `remove` or `list`.
         what: &'static str,
         path: String,
         source: io::Error,
     },
-    /// A file is not as this program left it, and no power loss explains it.
+    /// A file is corrupt in a way that a power loss cannot explain.
     #[error("{}", .0)]
     Corrupt(Box<StoreCorruption>),
-    /// A store must be written where there is one.
-    #[error("{folder} has a store already ({file}); name a folder without one")]
-    Occupied { folder: String, file: String },
-    /// There is no such sequence number in the files.
-    #[error(
-        "{folder} has no sequence {asked}: its files lead from {first} to {last}; name one of these"
-    )]
+    /// The target directory already contains a store.
+    #[error("a store already exists in {directory} ({file}); specify another directory")]
+    Occupied { directory: String, file: String },
+    /// The requested sequence number is not in the files.
+    #[error("sequence number {asked} is out of range: {directory} contains {first} to {last}")]
     NoSuchSequence {
-        folder: String,
+        directory: String,
         asked: u64,
-        /// The first state that its files can make.
+        /// The earliest sequence number that can be recovered.
         first: u64,
         last: u64,
     },
-    /// A command names a file or folder that has nothing of a store.
-    #[error("{path}: no log and no snapshot of a store here")]
+    /// The path given to a subcommand has no log or snapshot.
+    #[error("{path}: no store log or snapshot found")]
     NoStore { path: String },
 }
 
-/// What is wrong with a file, where, and what an operator can do.
+/// Location and description of file corruption. The message includes recovery instructions.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{file} is damaged at byte {offset}: {found}\n    help: the state up to sequence {good} is whole; \
-     what was acknowledged after it cannot be read. `squall-node kvstore log verify {folder}` looks \
-     again, `squall-node kvstore log dump {file}` shows what is there. Bring the file back from a \
-     backup, or `squall-node kvstore log replay {folder} NEW --until {good}` makes a store in the \
-     folder NEW as it was then; start with KVSTORE_DATA=NEW"
+    "{file} is damaged at byte {offset}: {found}\n    help: the state up to sequence {good} is intact; later writes are \
+         unreadable. Check it with `squall-service kvstore log verify {directory}` or inspect it with \
+         `squall-service kvstore log dump {file}`. Restore the file from a backup, or run \
+         `squall-service kvstore log replay {directory} NEW --until {good}` to recover the intact state \
+         into the directory NEW, then start with KVSTORE_DATA=NEW"
 )]
 pub struct StoreCorruption {
-    pub folder: String,
+    pub directory: String,
     pub file: String,
-    /// Where in it, in bytes from its beginning.
+    /// Byte offset in the file.
     pub offset: usize,
     pub found: String,
     /// The last sequence number whose state could be read.

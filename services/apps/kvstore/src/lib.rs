@@ -1,26 +1,26 @@
-//! The key-value store of SplitDim: versioned values over HTTP, transactions, and a log. The store writes and syncs
-//! the log before it answers.
+//! SplitDim's key-value store: versioned values and transactions over HTTP, with a write-ahead log
+//! that is synced before each response.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`] | the environment, read |
-//! | `wire` | what clients send, read as the original reads it |
-//! | `api` | the routes and their answers |
+//! | [`config`] | environment variables |
+//! | `wire` | request parsing, compatible with the original |
+//! | `api` | HTTP routes |
 //! | `store` | the state machine |
-//! | `log` | the log: frames, batches, the writer, recovery |
-//! | `snapshot` | the state after a batch as a file |
+//! | `log` | the log: frames, batches, writer, recovery |
+//! | `snapshot` | snapshot files |
 //! | `tool` | `log dump`, `log verify`, `log replay` |
-//! | `figures` | what is counted |
-//! | [`error`] | why the store ended |
+//! | `metrics` | Prometheus metrics |
+//! | [`error`] | fatal errors |
 //!
-//! Deliberately absent: replication, and a lock on the folder. Two stores on one folder damage each other's log,
-//! and the next start reports it.
+//! Out of scope: replication, and locking the directory. Two stores in one directory corrupt each
+//! other's log, which the next start reports.
 
 mod api;
 pub mod config;
 pub mod error;
-mod figures;
 mod log;
+mod metrics;
 mod snapshot;
 mod store;
 mod tool;
@@ -29,65 +29,72 @@ mod wire;
 use std::sync::Arc;
 
 use squall_host::serve::Http;
-use squall_host::{Diagnostics, Facts, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
 
 pub use config::Config;
 pub use error::Error;
 
 use config::ProgramTask;
-use figures::KvstoreMetrics;
 use log::commit::SharedStore;
 use log::recovery::{RecoveredStore, recover};
 use log::writer::LogWriter;
+use metrics::KvstoreMetrics;
 
-/// Reads arguments and environment; see [`Config`].
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads the program from its arguments and environment; see [`Config`].
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     match ProgramTask::read(launch)? {
         ProgramTask::Serve(config) => {
-            let facts = Facts { listens: vec![(config.listen, None)], ..Facts::default() };
-            Ok(Loaded::new(facts, move |host, shutdown| run((*config).clone(), host, shutdown)))
+            let facts =
+                ProgramInfo { listens: vec![(config.listen, None)], ..ProgramInfo::default() };
+            Ok(Program::new(facts, move |host, shutdown| run((*config).clone(), host, shutdown)))
         }
-        ProgramTask::Log(command) => {
-            Ok(Loaded::new(Facts::default(), move |host, _| tool::run(command.clone(), host)))
-        }
+        ProgramTask::Log(command) => Ok(Program::new(ProgramInfo::default(), move |host, _| {
+            tool::run(command.clone(), host)
+        })),
     }
 }
 
-/// Recovers the store and serves it until a stop is asked for, the requests in flight are done and
-/// the log is synced; or until the disk fails.
+/// Recovers the store and serves it. Returns after shutdown, once in-flight requests are done and
+/// the log is synced, or when the disk fails.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), Error> {
-    let recovered = recover(&host.disk, &config.folder, config.keys_max, None).await?;
-    let (seq, snapshot_bytes) = (recovered.seq, renew(&config.folder, &host, &recovered).await?);
-    // Whoever comes before is refused, and knows that nothing was changed.
+    let recovered = recover(&host.disk, &config.directory, config.keys_max, None).await?;
+    let (seq, snapshot_bytes) =
+        (recovered.seq, rewrite_snapshot(&config.directory, &host, &recovered).await?);
+    // Listen only after recovery, so that earlier clients get "connection refused", a definite
+    // failure.
     let listener = host.net.listen(config.listen)?;
-    let figures = Arc::new(KvstoreMetrics::default());
+    let counters = Arc::new(KvstoreMetrics::default());
     let commit = Arc::new(SharedStore::new(recovered.store, seq, config.batch_bytes_max));
     let writer = LogWriter {
         disk: host.disk,
-        folder: config.folder,
+        directory: config.directory,
         commit: commit.clone(),
-        figures: figures.clone(),
+        counters: counters.clone(),
         compact_bytes: config.compact_bytes,
         snapshot_bytes,
     };
-    let router = api::router(commit.clone(), figures, config.limits, config.equal_value);
+    let router = api::router(commit.clone(), counters, config.limits, config.equal_value);
     let limits = Http { connections_max: config.connections_max, ..Http::default() };
     let serving = async {
         limits.serve(listener, router, shutdown).await;
         commit.close();
         std::future::pending().await
     };
-    // The writer ends when all is written, or when the disk fails: then those who wait are cut off
-    // with the rest, and are told nothing.
+    // The writer returns when everything is written or the disk fails. On failure, waiting clients
+    // are disconnected without a response.
     tokio::select! {
         ended = writer.run(seq + 1) => ended,
         never = serving => never,
     }
 }
 
-/// Writes what was recovered anew. A process before this one may have seen a sync fail, or have been
-/// killed before it: what was read now need not be there after a power loss (docs/src/disk.md).
-async fn renew(folder: &str, host: &Host, recovered: &RecoveredStore) -> Result<u64, Error> {
+/// Rewrites the recovered state as a snapshot. The previous process may have crashed before a sync,
+/// or its sync may have failed, so the data just read may not be durable (docs/src/disk.md).
+async fn rewrite_snapshot(
+    directory: &str,
+    host: &Host,
+    recovered: &RecoveredStore,
+) -> Result<u64, Error> {
     if recovered.is_new {
         return Ok(0);
     }
@@ -98,9 +105,9 @@ async fn renew(folder: &str, host: &Host, recovered: &RecoveredStore) -> Result<
         ));
     }
     let image = recovered.store.image();
-    let length = snapshot::write(&host.disk, folder, recovered.seq, &image, u64::MAX).await?;
+    let length = snapshot::write(&host.disk, directory, recovered.seq, &image, u64::MAX).await?;
     host.out.line(&format!(
-        "kvstore: {folder}: {} keys as of sequence {}",
+        "kvstore: {directory}: {} keys as of sequence {}",
         recovered.store.len(),
         recovered.seq
     ));

@@ -1,11 +1,11 @@
-//! The log of batches: how it is written, and how a store comes back from it.
+//! The write-ahead log and recovery from it.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | `files` | the files of a folder, by their names |
-//! | `commit` | the state, the batch that is being collected, and who waits for it |
-//! | `writer` | the one task that writes batches and has old ones replaced by a snapshot |
-//! | `recovery` | the state that a folder's files make, or why they make none |
+//! | `files` | file names in the data directory |
+//! | `commit` | in-memory state, the open batch and its waiters |
+//! | `writer` | the task that writes batches and triggers compaction |
+//! | `recovery` | rebuilds the state from the files |
 
 pub(crate) mod commit;
 pub(crate) mod files;
@@ -19,18 +19,19 @@ use squall_host::journal;
 
 use crate::store::StoreOperation;
 
-/// How the line of a batch begins. In a string its quotes would be escaped, so no value has it.
+/// The bytes that identify the start of a batch in the log. They cannot occur in a value, where the
+/// quotes would be escaped.
 pub(crate) const BATCH_START: &[u8] = b" {\"seq\":";
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LogBatch {
-    /// One more than that of the batch before.
+    /// Sequence number; consecutive across batches.
     pub(crate) seq: u64,
     pub(crate) ops: Vec<StoreOperation>,
 }
 
-/// The line of a batch whose operations are JSON already, with commas between.
+/// Builds the log line for a batch from comma-separated JSON operations.
 pub(crate) fn batch_frame(seq: u64, operations: &[u8]) -> Vec<u8> {
     let mut file = Vec::with_capacity(operations.len() + 48);
     journal::push(&mut file, |json| {

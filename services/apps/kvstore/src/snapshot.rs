@@ -1,5 +1,5 @@
-//! The state after a batch as a file: frames with a beginning that says how much there is, pieces,
-//! and an end. It gets its name once it is durable, so a bad one was whole once.
+//! Snapshot files: a header frame with counts, data frames, and an end frame. A snapshot is renamed
+//! into place only once durable, so an invalid one indicates corruption.
 
 use std::sync::Arc;
 
@@ -8,11 +8,11 @@ use squall_host::disk::Disk;
 use squall_host::journal::{self, JournalLine};
 
 use crate::error::Error;
-use crate::log::files::{self, FolderFiles};
+use crate::log::files::{self, DirectoryFiles};
 use crate::store::{StoreImage, VersionedEntry, VersionedStore};
 
-/// Entries in a frame; between frames other tasks have their turn.
-const PIECE: usize = 512;
+/// Entries per frame. Other tasks can run between frames.
+const FRAME_ENTRIES: usize = 512;
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -26,25 +26,25 @@ enum Part<E, R> {
 type Written<'a> = Part<VersionedEntry<&'a str>, (&'a str, u64)>;
 type Read = Part<VersionedEntry, (String, u64)>;
 
-/// Writes the state after batch `seq` into `folder`, durably, and only then removes older snapshots and
-/// the segments that begin before `segments_from`; gives its length. A power loss at any point leaves
-/// the old files or the new one, or both.
+/// Durably writes a snapshot of the state after batch `seq`, then removes older snapshots and the
+/// segments that start before `segments_from`. Returns its size in bytes. A power loss at any point
+/// leaves the old files, the new one, or both.
 pub(crate) async fn write(
     disk: &Disk,
-    folder: &str,
+    directory: &str,
     seq: u64,
     image: &StoreImage,
     segments_from: u64,
 ) -> Result<u64, Error> {
-    let (draft, path) = (files::unfinished(folder), files::snapshot(folder, seq));
-    let before = FolderFiles::list(disk, folder).await?;
+    let (draft, path) = (files::unfinished(directory), files::snapshot(directory, seq));
+    let before = DirectoryFiles::list(disk, directory).await?;
     if before.unfinished {
         remove(disk, &draft).await?;
     }
     let mut length = 0;
     let begin = Written::Begin { seq, entries: image.entries.len(), repeats: image.repeats.len() };
     let entries: Vec<_> = image.entries.iter().collect();
-    let entries = entries.chunks(PIECE).map(|piece| {
+    let entries = entries.chunks(FRAME_ENTRIES).map(|piece| {
         let piece = piece.iter().map(|(key, value)| VersionedEntry {
             key: &***key,
             value: &*value.value,
@@ -52,7 +52,7 @@ pub(crate) async fn write(
         });
         Written::Entries(piece.collect())
     });
-    let repeats = image.repeats.chunks(PIECE).map(|piece| {
+    let repeats = image.repeats.chunks(FRAME_ENTRIES).map(|piece| {
         let piece = piece.iter().map(|(id, hash): &(Arc<str>, u64)| (&**id, *hash));
         Written::Repeats(piece.collect())
     });
@@ -68,12 +68,12 @@ pub(crate) async fn write(
     let renamed = disk.rename(&draft, &path).await;
     renamed.map_err(Error::disk("rename", &draft))?;
     disk.sync(&path).await.map_err(Error::disk("sync", &path))?;
-    let old = FolderFiles {
+    let old = DirectoryFiles {
         snapshots: before.snapshots.into_iter().filter(|last| *last < seq).collect(),
         segments: before.segments.into_iter().filter(|first| *first < segments_from).collect(),
         unfinished: false,
     };
-    for path in old.paths(folder) {
+    for path in old.paths(directory) {
         remove(disk, &path).await?;
     }
     Ok(length)
@@ -85,10 +85,10 @@ async fn remove(disk: &Disk, path: &str) -> Result<(), Error> {
 }
 
 pub(crate) fn to_json(to: &mut Vec<u8>, value: &impl Serialize) {
-    serde_json::to_writer(to, value).expect("strings and numbers are JSON, and memory takes them");
+    serde_json::to_writer(to, value).expect("serializing strings and numbers to a Vec cannot fail");
 }
 
-/// Reads the state after batch `seq`. An error is the place and what is wrong there.
+/// Parses the snapshot taken after batch `seq`. An error holds the byte offset and a description.
 pub(crate) fn read(
     file: &[u8],
     seq: u64,
@@ -101,7 +101,7 @@ pub(crate) fn read(
         let (json, next) = match journal::read(file, at) {
             JournalLine::Good { text, next } => (text, next),
             JournalLine::Bad(bad) => return Err((at, bad.why.to_owned())),
-            JournalLine::End => return Err((at, "it ends too early".to_owned())),
+            JournalLine::End => return Err((at, "unexpected end of file".to_owned())),
         };
         let part = serde_json::from_slice(json).map_err(|error| (at, error.to_string()))?;
         match part {
@@ -113,14 +113,14 @@ pub(crate) fn read(
                 for entry in entries {
                     let key = entry.key.clone();
                     if !store.restore(entry) {
-                        return Err((at, format!("key {key:?} is there twice")));
+                        return Err((at, format!("key {key:?} is duplicated")));
                     }
                 }
             }
             Read::Repeats(repeats) if at > 0 && repeats.len() <= repeats_left => {
                 repeats_left -= repeats.len();
                 for (id, hash) in repeats {
-                    store.restore_repeat(id, hash);
+                    store.restore_idempotency_key(id, hash);
                 }
             }
             Read::End { seq: named }
@@ -131,7 +131,7 @@ pub(crate) fn read(
             {
                 return Ok(store);
             }
-            _ => return Err((at, "a part that does not belong here".to_owned())),
+            _ => return Err((at, "unexpected frame".to_owned())),
         }
         at = next;
     }

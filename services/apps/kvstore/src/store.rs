@@ -1,14 +1,15 @@
-//! The state machine: versioned values by key, and which transactions were applied.
+//! The store's state machine: versioned values by key, and the idempotency keys of applied
+//! transactions.
 //!
-//! A request is decided into an [`StoreOperation`], which holds results (the new versions) and not
-//! wishes, and an operation is applied. The log keeps operations, so that a replay is the same code
-//! as the first time and checks itself. Deliberately absent: time, input and output, durability.
+//! A request is validated into a [`StoreOperation`] that carries the resulting versions, and the
+//! operation is then applied. The log stores operations, so replay uses the same code path and
+//! verifies the versions. Out of scope: time, I/O, durability.
 //!
-//! Rules are the original's (scenarios/splitdim/README.md): an absent key becomes version 1 whatever was sent,
-//! otherwise the version must match and rises by 1; a transaction checks all versions before it
-//! changes any, so that the same key twice passes twice.
+//! The rules match the original (scenarios/splitdim/README.md). A new key gets version 1 regardless
+//! of the version sent. Otherwise the version must match and is incremented. A transaction checks
+//! all versions before changing any, so a key may appear in it twice.
 
-mod repeats;
+mod idempotency;
 #[cfg(test)]
 mod tests;
 
@@ -18,9 +19,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
-pub(crate) use repeats::IdempotencyKeys;
+pub(crate) use idempotency::IdempotencyKeys;
 
-/// A key, its value and its version: what is sent, answered and logged.
+/// A key with its value and version, as used in requests, responses and the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionedEntry<S = String> {
     pub(crate) key: S,
@@ -28,16 +29,16 @@ pub(crate) struct VersionedEntry<S = String> {
     pub(crate) version: i64,
 }
 
-/// A change with its results. The versions are those after it.
+/// A validated state change. Its entries carry the resulting versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum StoreOperation {
     Put(VersionedEntry),
-    /// Forgets all keys, but not which transactions were applied: one that is repeated after it must
-    /// not be applied to the empty store.
+    /// Deletes all keys. Idempotency keys are retained, so a retried transaction is not applied
+    /// again.
     Reset,
     Transaction {
-        /// The idempotency key and the hash of what was sent with it.
+        /// The idempotency key and the hash of the transaction's content.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         id: Option<(String, u64)>,
         puts: Vec<VersionedEntry>,
@@ -48,36 +49,37 @@ pub(crate) enum StoreOperation {
 pub(crate) struct Versioned {
     pub(crate) value: Arc<str>,
     pub(crate) version: i64,
-    /// The batch of the log that made it; 0 for what was there at the start.
+    /// The log batch that wrote this value, or 0 if it was recovered at startup.
     changed: u64,
 }
 
-/// What is decided on a request: a change, or an answer that rests on what batch `.1` made and may
-/// be given once that is durable.
+/// The result of validating a request: a change to apply, or a response with the number of the log
+/// batch that must be durable before it is sent.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum StoreDecision<R> {
     Change(StoreOperation),
-    Answer(R, u64),
+    Respond(R, u64),
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum NoPut {
+pub(crate) enum PutSkipReason {
     Mismatch,
-    /// The value is the same, and the setting says that this is enough.
+    /// The key already has this value, and `accept_equal` is set.
     Equal,
 }
 
-/// Why a transaction changes nothing.
+/// The reason a transaction was not applied.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum NoTransaction {
-    /// These keys have other versions: as they are now.
+pub(crate) enum TransactionSkipReason {
+    /// The current entries of the keys whose versions did not match.
     Mismatch(Vec<VersionedEntry<Arc<str>>>),
     Repeated,
-    /// Its idempotency key was that of another one.
+    /// The idempotency key was already used by a different transaction.
     Reused,
 }
 
-/// An operation that does not follow from the state: the log is not this store's.
+/// Error for an operation whose version does not follow the current one: the log belongs to another
+/// store.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("key {key:?} gets version {version}, but has {before} before")]
 pub(crate) struct Inconsistent {
@@ -90,14 +92,14 @@ pub(crate) struct Inconsistent {
 pub(crate) struct VersionedStore {
     entries: BTreeMap<Arc<str>, Versioned>,
     repeats: IdempotencyKeys,
-    /// The batch of the last reset: what is absent rests on it.
+    /// The log batch of the last reset. It must be durable before a key is reported as absent.
     reset: u64,
-    /// The last batch that changed anything.
+    /// The last log batch that changed the store.
     changed: u64,
 }
 
 impl VersionedStore {
-    /// An empty one, which remembers the idempotency keys of so many transactions.
+    /// Creates an empty store that retains up to `keys_max` idempotency keys.
     pub(crate) fn new(keys_max: usize) -> Self {
         Self {
             entries: BTreeMap::new(),
@@ -111,12 +113,12 @@ impl VersionedStore {
         self.entries.len()
     }
 
-    /// The idempotency keys that are remembered.
-    pub(crate) fn repeats(&self) -> &IdempotencyKeys {
+    pub(crate) fn idempotency_keys(&self) -> &IdempotencyKeys {
         &self.repeats
     }
 
-    /// All keys in order, and the batch that the list rests on.
+    /// Returns all entries in key order, and the log batch that must be durable before they are
+    /// sent to a client.
     pub(crate) fn entries(&self) -> (impl Iterator<Item = VersionedEntry<&str>>, u64) {
         let entries = self.entries.iter().map(|(key, value)| VersionedEntry {
             key: &**key,
@@ -126,7 +128,8 @@ impl VersionedStore {
         (entries, self.changed)
     }
 
-    /// The value of a key; an absent one is "" with version 0. And the batch that this rests on.
+    /// Returns a key's value, its version and the log batch that wrote them. An absent key is "" at
+    /// version 0.
     pub(crate) fn get(&self, key: &str) -> (Arc<str>, i64, u64) {
         match self.entries.get(key) {
             Some(found) => (found.value.clone(), found.version, found.changed),
@@ -138,15 +141,19 @@ impl VersionedStore {
         self.entries.get(key).map_or(0, |found| found.version)
     }
 
-    /// Decides on a put. With `accept_equal`, a value that is there already is enough at any version.
-    pub(crate) fn put(&self, mut put: VersionedEntry, accept_equal: bool) -> StoreDecision<NoPut> {
+    /// Validates a put. With `accept_equal`, putting the current value succeeds at any version.
+    pub(crate) fn put(
+        &self,
+        mut put: VersionedEntry,
+        accept_equal: bool,
+    ) -> StoreDecision<PutSkipReason> {
         if let Some(found) = self.entries.get(&*put.key) {
             if accept_equal && *found.value == *put.value {
-                return StoreDecision::Answer(NoPut::Equal, found.changed);
+                return StoreDecision::Respond(PutSkipReason::Equal, found.changed);
             }
             if found.version != put.version {
-                // It says nothing of what is there, so it rests on nothing.
-                return StoreDecision::Answer(NoPut::Mismatch, 0);
+                // This response contains no stored data, so it does not wait for any batch.
+                return StoreDecision::Respond(PutSkipReason::Mismatch, 0);
             }
             put.version = found.version + 1;
         } else {
@@ -155,20 +162,23 @@ impl VersionedStore {
         StoreDecision::Change(StoreOperation::Put(put))
     }
 
-    /// Decides on a transaction. `id` is the idempotency key.
+    /// Validates a transaction. `id` is the idempotency key.
     pub(crate) fn transaction(
         &self,
         id: Option<String>,
         mut puts: Vec<VersionedEntry>,
-    ) -> StoreDecision<NoTransaction> {
+    ) -> StoreDecision<TransactionSkipReason> {
         let id = match id {
             None => None,
             Some(id) => {
                 let hash = content_hash(&puts);
                 if let Some((known, batch)) = self.repeats.get(&id) {
-                    let why =
-                        if known == hash { NoTransaction::Repeated } else { NoTransaction::Reused };
-                    return StoreDecision::Answer(why, batch);
+                    let why = if known == hash {
+                        TransactionSkipReason::Repeated
+                    } else {
+                        TransactionSkipReason::Reused
+                    };
+                    return StoreDecision::Respond(why, batch);
                 }
                 Some((id, hash))
             }
@@ -177,9 +187,9 @@ impl VersionedStore {
         let mut wrong: BTreeSet<&str> = BTreeSet::new();
         for put in &puts {
             let version = *now.entry(&put.key).or_insert_with_key(|key| self.version(key));
-            // The lab's contract takes any version for a key that is absent. With an idempotency key, which is
-            // ours, absent is version 0 like any other: otherwise one who remembers a balance from before
-            // a reset would bring it back.
+            // The original API accepts any version for an absent key. With an idempotency key (our
+            // extension), version 0 is required. Otherwise a client could restore a balance cached
+            // before a reset.
             let any = version == 0 && id.is_none();
             if !any && version != put.version {
                 wrong.insert(&put.key);
@@ -202,7 +212,7 @@ impl VersionedStore {
         StoreDecision::Change(StoreOperation::Transaction { id, puts })
     }
 
-    fn mismatch(&self, wrong: &BTreeSet<&str>) -> StoreDecision<NoTransaction> {
+    fn mismatch(&self, wrong: &BTreeSet<&str>) -> StoreDecision<TransactionSkipReason> {
         let mut batch = 0;
         let current = wrong.iter().map(|key| {
             let (value, version, changed) = self.get(key);
@@ -211,11 +221,11 @@ impl VersionedStore {
             VersionedEntry { key, value, version }
         });
         let current = current.collect();
-        StoreDecision::Answer(NoTransaction::Mismatch(current), batch)
+        StoreDecision::Respond(TransactionSkipReason::Mismatch(current), batch)
     }
 
-    /// Applies what was decided on this very state; `batch` is the batch of the log that it goes to.
-    /// An error leaves a state of no use.
+    /// Applies an operation that was validated against the current state and belongs to log batch
+    /// `batch`. After an error the store is unusable.
     pub(crate) fn apply(
         &mut self,
         operation: StoreOperation,
@@ -231,7 +241,7 @@ impl VersionedStore {
             }
             StoreOperation::Transaction { id, puts } => {
                 if let Some((id, hash)) = id {
-                    self.repeats.remember(Arc::from(id), hash, batch);
+                    self.repeats.insert(Arc::from(id), hash, batch);
                 }
                 puts.into_iter().try_for_each(|put| self.set(put, batch))
             }
@@ -255,18 +265,18 @@ impl VersionedStore {
         Ok(())
     }
 
-    /// Takes over what a snapshot has. False when the key is there already.
+    /// Inserts an entry from a snapshot. Returns false if the key already exists.
     pub(crate) fn restore(&mut self, entry: VersionedEntry) -> bool {
         let value = Versioned { value: Arc::from(entry.value), version: entry.version, changed: 0 };
         self.entries.insert(Arc::from(entry.key), value).is_none()
     }
 
-    /// Takes over an idempotency key of a snapshot.
-    pub(crate) fn restore_repeat(&mut self, id: String, hash: u64) {
-        self.repeats.remember(Arc::from(id), hash, 0);
+    /// Inserts an idempotency key from a snapshot.
+    pub(crate) fn restore_idempotency_key(&mut self, id: String, hash: u64) {
+        self.repeats.insert(Arc::from(id), hash, 0);
     }
 
-    /// A copy that a snapshot is made of; keys and values are shared with it.
+    /// Returns a copy of the state for writing a snapshot. Keys and values are shared, not copied.
     pub(crate) fn image(&self) -> StoreImage {
         StoreImage {
             entries: self.entries.clone(),
@@ -278,11 +288,11 @@ impl VersionedStore {
 #[derive(Debug)]
 pub(crate) struct StoreImage {
     pub(crate) entries: BTreeMap<Arc<str>, Versioned>,
-    /// Idempotency keys and hashes, oldest first.
+    /// Idempotency keys, each with the hash of its transaction's content, oldest first.
     pub(crate) repeats: Vec<(Arc<str>, u64)>,
 }
 
-/// The hash by which a repeated transaction is told from another one with the same idempotency key.
+/// Hashes a transaction's content, to distinguish a retry from reuse of its idempotency key.
 fn content_hash(puts: &[VersionedEntry]) -> u64 {
     let mut hash = Xxh3::new();
     for put in puts {

@@ -1,14 +1,14 @@
-//! `log dump`, `log verify` and `log replay`: what an operator does with a log.
+//! The operator commands `log dump`, `log verify` and `log replay`.
 //!
-//! They read the files of a store that does not run. Deliberately absent: repair in place; `replay`
-//! writes a new store and leaves the old one as it is.
+//! They read the files of a stopped store. Out of scope: in-place repair; `replay` writes a new
+//! store and leaves the old one unchanged.
 
 use squall_host::disk::Disk;
 use squall_host::journal::{self, JournalLine};
 use squall_host::{Diagnostic, Diagnostics, Host};
 
 use crate::error::Error;
-use crate::log::files::FolderFiles;
+use crate::log::files::DirectoryFiles;
 use crate::log::recovery::{RecoveredStore, recover};
 use crate::snapshot;
 
@@ -17,13 +17,13 @@ const USAGE: &str = "log dump DIR|FILE, log verify DIR, or log replay FROM INTO 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LogToolCommand {
     Dump { path: String },
-    Verify { folder: String },
+    Verify { directory: String },
     Replay { from: String, into: String, until: Option<u64> },
 }
 
 impl LogToolCommand {
-    /// Reads the arguments after `log`.
-    pub(crate) fn read(args: &[String]) -> Result<Self, Diagnostics> {
+    /// Parses the arguments after `log`.
+    pub(crate) fn parse(args: &[String]) -> Result<Self, Diagnostics> {
         let words: Vec<&str> = args.iter().map(String::as_str).collect();
         let path = |text: &str| match text.trim_end_matches('/') {
             "" => text.to_owned(),
@@ -31,37 +31,37 @@ impl LogToolCommand {
         };
         match *words {
             ["dump", from] => Ok(Self::Dump { path: path(from) }),
-            ["verify", folder] => Ok(Self::Verify { folder: path(folder) }),
+            ["verify", directory] => Ok(Self::Verify { directory: path(directory) }),
             ["replay", from, into] => {
                 Ok(Self::Replay { from: path(from), into: path(into), until: None })
             }
             ["replay", from, into, "--until", seq] | ["replay", "--until", seq, from, into] => {
                 let until = seq.parse().map_err(|error| {
                     Diagnostic::new(format!("--until `{seq}`: {error}"))
-                        .help("it is a sequence number, as `log dump` shows them")
+                        .help("expected a sequence number, as printed by `log dump`")
                 })?;
                 Ok(Self::Replay { from: path(from), into: path(into), until: Some(until) })
             }
-            _ => Err(Diagnostic::new(format!("cannot make sense of `log {}`", words.join(" ")))
-                .help(format!("say squall-node kvstore {USAGE}"))
+            _ => Err(Diagnostic::new(format!("invalid command `log {}`", words.join(" ")))
+                .help(format!("usage: squall-service kvstore {USAGE}"))
                 .into()),
         }
     }
 }
 
-/// Does it; what it finds is printed.
+/// Runs a `log` subcommand and prints its results.
 pub(crate) async fn run(command: LogToolCommand, host: Host) -> Result<(), Error> {
     match command {
         LogToolCommand::Dump { path } => dump(&path, &host).await,
-        LogToolCommand::Verify { folder } => {
-            let found = load(&host.disk, &folder, None).await?;
-            host.out.line(&describe(&folder, &found));
+        LogToolCommand::Verify { directory } => {
+            let found = load(&host.disk, &directory, None).await?;
+            host.out.line(&describe(&directory, &found));
             Ok(())
         }
         LogToolCommand::Replay { from, into, until } => {
             let found = load(&host.disk, &from, until).await?;
-            if let Some(file) = FolderFiles::list(&host.disk, &into).await?.paths(&into).pop() {
-                return Err(Error::Occupied { folder: into, file });
+            if let Some(file) = DirectoryFiles::list(&host.disk, &into).await?.paths(&into).pop() {
+                return Err(Error::Occupied { directory: into, file });
             }
             let image = found.store.image();
             snapshot::write(&host.disk, &into, found.seq, &image, 0).await?;
@@ -72,17 +72,17 @@ pub(crate) async fn run(command: LogToolCommand, host: Host) -> Result<(), Error
     }
 }
 
-async fn load(disk: &Disk, folder: &str, until: Option<u64>) -> Result<RecoveredStore, Error> {
-    // What is remembered of transactions is not cut short here.
-    let found = recover(disk, folder, usize::MAX, until).await?;
-    if found.is_new { Err(Error::NoStore { path: folder.to_owned() }) } else { Ok(found) }
+async fn load(disk: &Disk, directory: &str, until: Option<u64>) -> Result<RecoveredStore, Error> {
+    // Retain all idempotency keys.
+    let found = recover(disk, directory, usize::MAX, until).await?;
+    if found.is_new { Err(Error::NoStore { path: directory.to_owned() }) } else { Ok(found) }
 }
 
-fn describe(folder: &str, found: &RecoveredStore) -> String {
+fn describe(directory: &str, found: &RecoveredStore) -> String {
     let mut text = format!(
-        "{folder}: {} keys and {} idempotency keys as of sequence {}; snapshot of {}",
+        "{directory}: {} keys and {} idempotency keys as of sequence {}; snapshot of {}",
         found.store.len(),
-        found.store.repeats().in_order().len(),
+        found.store.idempotency_keys().in_order().len(),
         found.seq,
         found.base,
     );
@@ -96,11 +96,12 @@ fn describe(folder: &str, found: &RecoveredStore) -> String {
     text
 }
 
-/// Every line of a file, or of all files of a folder: where it is and what it holds, bad ones too.
+/// Prints the offset and content of every line, including corrupt ones, in a file or in all store
+/// files of a directory.
 async fn dump(path: &str, host: &Host) -> Result<(), Error> {
-    let paths = match FolderFiles::list(&host.disk, path).await {
+    let paths = match DirectoryFiles::list(&host.disk, path).await {
         Ok(files) => files.paths(path),
-        // It is a file.
+        // The path is not a directory, so treat it as a file.
         Err(_) => vec![path.to_owned()],
     };
     if paths.is_empty() {

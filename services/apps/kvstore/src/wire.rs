@@ -1,9 +1,9 @@
-//! What clients send, read as the original reads it, with Go's `json.Decoder`: names in any case,
-//! unknown ones ignored, missing ones and `null` zero, the last of two counts, and what follows the
-//! first value is not looked at. Bytes that are not UTF-8 become U+FFFD.
+//! Decodes request bodies like Go's `json.Decoder`, which the original uses. Field names are
+//! case-insensitive, unknown fields are ignored, missing and `null` fields are zero, the last
+//! duplicate wins, and data after the first value is ignored. Invalid UTF-8 becomes U+FFFD.
 //!
-//! Not as there: a lone surrogate (`"\ud800"`), `-0` and the long s and the Kelvin sign in names are
-//! refused or unknown, and messages are serde's.
+//! Differences from Go: lone surrogates (`"\ud800"`) and `-0` are rejected, the long s and the
+//! Kelvin sign are not case-folded in names, and error messages come from serde.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -12,7 +12,7 @@ use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
 
 use crate::store::VersionedEntry;
 
-/// A body's first value. An error is for the client's eyes.
+/// Decodes the first JSON value of a body. The error message is intended for the client.
 pub(crate) fn decode<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<Option<T>, String> {
     let text = String::from_utf8_lossy(body);
     let mut deserializer = serde_json::Deserializer::from_str(&text);
@@ -22,7 +22,7 @@ pub(crate) fn decode<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<Option
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct PutBody(pub(crate) VersionedEntry);
 
-/// What is sent to `/api/transaction`.
+/// The request body of `/api/transaction`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct TransactionBody(pub(crate) Vec<VersionedEntry>);
 
@@ -67,14 +67,14 @@ impl<'de> Visitor<'de> for PutVisitor {
     }
 }
 
-/// `null` leaves a field as it is.
+/// Assigns `value` to `field`. A JSON `null` leaves the field unchanged.
 fn set<T>(field: &mut T, value: Option<T>) {
     if let Some(value) = value {
         *field = value;
     }
 }
 
-/// A field's name, borrowed where it can be.
+/// A JSON field name, borrowed from the input if possible.
 #[derive(serde::Deserialize)]
 #[serde(transparent)]
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_put_is_read_as_go_reads_it() {
+    fn put_body_decoding_matches_go() {
         let plain = Some(("a b".to_owned(), "1".to_owned(), 2));
         for body in [
             r#"{"key":"a b","value":"1","version":2}"#,
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_may_hold_null() {
+    fn transaction_body_accepts_null_entries() {
         let puts = decode::<TransactionBody>(br#"[null,{"key":"a"}]"#).unwrap().unwrap();
         assert_eq!(puts.0.len(), 2);
         assert!(decode::<TransactionBody>(b"{}").is_err());

@@ -1,13 +1,13 @@
-// SplitDim in a browser: four calls of its API, and what became of them in words.
-// Names are other people's text: they are only ever set as text, never as HTML.
+// SplitDim's browser client: calls the four API endpoints and displays the results. Names are
+// untrusted input, so they are always inserted as text, never as HTML.
 'use strict';
 
-// Longer than the server's own REQUEST_TIMEOUT_MS of 10 s, so that its answer comes first.
+// Longer than the server's REQUEST_TIMEOUT_MS (10 s), so the server times out first.
 const TIMEOUT_MS = 15000;
 
 const $ = (id) => document.getElementById(id);
 
-// What an answer, or none, says about a change. 2xx does not get here.
+// Returns the message for a change that got a non-2xx response or no response.
 function explain(what, {status, text, retryAfter}) {
   const detail = text ? ` (${text})` : '';
   if (status === 429 || status === 503) {
@@ -30,7 +30,8 @@ class Refused extends Error {
   }
 }
 
-// The text of a 2xx answer. Everything else, no answer included (status 0), is thrown as Refused.
+// Returns the body of a 2xx response. Otherwise throws Refused, with status 0 if there was no
+// response.
 async function call(path, options = {}) {
   let response, text;
   try {
@@ -40,7 +41,7 @@ async function call(path, options = {}) {
     throw new Refused({status: 0, text: ''});
   }
   if (!response.ok) {
-    // An error in HTML is a proxy's page: of no use here.
+    // An HTML body is a proxy's error page, so do not display it.
     const line = text.trim().replace(/^Transfer request failed: /, '').replace(/\.$/, '');
     const plain = line.startsWith('<') ? '' : line.slice(0, 300);
     throw new Refused({status: response.status, text: plain, retryAfter: response.headers.get('retry-after')});
@@ -48,7 +49,8 @@ async function call(path, options = {}) {
   return text;
 }
 
-// Amounts have 64 bits, JavaScript's numbers 53: where the browser shows a number's digits, they are kept.
+// Amounts have 64 bits and JavaScript numbers only 53, so use BigInt if the browser exposes the
+// source text.
 function parse(text) {
   try {
     return JSON.parse(text, (_, value, context) =>
@@ -58,7 +60,8 @@ function parse(text) {
   }
 }
 
-// What was said last, in a live region. An alert that stays the same is not read out again: empty it first.
+// Shows a message in an ARIA live region. Clear it first, because an unchanged alert is not
+// announced again.
 function say({status = '', error = ''}) {
   $('status').textContent = status;
   $('error').textContent = error;
@@ -79,7 +82,7 @@ function element(tag, className, ...children) {
   return made;
 }
 
-// A name as text, whose direction of writing is its own.
+// Renders a name as text with its own writing direction.
 const name = (text) => element('bdi', 'name', text);
 
 const amount = (value) => {
@@ -87,7 +90,7 @@ const amount = (value) => {
   return (value > 0 ? '+' : value < 0 ? '\u2212' : '') + digits;
 };
 
-// An answer that was overtaken by a later one is not shown.
+// Returns a fetch function that discards a response if a newer request has started.
 const latest = () => {
   let asked = 0;
   return async (path) => {
@@ -118,7 +121,7 @@ async function showBalances() {
     option.value = holder;
     return option;
   }));
-  $('balances-empty').textContent = 'Nobody has paid anything yet.';
+  $('balances-empty').textContent = 'No transfers yet.';
   $('balances-empty').hidden = accounts.length > 0;
   $('balances-scroll').hidden = $('balances-hint').hidden = accounts.length === 0;
 }
@@ -131,16 +134,17 @@ async function showSettle() {
       element('span', 'number', amount(sum).slice(1)))));
   $('settle-list').hidden = payments.length === 0;
   $('settle-hint').textContent = payments.length === 0
-    ? 'Nobody owes anything.'
-    : 'After these payments nobody owes anything. Record each as a transfer when it is made.';
+    ? 'All balances are settled.'
+    : 'These payments settle all balances. Record each as a transfer when it is made.';
 }
 
-// Balances anew; and the payments, once somebody has asked for them: those of the balances before are wrong now.
+// Once the payments have been requested, reload them together with the balances so they do not
+// become stale.
 let isSettling = false;
 const showAll = () => Promise.all([showBalances(), isSettling && showSettle()]);
 
-// One at a time: a second Enter while the first is under way is not a second transfer. The button stays
-// enabled for the browser, or it would lose the focus.
+// Runs one action at a time, so pressing Enter twice does not send two transfers. The button is not
+// actually disabled, because it would lose focus.
 let busy = false;
 async function alone(button, work) {
   if (busy) return;
@@ -157,13 +161,14 @@ async function alone(button, work) {
   }
 }
 
-// A change, then what it came to. The balances are read anew after a failure, too: it may have been applied.
+// Sends a change and shows the result. Reloads the balances even after a failure, since it may have
+// been applied.
 async function change(what, done, request) {
   try {
     await request();
   } catch (problem) {
     saying((answer) => explain(what, answer), problem);
-    // Not waited for: a store that is away is away for this, too. The balances say themselves that they are old.
+    // Not awaited: if the store is down, this fails too and marks the balances as stale.
     showAll().catch(() => {});
     return false;
   }
@@ -174,7 +179,7 @@ async function change(what, done, request) {
 
 async function transfer() {
   const [sender, receiver, digits] = ['sender', 'receiver', 'amount'].map((id) => $(id).value.trim());
-  // The digits as they are: a number of JavaScript's would round what is above 2⁵³.
+  // Send the digits verbatim, because a JavaScript number would round values above 2⁵³.
   const whole = digits.replace(/^0+/, '');
   const body = `{"sender":${JSON.stringify(sender)},"receiver":${JSON.stringify(receiver)},"amount":${whole}}`;
   const headers = {'content-type': 'application/json'};
@@ -182,7 +187,7 @@ async function transfer() {
     () => call('/api/transfer', {method: 'POST', headers, body}));
   if (isDone) {
     $('transfer-form').reset();
-    // For the next one by keyboard. After a tap on the button it would open a phone's keyboard over the balances.
+    // Refocus only for keyboard input. After a tap, a phone's keyboard would cover the balances.
     if (document.activeElement.matches('input')) $('sender').focus();
   }
 }
@@ -201,7 +206,7 @@ $('settle-button').addEventListener('click', (event) => alone(event.currentTarge
   isSettling = true;
   await showAll().then(() => {
     const count = $('settle-list').hidden ? 0 : $('settle-list').children.length;
-    say({status: count === 0 ? 'Nobody owes anything.' : `${count} ${count === 1 ? 'payment settles' : 'payments settle'} everything.`});
+    say({status: count === 0 ? 'All balances are settled.' : `${count} ${count === 1 ? 'payment settles' : 'payments settle'} everything.`});
   }, (problem) => saying(couldNotRead('The payments'), problem));
 }));
 

@@ -1,4 +1,4 @@
-//! Balances: what they are, how they are written, and how they change.
+//! Account balances: representation, parsing and arithmetic.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use serde::Serialize;
 use crate::error::TransferError;
 use crate::transfer::Transfer;
 
-/// One user and what the others owe him.
+/// A user and that user's balance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct UserAccount {
     #[serde(serialize_with = "as_text")]
     pub(crate) holder: Arc<str>,
-    /// What the others owe him; below 0, what he owes.
+    /// The amount owed to the user. Negative if the user is in debt.
     pub(crate) balance: i64,
 }
 
@@ -20,27 +20,27 @@ fn as_text<S: serde::Serializer>(text: &Arc<str>, to: S) -> Result<S::Ok, S::Err
     to.serialize_str(text)
 }
 
-/// What becomes of a balance that does not fit into 64 bits.
+/// How to handle a balance that overflows 64 bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OverflowPolicy {
     Refuse,
-    /// The balance wraps, as the original's does.
+    /// The balance wraps around, as in the original service.
     Wrap,
 }
 
 impl OverflowPolicy {
-    /// The balance of `holder` after `amount` is added.
+    /// Returns the balance of `holder` after adding `amount`.
     pub(crate) fn add(self, holder: &str, balance: i64, amount: i64) -> Result<i64, TransferError> {
-        self.done(holder, balance.overflowing_add(amount))
+        self.check_overflow(holder, balance.overflowing_add(amount))
     }
 
-    /// The balance of `holder` after `amount` is taken away. Not an addition of the opposite: the least
-    /// amount has none.
+    /// Returns the balance of `holder` after subtracting `amount`. Does not add the negation, which
+    /// overflows for `i64::MIN`.
     pub(crate) fn sub(self, holder: &str, balance: i64, amount: i64) -> Result<i64, TransferError> {
-        self.done(holder, balance.overflowing_sub(amount))
+        self.check_overflow(holder, balance.overflowing_sub(amount))
     }
 
-    /// Both balances after a transfer: the sender's, the receiver's.
+    /// Returns the sender's and the receiver's balance after a transfer.
     pub(crate) fn apply(
         self,
         transfer: &Transfer,
@@ -53,7 +53,11 @@ impl OverflowPolicy {
         ))
     }
 
-    fn done(self, holder: &str, (balance, over): (i64, bool)) -> Result<i64, TransferError> {
+    fn check_overflow(
+        self,
+        holder: &str,
+        (balance, over): (i64, bool),
+    ) -> Result<i64, TransferError> {
         match self {
             Self::Refuse if over => Err(TransferError::Overflow(holder.to_owned())),
             _ => Ok(balance),
@@ -61,8 +65,8 @@ impl OverflowPolicy {
     }
 }
 
-/// The balance that a stored value says; nothing for an absent account. The error names the holder.
-pub(crate) fn balance_of(holder: &str, value: &str) -> Result<i64, String> {
+/// Parses a stored balance. An empty value (an absent account) is 0. The error names the holder.
+pub(crate) fn parse_balance(holder: &str, value: &str) -> Result<i64, String> {
     match value {
         "" => Ok(0),
         value => value
@@ -76,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_balance_stays_within_64_bits_or_wraps() {
+    fn balance_overflow_is_rejected_or_wraps() {
         let of = |amount| Transfer { sender: "a".into(), receiver: "b".into(), amount };
         let refused = |over, s, r| OverflowPolicy::Refuse.apply(&of(over), s, r).is_err();
         assert_eq!(OverflowPolicy::Refuse.apply(&of(2), 1, 1), Ok((3, -1)));
@@ -88,9 +92,9 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_a_balance_or_an_error() {
-        assert_eq!(balance_of("a", ""), Ok(0));
-        assert_eq!(balance_of("a", "-12"), Ok(-12));
-        assert!(balance_of("a", "1.5").unwrap_err().contains("\"a\""));
+    fn parse_balance_rejects_non_integers() {
+        assert_eq!(parse_balance("a", ""), Ok(0));
+        assert_eq!(parse_balance("a", "-12"), Ok(-12));
+        assert!(parse_balance("a", "1.5").unwrap_err().contains("\"a\""));
     }
 }

@@ -1,7 +1,7 @@
-//! The routes and their answers (scenarios/splitdim/README.md, "The application").
+//! HTTP routes and responses (scenarios/splitdim/README.md, "The application").
 //!
-//! What a client may believe is in the status: 200 applied; 400, 422, 429, 503 certainly not applied;
-//! 504 and 500 unknown.
+//! The status gives the outcome: 200 is applied; 400, 422, 429 and 503 are definitely not applied;
+//! 500 and 504 are indeterminate.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::page::{files, page};
 use crate::settle::settle;
 use crate::transfer::Transfer;
 
-/// The longest transfer: two names and a number.
+/// Maximum size of a transfer body, which holds two names and a number.
 const BODY_BYTES_MAX: usize = 64 * 1_024;
 
 pub(crate) struct TransferService {
@@ -40,9 +40,9 @@ pub(crate) fn router(app: TransferService) -> Router {
     let everywhere = app.config.page_everywhere;
     let router = Router::new()
         .route("/api/transfer", post(transfer))
-        .route("/api/accounts", get_alone(get(accounts)))
-        .route("/api/clear", get_alone(get(clear)))
-        .route("/api/reset", get_alone(get(reset)))
+        .route("/api/accounts", get_without_head(get(accounts)))
+        .route("/api/clear", get_without_head(get(clear)))
+        .route("/api/reset", get_without_head(get(reset)))
         .route("/healthz", get(async || "ok"))
         .route("/readyz", get(ready))
         .route("/metrics", get(metrics))
@@ -55,13 +55,14 @@ pub(crate) fn router(app: TransferService) -> Router {
     router.layer(DefaultBodyLimit::max(BODY_BYTES_MAX)).with_state(Arc::new(app))
 }
 
-/// Without HEAD, which axum would answer by GET: forgetting all accounts is not for looking ahead.
-fn get_alone(get: MethodRouter<Arc<TransferService>>) -> MethodRouter<Arc<TransferService>> {
+/// Rejects HEAD, which axum would route to the GET handler. A HEAD request must not reset the
+/// accounts.
+fn get_without_head(get: MethodRouter<Arc<TransferService>>) -> MethodRouter<Arc<TransferService>> {
     let allow = [(axum::http::header::ALLOW, "GET")];
     get.head(async move || (StatusCode::METHOD_NOT_ALLOWED, allow))
 }
 
-/// Go's mux sends `/index.html` to the folder.
+/// Redirects `/index.html` to its directory, as Go's mux does.
 async fn index() -> Response {
     let location = [(LOCATION, "./")];
     (StatusCode::MOVED_PERMANENTLY, location).into_response()
@@ -69,7 +70,7 @@ async fn index() -> Response {
 
 async fn transfer(State(app): State<Arc<TransferService>>, request: Request) -> Response {
     app.metrics.transfers.add();
-    let (permit, deadline) = match app.begin() {
+    let (permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
@@ -77,7 +78,7 @@ async fn transfer(State(app): State<Arc<TransferService>>, request: Request) -> 
         Ok(Ok(body)) => body,
         Ok(Err(rejection)) => return rejection.into_response(),
         Err(_) => {
-            return text(StatusCode::REQUEST_TIMEOUT, "the request did not come in time");
+            return text_response(StatusCode::REQUEST_TIMEOUT, "the request did not come in time");
         }
     };
     let transferred = match Transfer::parse(&body)
@@ -91,40 +92,42 @@ async fn transfer(State(app): State<Arc<TransferService>>, request: Request) -> 
             app.metrics.transfers_applied.add();
             ().into_response()
         }
-        Err(error) => app.not_transferred(&error),
+        Err(error) => app.transfer_error_response(&error),
     }
 }
 
 async fn accounts(State(app): State<Arc<TransferService>>) -> Response {
-    let (_permit, deadline) = match app.begin() {
+    let (_permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
-    app.told(app.ledger.accounts(deadline).await)
+    app.json_response(app.ledger.accounts(deadline).await)
 }
 
 async fn clear(State(app): State<Arc<TransferService>>) -> Response {
-    let (_permit, deadline) = match app.begin() {
+    let (_permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
     let accounts = app.ledger.accounts(deadline).await;
-    app.told(accounts.and_then(|accounts| settle(&accounts).map_err(ReadError::Inconsistent)))
+    app.json_response(
+        accounts.and_then(|accounts| settle(&accounts).map_err(ReadError::Inconsistent)),
+    )
 }
 
 async fn reset(State(app): State<Arc<TransferService>>) -> Response {
-    let (_permit, deadline) = match app.begin() {
+    let (_permit, deadline) = match app.admit() {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
     match app.ledger.reset(deadline).await {
         Ok(()) => ().into_response(),
-        Err(error) => app.not_read(&error),
+        Err(error) => app.read_error_response(&error),
     }
 }
 
-/// Whether transfers should come here. Not whether the store is there: if no instance were ready then,
-/// clients would be told less, later.
+/// The readiness probe. It ignores store availability: otherwise a store outage would make every
+/// instance unready, and clients would get slower, less informative errors.
 async fn ready(State(app): State<Arc<TransferService>>) -> Response {
     let why = if app.ledger.is_broken() {
         "the store is inconsistent; an operator must restore it and restart this instance"
@@ -133,62 +136,63 @@ async fn ready(State(app): State<Arc<TransferService>>) -> Response {
     } else {
         return "ok".into_response();
     };
-    text(StatusCode::SERVICE_UNAVAILABLE, why)
+    text_response(StatusCode::SERVICE_UNAVAILABLE, why)
 }
 
 async fn metrics(State(app): State<Arc<TransferService>>) -> MetricsPage {
-    app.metrics.page(app.shed.inside())
+    app.metrics.page(app.shed.in_flight())
 }
 
 impl TransferService {
-    /// A request in progress and until when it is of use; or the refusal when there are too many.
-    #[expect(clippy::result_large_err, reason = "it is the answer, and rare")]
-    fn begin(&self) -> Result<(ShedderPermit, Deadline), Response> {
+    /// Admits a request and returns its permit and deadline, or a 503 response if too many are in
+    /// flight.
+    #[expect(clippy::result_large_err, reason = "the error is the HTTP response, and is rare")]
+    fn admit(&self) -> Result<(ShedderPermit, Deadline), Response> {
         match self.shed.try_enter() {
             Ok(permit) => Ok((permit, Deadline::after(self.config.request_timeout))),
             Err(_) => {
                 self.metrics.shed.add();
                 let why = "too many requests in progress; this one was not looked at";
-                Err(text(StatusCode::SERVICE_UNAVAILABLE, why))
+                Err(text_response(StatusCode::SERVICE_UNAVAILABLE, why))
             }
         }
     }
 
-    fn told<T: Serialize>(&self, outcome: Result<T, ReadError>) -> Response {
+    fn json_response<T: Serialize>(&self, outcome: Result<T, ReadError>) -> Response {
         match outcome {
             Ok(answer) => axum::Json(answer).into_response(),
-            Err(error) => self.not_read(&error),
+            Err(error) => self.read_error_response(&error),
         }
     }
 
-    fn not_transferred(&self, error: &TransferError) -> Response {
+    fn transfer_error_response(&self, error: &TransferError) -> Response {
         let status = match error {
             TransferError::Invalid(_) => StatusCode::BAD_REQUEST,
             TransferError::Overflow(_) => StatusCode::UNPROCESSABLE_ENTITY,
             _ if self.config.original_statuses => StatusCode::BAD_REQUEST,
             TransferError::NotApplied(_) => StatusCode::SERVICE_UNAVAILABLE,
             TransferError::Unknown(_) => StatusCode::GATEWAY_TIMEOUT,
-            TransferError::Halfway(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            TransferError::PartiallyApplied(_) => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        if matches!(error, TransferError::Unknown(_) | TransferError::Halfway(_)) {
+        if matches!(error, TransferError::Unknown(_) | TransferError::PartiallyApplied(_)) {
             self.metrics.transfers_unknown.add();
         }
-        text(status, &format!("Transfer request failed: {error}"))
+        text_response(status, &format!("Transfer request failed: {error}"))
     }
 
-    fn not_read(&self, error: &ReadError) -> Response {
+    fn read_error_response(&self, error: &ReadError) -> Response {
         let status = match error {
             ReadError::Inconsistent(_) => StatusCode::INTERNAL_SERVER_ERROR,
             _ if self.config.original_statuses => StatusCode::INTERNAL_SERVER_ERROR,
-            ReadError::BadAnswer(_) => StatusCode::BAD_GATEWAY,
+            ReadError::BadResponse(_) => StatusCode::BAD_GATEWAY,
             ReadError::Unreachable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            ReadError::Late(_) => StatusCode::GATEWAY_TIMEOUT,
+            ReadError::Timeout(_) => StatusCode::GATEWAY_TIMEOUT,
         };
-        text(status, &error.to_string())
+        text_response(status, &error.to_string())
     }
 }
 
-fn text(status: StatusCode, why: &str) -> Response {
+fn text_response(status: StatusCode, why: &str) -> Response {
     let mut response = (status, why.to_owned()).into_response();
     if status == StatusCode::SERVICE_UNAVAILABLE {
         let soon = HeaderValue::from_static("1");

@@ -1,29 +1,30 @@
-//! Many transfers as one transaction: one new balance for each account that they touch.
+//! Combines transfers into one transaction with one new balance per affected account.
 //!
-//! Pure: what is sent and what is answered is `transactional`'s.
+//! This module does no I/O; `transactional` sends the transaction and handles the response.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
-use crate::accounts::{OverflowPolicy, balance_of};
+use crate::accounts::{OverflowPolicy, parse_balance};
 use crate::error::TransferError;
 use crate::queue::PendingTransfer;
 use crate::store::StoreEntry;
 use crate::transfer::Transfer;
 
-/// Accounts that are remembered; beyond, all are forgotten, which costs one refusal for each.
+/// Maximum number of cached accounts. A full cache is cleared, which costs one version conflict per
+/// account.
 const CACHE_MAX: usize = 100_000;
 
-/// What the store is believed to have. Wrong beliefs are harmless: the store compares versions.
+/// Cached balances and versions. Stale entries are safe, because the store checks versions.
 #[derive(Default)]
-pub(crate) struct BalanceCache(FxHashMap<Arc<str>, Known>);
+pub(crate) struct BalanceCache(FxHashMap<Arc<str>, CachedAccount>);
 
-/// An account as the store is believed to have it.
+/// The cached state of one account.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
-    /// Or why its value is not a balance.
+pub(crate) struct CachedAccount {
+    /// The balance, or the error from parsing the stored value.
     balance: Result<i64, String>,
     version: i64,
 }
@@ -31,8 +32,7 @@ pub(crate) struct Known {
 /// Transfers whose balances go into one transaction.
 pub(crate) struct TransferBatch {
     pub(crate) transfers: Vec<PendingTransfer>,
-    /// The accounts that they touch, with their new balances and old versions, in the order of their
-    /// first transfer.
+    /// The holder, new balance and old version of each affected account, in order of first use.
     accounts: Vec<(Arc<str>, i64, i64)>,
 }
 
@@ -41,42 +41,46 @@ impl BalanceCache {
         self.0.clear();
     }
 
-    /// What the store said that it has.
-    pub(crate) fn learn(&mut self, entries: &[StoreEntry<'_>]) {
+    /// Updates the cache with entries returned by the store.
+    pub(crate) fn update(&mut self, entries: &[StoreEntry<'_>]) {
         if entries.iter().any(|entry| entry.version == 0) {
-            // An account that was there is gone: the store was told to forget all of them.
+            // A cached account no longer exists, so the store was reset.
             self.clear();
         }
         for entry in entries {
-            let known =
-                Known { balance: balance_of(&entry.key, &entry.value), version: entry.version };
-            self.remember(entry.key.as_ref().into(), known);
+            let known = CachedAccount {
+                balance: parse_balance(&entry.key, &entry.value),
+                version: entry.version,
+            };
+            self.insert(entry.key.as_ref().into(), known);
         }
     }
 
-    /// The batch was applied: each version is one more (an absent key's is 1).
-    pub(crate) fn applied(&mut self, batch: &TransferBatch) {
+    /// Updates the cache after `batch` was applied. Each version is incremented, so a new key gets
+    /// 1.
+    pub(crate) fn record_applied(&mut self, batch: &TransferBatch) {
         for (holder, balance, version) in &batch.accounts {
-            let known = Known { balance: Ok(*balance), version: version + 1 };
-            self.remember(holder.clone(), known);
+            let known = CachedAccount { balance: Ok(*balance), version: version + 1 };
+            self.insert(holder.clone(), known);
         }
     }
 
-    fn remember(&mut self, holder: Arc<str>, known: Known) {
+    fn insert(&mut self, holder: Arc<str>, known: CachedAccount) {
         if self.0.len() >= CACHE_MAX {
             self.clear();
         }
         self.0.insert(holder, known);
     }
 
-    fn of(&self, holder: &str) -> Known {
-        let absent = Known { balance: Ok(0), version: 0 };
+    fn lookup(&self, holder: &str) -> CachedAccount {
+        let absent = CachedAccount { balance: Ok(0), version: 0 };
         self.0.get(holder).cloned().unwrap_or(absent)
     }
 }
 
 impl TransferBatch {
-    /// Folds transfers in their order. One that cannot be is answered here, alone.
+    /// Combines transfers in order. An invalid transfer is failed individually and left out of the
+    /// batch.
     pub(crate) fn fold(
         transfers: Vec<PendingTransfer>,
         cache: &BalanceCache,
@@ -90,7 +94,7 @@ impl TransferBatch {
         for pending in transfers {
             match batch.add(&pending.transfer, &mut places, cache, overflow) {
                 Ok(()) => batch.transfers.push(pending),
-                Err(error) => pending.answer(Err(error)),
+                Err(error) => pending.complete(Err(error)),
             }
         }
         batch
@@ -105,10 +109,11 @@ impl TransferBatch {
     ) -> Result<(), TransferError> {
         let holders = [&transfer.sender, &transfer.receiver];
         let mut known = holders.map(|holder| match places.get(holder) {
-            Some(place) => {
-                Known { balance: Ok(self.accounts[*place].1), version: self.accounts[*place].2 }
-            }
-            None => cache.of(holder),
+            Some(place) => CachedAccount {
+                balance: Ok(self.accounts[*place].1),
+                version: self.accounts[*place].2,
+            },
+            None => cache.lookup(holder),
         });
         let [sender, receiver] = known.each_mut().map(|known| &mut known.balance);
         let not_applied = |why: &mut String| TransferError::NotApplied(std::mem::take(why));

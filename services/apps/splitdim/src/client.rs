@@ -1,8 +1,8 @@
-//! HTTP/1.1 calls to one server over kept connections, and what is known after a call that failed:
-//! that nothing was sent, or nothing at all.
+//! A keep-alive HTTP/1.1 client for the store. Errors distinguish unsent requests from
+//! indeterminate ones.
 //!
-//! Deliberately absent: any retry but the one that cannot be told apart from a first try (a kept
-//! connection turned out dead before anything was sent on it); any knowledge of what is called.
+//! Out of scope: the store's API, and retries, except when a pooled connection was closed before
+//! anything was sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,20 +10,20 @@ use std::time::Duration;
 use axum::http::header::{CONTENT_TYPE, HOST, HeaderValue};
 use axum::http::{Method, Request, StatusCode};
 use bytes::Bytes;
-use squall_clients::http::{Connection, Error, Idle};
+use squall_clients::http::{Connection, Error, IdlePool};
 use squall_host::launch::chain;
 use squall_host::net::{HostPort, Net};
 use tokio::time::timeout;
 
 use crate::metrics::TransferMetrics;
 
-/// Connections without work that are kept.
+/// Maximum number of idle pooled connections.
 const IDLE_MAX: usize = 64;
-/// A connection that had no work for so long is not trusted: servers close theirs, ours after 30 s.
+/// Connections idle for longer are discarded, because servers close them (kvstore after 30 s).
 const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
-/// The longest answer: a list of about a million accounts.
-const ANSWER_BYTES_MAX: usize = 64 * 1_024 * 1_024;
-/// The header that makes a repeated transaction harmless.
+/// Maximum response size, enough for a list of about a million accounts.
+const RESPONSE_BYTES_MAX: usize = 64 * 1_024 * 1_024;
+/// The header that makes it safe to retry a transaction.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 pub(crate) struct StoreClient {
@@ -31,7 +31,7 @@ pub(crate) struct StoreClient {
     server: HostPort,
     host: HeaderValue,
     timeout: Duration,
-    idle: Idle,
+    idle: IdlePool,
     metrics: Arc<TransferMetrics>,
 }
 
@@ -51,21 +51,21 @@ pub(crate) struct StoreResponse {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
-    /// The server has not seen the request and never will.
+    /// The request was not sent, so it has no effect.
     #[error("{0}")]
     NotSent(String),
-    /// The server may have done what it was asked, may do it yet, or never.
+    /// The outcome is indeterminate: the server may have executed the request or may still do so.
     #[error("{0}")]
     Unknown(String),
 }
 
 impl StoreCall {
-    /// A `GET`.
+    /// Creates a `GET` request.
     pub(crate) fn get(path: impl Into<String>) -> Self {
         Self { method: Method::GET, path: path.into(), body: Bytes::new(), idempotency_key: None }
     }
 
-    /// A `POST` of JSON.
+    /// Creates a `POST` request with a JSON body.
     pub(crate) fn post(path: &str, body: impl Into<Bytes>) -> Self {
         Self {
             method: Method::POST,
@@ -89,27 +89,27 @@ impl StoreClient {
             host: host.unwrap_or_else(|_| HeaderValue::from_static("kvstore")),
             server,
             timeout,
-            idle: Idle::new(IDLE_MAX, IDLE_TIME_MAX),
+            idle: IdlePool::new(IDLE_MAX, IDLE_TIME_MAX),
             metrics,
         }
     }
 
-    /// Makes the call: connects if need be, sends, and reads the whole answer.
+    /// Sends a request, connecting if necessary, and reads the whole response.
     pub(crate) async fn call(&self, call: &StoreCall) -> Result<StoreResponse, CallError> {
         loop {
             let connection = self.connection().await?;
-            let is_kept = connection.is_kept();
+            let is_kept = connection.is_reused();
             match self.send(connection, call).await {
-                // The server had closed it. The next one is another kept one, or new.
+                // The server had closed the pooled connection. Retry on another one.
                 Err(CallError::NotSent(_)) if is_kept => {}
                 outcome => return outcome,
             }
         }
     }
 
-    /// A connection: one that was kept, or a new one.
+    /// Returns a pooled connection or opens a new one.
     pub(crate) async fn connection(&self) -> Result<Connection, CallError> {
-        let why = match timeout(self.timeout, self.kept_or_new()).await {
+        let why = match timeout(self.timeout, self.pooled_or_connect()).await {
             Ok(Ok(connection)) => return Ok(connection),
             Ok(Err(error)) => chain(&error),
             Err(_) => format!("no connection within {:?}", self.timeout),
@@ -118,14 +118,14 @@ impl StoreClient {
         Err(CallError::NotSent(format!("{}: {why}", self.server)))
     }
 
-    async fn kept_or_new(&self) -> Result<Connection, Error> {
+    async fn pooled_or_connect(&self) -> Result<Connection, Error> {
         match self.idle.take().await {
             Some(kept) => Ok(kept),
             None => Connection::open(&self.net, &self.server.host, self.server.port).await,
         }
     }
 
-    /// Makes the call on this connection, which is kept for another if it can be.
+    /// Sends a request on `connection`, and returns the connection to the pool on success.
     pub(crate) async fn send(
         &self,
         mut connection: Connection,
@@ -135,7 +135,7 @@ impl StoreClient {
         let mut request = Request::new(call.body.clone());
         *request.method_mut() = call.method.clone();
         *request.uri_mut() = call.path.parse().map_err(|error| {
-            CallError::NotSent(format!("{}: {error}", call.path)) // only a path that is far too long
+            CallError::NotSent(format!("{}: {error}", call.path)) // only if the path is too long
         })?;
         let headers = request.headers_mut();
         headers.insert(HOST, self.host.clone());
@@ -145,34 +145,34 @@ impl StoreClient {
         if let Some(key) = &call.idempotency_key {
             headers.insert(IDEMPOTENCY_KEY, key.clone());
         }
-        let asking = connection.send(&request, ANSWER_BYTES_MAX);
+        let asking = connection.send(&request, RESPONSE_BYTES_MAX);
         let asked = timeout(self.timeout, asking).await;
-        match asked.unwrap_or(Err(Error::Late(self.timeout))) {
+        match asked.unwrap_or(Err(Error::Timeout(self.timeout))) {
             Ok(answer) => {
-                self.keep(connection);
+                self.release(connection);
                 Ok(StoreResponse { status: answer.status(), body: answer.into_body() })
             }
             Err(error @ Error::Unsent(_)) => {
-                Err(CallError::NotSent(self.told(call, &chain(&error))))
+                Err(CallError::NotSent(self.format_error(call, &chain(&error))))
             }
             Err(error) => {
                 self.metrics.store_calls_unknown.add();
                 let why = match &error {
-                    Error::Cut { status, why } => format!("status {status}, then {why}"),
+                    Error::Truncated { status, why } => format!("status {status}, then {why}"),
                     error => chain(error),
                 };
-                Err(CallError::Unknown(self.told(call, &why)))
+                Err(CallError::Unknown(self.format_error(call, &why)))
             }
         }
     }
 
-    fn told(&self, call: &StoreCall, why: &str) -> String {
+    fn format_error(&self, call: &StoreCall, why: &str) -> String {
         let (method, path) = (&call.method, &call.path);
         format!("{method} \"http://{}{path}\": {why}", self.server)
     }
 
-    /// Takes a connection back, for another call.
-    pub(crate) fn keep(&self, connection: Connection) {
-        self.idle.keep(connection);
+    /// Returns a connection to the pool.
+    pub(crate) fn release(&self, connection: Connection) {
+        self.idle.put_back(connection);
     }
 }

@@ -1,54 +1,63 @@
-//! Flags and environment, read. `KVSTORE_MODE` and `KVSTORE_ADDR` are the lab's names; a flag goes before
-//! the variable, as in the lab.
+//! Configuration from flags and environment variables. As in the original, the variables are named
+//! `KVSTORE_MODE` and `KVSTORE_ADDR`, and flags override them.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use squall_host::net::HostPort;
 use squall_host::serve::Http;
-use squall_host::{Diagnostic, Diagnostics, Environment, Launch};
+use squall_host::{Diagnostic, Diagnostics, Environment, ProcessSpec};
 
 use crate::accounts::OverflowPolicy;
 
-/// What the service is told, by these variables and with these defaults.
+/// SplitDim's settings. Each field lists its flag or environment variable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// `LISTEN` (`0.0.0.0:8080`): where it listens.
+    /// `LISTEN`: the HTTP listen address. Default: `0.0.0.0:8080`.
     pub listen: SocketAddr,
-    /// Flag `-mode`, or `KVSTORE_MODE` (`local`): where balances are and how they change. An unknown one is an error,
-    /// and with `UNKNOWN_MODE=local` it means `local`, as in the original.
+    /// `-mode` or `KVSTORE_MODE`: how balances are stored and updated. Default: `local`. An unknown
+    /// mode is an error, unless `UNKNOWN_MODE=local` selects the original's fallback to `local`.
     pub mode: LedgerMode,
-    /// Flag `-addr`, or `KVSTORE_ADDR` (`localhost:8081`): the store, for all modes but `local`.
+    /// `-addr` or `KVSTORE_ADDR`: the store's address, unused in mode `local`. Default:
+    /// `localhost:8081`.
     pub store: HostPort,
-    /// `REQUEST_TIMEOUT_MS` (10000): no request is answered later, but for transfers in mode `kvstore`.
+    /// `REQUEST_TIMEOUT_MS`: timeout for every request except transfers in mode `kvstore`. Default:
+    /// 10000.
     pub request_timeout: Duration,
-    /// `STORE_TIMEOUT_MS` (2000): for one request to the store.
+    /// `STORE_TIMEOUT_MS`: timeout for one request to the store. Default: 2000.
     pub store_timeout: Duration,
-    /// `IN_FLIGHT_MAX` (1024): requests in progress; more are refused with 503 at once.
+    /// `IN_FLIGHT_MAX`: maximum concurrent requests. Excess requests get an immediate 503. Default:
+    /// 1024.
     pub in_flight_max: usize,
-    /// Clients at a time, and how long it serves on, not ready, after it is told to stop (`SHUTDOWN_GRACE_MS` is 600000):
-    /// see [`Http::configured`].
+    /// Connection limit and shutdown timing; see [`Http::configured`]. `SHUTDOWN_GRACE_MS` defaults
+    /// to 600000.
     pub http: Http,
-    /// `DOWNSTREAM_STATUS` (`5xx`): 503 when nothing was applied, 504 when nobody knows; reads 502, 503, 504. With `400`,
-    /// the original's, a transfer that the store fails is 400 and a read 500.
+    /// `DOWNSTREAM_STATUS`: the status for store failures. With `5xx` (default), transfers return
+    /// 503 (not applied) or 504 (indeterminate), and reads 502, 503 or 504. With `400`, transfers
+    /// return 400 and reads 500, as in the original.
     pub original_statuses: bool,
-    /// `UNKNOWN_PATHS` (`404`): with `page`, the original's, every path and method that is not known gets the page.
+    /// `UNKNOWN_PATHS`: `404` (default), or `page` to serve the web page for unknown routes, as the
+    /// original does.
     pub page_everywhere: bool,
-    /// `OVERFLOW` (`refuse`, 422; the original's is `wrap`): what becomes of a balance that does not fit into 64 bits.
+    /// `OVERFLOW`: on 64-bit balance overflow, `refuse` with 422 (default) or `wrap` as the
+    /// original does.
     pub overflow: OverflowPolicy,
-    /// `EMPTY_NAMES` (`refuse`, 400): with `accept`, the original's, names may be empty in mode `local`.
+    /// `EMPTY_NAMES`: `refuse` empty names with 400 (default), or `accept` them in mode `local` as
+    /// the original does.
     pub empty_names: bool,
 }
 
-/// Where balances are and how they change.
+/// How balances are stored and updated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LedgerMode {
     Local,
-    /// In the store, one after the other, repeated without end: the original's first.
+    /// Updates the two balances in the store separately, with unlimited retries. The original's
+    /// first design.
     Kvstore,
-    /// In the store, one after the other, with bounded retries and an undo: the original's second.
+    /// Updates the two balances in the store separately, with bounded retries and an undo. The
+    /// original's second design.
     Resilient,
-    /// In the store, both in one transaction: exact.
+    /// Updates both balances in one store transaction, exactly once.
     Transactional,
 }
 
@@ -66,8 +75,8 @@ impl LedgerMode {
 }
 
 impl Config {
-    /// Reads flags and environment; complains about every value that makes no sense.
-    pub fn read(launch: &Launch) -> Result<Self, Diagnostics> {
+    /// Reads the configuration from flags and the environment. The error lists every invalid value.
+    pub fn read(launch: &ProcessSpec) -> Result<Self, Diagnostics> {
         let mut environment = Environment::new(launch);
         let help = "the flags are `-mode MODE` and `-addr HOST:PORT`; the rest is set by environment variables";
         let flags = Flags(environment.flags(&["mode", "addr"], help));
@@ -95,11 +104,12 @@ impl Config {
     }
 }
 
-/// The flags, each with its value, in the order of the command line.
+/// Flag names and values, in command-line order.
 struct Flags<'a>(Vec<(&'static str, &'a str)>);
 
 impl<'a> Flags<'a> {
-    /// The last such flag, otherwise the variable; and how the user wrote it.
+    /// Returns the name and value of the last occurrence of `flag`, or else of the environment
+    /// variable.
     fn or_variable(
         &self,
         flag: &str,
@@ -119,10 +129,10 @@ impl<'a> Flags<'a> {
         };
         let known = LedgerMode::ALL.into_iter().find(|mode| mode.name() == text);
         if known.is_none() && !any {
-            let complaint = Diagnostic::new(format!("{name}=`{text}`: no such mode"));
-            environment.problem(complaint.help(
-                "it is `local`, `kvstore`, `resilientkvstore` or `transactionalkvstore`; \
-                 UNKNOWN_MODE=local makes anything else `local`, as in the original",
+            let diagnostic = Diagnostic::new(format!("{name}=`{text}`: unknown mode"));
+            environment.report(diagnostic.help(
+                "expected `local`, `kvstore`, `resilientkvstore` or `transactionalkvstore`; \
+                 UNKNOWN_MODE=local treats any other value as `local`, as in the original",
             ));
         }
         known.unwrap_or(LedgerMode::Local)
@@ -133,9 +143,9 @@ impl<'a> Flags<'a> {
             .or_variable("addr", "KVSTORE_ADDR", environment)
             .unwrap_or_else(|| ("KVSTORE_ADDR".to_owned(), "localhost:8081"));
         HostPort::parse(text, None).unwrap_or_else(|| {
-            let complaint = Diagnostic::new(format!("{name}=`{text}`: no address of a store"));
-            let expected = "it is HOST:PORT, as in `kvstore.default:8081`";
-            environment.problem(complaint.help(expected));
+            let diagnostic = Diagnostic::new(format!("{name}=`{text}`: invalid store address"));
+            let expected = "expected HOST:PORT, such as `kvstore.default:8081`";
+            environment.report(diagnostic.help(expected));
             HostPort { host: String::new(), port: 0 }
         })
     }
@@ -146,18 +156,18 @@ mod tests {
     use super::*;
 
     fn read(args: &[&str], env: &[(&str, &str)]) -> Result<Config, Diagnostics> {
-        Config::read(&Launch {
+        Config::read(&ProcessSpec {
             args: args.iter().map(|arg| (*arg).to_owned()).collect(),
             env: env
                 .iter()
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
                 .collect(),
-            ..Launch::default()
+            ..ProcessSpec::default()
         })
     }
 
     #[test]
-    fn a_flag_goes_before_the_variable_and_the_variable_before_the_default() {
+    fn flag_overrides_variable_and_variable_overrides_default() {
         let mode = |args: &[&str], env: &[(&str, &str)]| read(args, env).map(|c| c.mode.name());
         let env = [("KVSTORE_MODE", "kvstore")];
         assert_eq!(mode(&[], &[]), Ok("local"));
@@ -173,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_mode_is_an_error_unless_the_originals_way_is_asked_for() {
+    fn unknown_mode_is_rejected_unless_fallback_is_enabled() {
         let error = read(&["-mode=x"], &[]).unwrap_err().to_string();
         assert!(error.contains("-mode=`x`") && error.contains("help:"), "{error}");
         let config = read(&["-mode=x"], &[("UNKNOWN_MODE", "local")]).unwrap();
@@ -181,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_a_host_and_a_port() {
+    fn store_address_requires_host_and_port() {
         let store = |text: &str| read(&["-addr", text], &[]).map(|c| c.store.to_string());
         for good in ["kvstore.default:8081", "10.0.0.1:80", "[::1]:8081"] {
             assert_eq!(store(good).as_deref(), Ok(good));
@@ -193,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_without_sense_is_named() {
+    fn error_lists_every_invalid_value() {
         let env = [
             ("LISTEN", "8080"),
             ("REQUEST_TIMEOUT_MS", "1s"),
@@ -206,11 +216,11 @@ mod tests {
         for (name, value) in env {
             assert!(error.contains(&format!("{name}=`{value}`")), "{error}");
         }
-        assert!(error.contains("`run`") && error.contains("`-addr` lacks"), "{error}");
+        assert!(error.contains("`run`") && error.contains("`-addr` requires"), "{error}");
     }
 
     #[test]
-    fn empty_names_are_the_local_modes_own() {
+    fn empty_names_are_accepted_only_in_local_mode() {
         let accept = ("EMPTY_NAMES", "accept");
         assert!(read(&[], &[accept]).unwrap().empty_names);
         assert!(!read(&["-mode=kvstore"], &[accept]).unwrap().empty_names);

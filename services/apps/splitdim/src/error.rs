@@ -1,39 +1,39 @@
-//! What can go wrong: with a transfer, with a read.
+//! Errors for transfers and reads.
 //!
-//! The difference that matters is what a client may believe afterwards: that nothing was applied, or
-//! nothing at all. Which status says it is `api`'s business.
+//! They distinguish definite failures from indeterminate outcomes. `api` maps them to HTTP
+//! statuses.
 
-/// Why a transfer was not acknowledged.
+/// The reason a transfer was not acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TransferError {
-    /// It makes no sense, today or tomorrow.
+    /// The transfer is invalid, so retrying cannot help.
     #[error("{0}")]
     Invalid(String),
-    /// It would take a balance out of 64 bits.
+    /// The transfer would overflow this holder's 64-bit balance.
     #[error("the balance of {0:?} would not fit into 64 bits")]
     Overflow(String),
-    /// Nothing of it was applied, and another try may succeed.
+    /// The transfer was not applied. A retry may succeed.
     #[error("{0}")]
     NotApplied(String),
-    /// It was or will be applied once, or not at all; nobody knows which.
+    /// The outcome is indeterminate: the transfer is applied at most once, possibly later.
     #[error("{0}")]
     Unknown(String),
-    /// It was applied by half, and the half could not be undone.
+    /// Only one balance was updated, and the undo failed.
     #[error("{0}")]
-    Halfway(String),
+    PartiallyApplied(String),
 }
 
-/// Why balances could not be read or forgotten.
+/// The reason balances could not be read or reset.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ReadError {
-    /// The store answered what makes no sense.
+    /// The store returned an invalid response.
     #[error("{0}")]
-    BadAnswer(String),
+    BadResponse(String),
     #[error("{0}")]
     Unreachable(String),
-    /// The store did not answer in time.
+    /// The request to the store timed out.
     #[error("{0}")]
-    Late(String),
+    Timeout(String),
     /// The balances do not add up to zero.
     #[error("balances sum to {0}, not to 0: a transfer was applied by half, or lost")]
     Inconsistent(i128),

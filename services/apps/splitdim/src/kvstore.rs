@@ -1,8 +1,8 @@
-//! Mode `kvstore`: the original's first transfer. The sender's balance, then the receiver's, each tried
-//! again at once, without end, whatever the error; also after the client left.
+//! Mode `kvstore`, the original's first design. Updates the sender's balance, then the receiver's.
+//! Each update is retried immediately and forever on any error, even after the client disconnects.
 //!
-//! Here to be seen to fail: a halfway transfer when the process dies, a balance changed twice when an
-//! answer is lost, a core burnt for each transfer while the store is away.
+//! The mode is intentionally faulty: a crash leaves a partial transfer, a lost response updates a
+//! balance twice, and each transfer busy-loops while the store is down.
 
 use crate::accounts::OverflowPolicy;
 use crate::error::TransferError;
@@ -11,8 +11,8 @@ use crate::set_balance::{BalanceChange, SetError, set_balance};
 use crate::store::BalanceStore;
 use crate::transfer::Transfer;
 
-/// Transfers until it is done. Only a sender's balance that does not fit is an error, and none when
-/// balances wrap as the original's do.
+/// Retries a transfer until it succeeds. Fails only if the sender's balance overflows and wrapping
+/// is disabled.
 pub(crate) async fn transfer(
     store: &BalanceStore,
     log: &BoundedLog,
@@ -29,7 +29,7 @@ pub(crate) async fn transfer(
                 return Err(error.clone());
             }
             log.line(&format!("transfer: could not set balance for user {holder:?}: {error}"));
-            // The original's runtime takes the processor away from a loop like this; tokio asks.
+            // Go preempts a busy loop like this one, but tokio needs an explicit yield.
             tokio::task::yield_now().await;
         }
     }

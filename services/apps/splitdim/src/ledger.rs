@@ -1,7 +1,7 @@
-//! The four modes behind one face.
+//! A common interface to the four ledger modes.
 //!
-//! A transfer that must not stop half way runs in a task of its own, which goes on when its client
-//! leaves, and holds its permit until it ends: the process waits for it when it is told to stop.
+//! A transfer that must not be cancelled midway runs in its own task, which continues if the client
+//! disconnects. The task holds its permit until it finishes, so graceful shutdown waits for it.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ enum Writes {
 }
 
 impl BalanceLedger {
-    /// The mode's ledger, and the task that it needs, if any.
+    /// Creates the ledger for the configured mode, and its background worker if it needs one.
     pub(crate) fn new(
         config: &Config,
         host: &Host,
@@ -85,7 +85,7 @@ impl BalanceLedger {
         }
     }
 
-    /// Transfers. By the deadline there is an answer, but for the endless mode.
+    /// Performs a transfer. Returns by the deadline, except in mode `kvstore`.
     pub(crate) async fn transfer(
         &self,
         transfer: Transfer,
@@ -104,14 +104,14 @@ impl BalanceLedger {
                     let _permit = permit;
                     resilient.transfer(&transfer, deadline).await
                 });
-                match deadline.bound(joined(running)).await {
+                match deadline.bound(join_transfer(running)).await {
                     Ok(answer) => answer,
                     Err(late) => Err(TransferError::Unknown(late.to_string())),
                 }
             }
             Writes::Endless(store, log, overflow) => {
                 let (store, log, overflow) = (store.clone(), log.clone(), *overflow);
-                joined(tokio::spawn(async move {
+                join_transfer(tokio::spawn(async move {
                     let _permit = permit;
                     kvstore::transfer(&store, &log, overflow, &transfer).await
                 }))
@@ -120,7 +120,7 @@ impl BalanceLedger {
         }
     }
 
-    /// All accounts, sorted by holder.
+    /// Returns all accounts, sorted by holder.
     pub(crate) async fn accounts(&self, deadline: Deadline) -> Result<Vec<UserAccount>, ReadError> {
         match self {
             Self::Local(local) => Ok(local.accounts()),
@@ -136,7 +136,7 @@ impl BalanceLedger {
             }
             Self::Remote(remote) => {
                 let outcome = remote.reads.reset(deadline).await;
-                // Also when it failed: nobody knows then.
+                // A failed reset may still have been applied.
                 if let Writes::Transactional(queue) = &remote.writes {
                     queue.note_reset();
                 }
@@ -145,7 +145,7 @@ impl BalanceLedger {
         }
     }
 
-    /// Why it does no more transfers, if so.
+    /// Returns true if transfers are disabled because an undo failed.
     pub(crate) fn is_broken(&self) -> bool {
         match self {
             Self::Remote(remote) => match &remote.writes {
@@ -157,8 +157,8 @@ impl BalanceLedger {
     }
 }
 
-/// What the task says; it never panics, and is stopped only with the process.
-async fn joined(task: JoinHandle<Result<(), TransferError>>) -> Result<(), TransferError> {
+/// Awaits a transfer task's result. The task never panics and is cancelled only at process exit.
+async fn join_transfer(task: JoinHandle<Result<(), TransferError>>) -> Result<(), TransferError> {
     let ended = |error: tokio::task::JoinError| TransferError::Unknown(error.to_string());
     task.await.map_err(ended)?
 }

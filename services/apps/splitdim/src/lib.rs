@@ -1,20 +1,21 @@
-//! SplitDim keeps track of who owes whom. A transfer moves one balance up and another down. `clear` says who must
-//! pay whom so that nobody owes anything. Balances are in this process or in a key-value store, and change in one
-//! of four ways. Two of these ways are the original exercise's and lose money, so that the lab can show it.
+//! SplitDim tracks debts between users. A transfer increases one balance and decreases another, and
+//! `clear` lists the payments that settle all debts. Balances are stored in memory or in a
+//! key-value store, in one of four modes. Two modes come from the original exercise and can lose
+//! money, which the scenarios demonstrate.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`] | flags and environment, read |
-//! | `api`, `page` | the routes and their answers; the page for browsers |
-//! | `metrics`, `log` | what is counted; what is logged, with a limit |
-//! | [`transfer`], [`accounts`], `settle` | a transfer as it is sent; balances; who pays whom |
-//! | `ledger` | the four modes behind one face |
-//! | `local` | mode `local`: balances in this process |
-//! | `kvstore`, `resilient`, `set_balance` | the original's two ways to change balances in the store |
-//! | `transactional`, `queue`, `batch` | the exact way: one transaction for all transfers that wait |
-//! | `client`, `store`, `reads` | HTTP to the store; its calls; what every mode reads |
+//! | [`config`] | configuration from flags and the environment |
+//! | `api`, `page` | HTTP routes; the web page |
+//! | `metrics`, `log` | counters; rate-limited logging |
+//! | [`transfer`], [`accounts`], `settle` | transfer requests; balances; debt settlement |
+//! | `ledger` | a common interface to the four modes |
+//! | `local` | mode `local`: in-memory balances |
+//! | `kvstore`, `resilient`, `set_balance` | the original's two store-backed modes |
+//! | `transactional`, `queue`, `batch` | the exactly-once mode: batches transfers into transactions |
+//! | `client`, `store`, `reads` | the HTTP client; the store API; list and reset |
 //!
-//! Deliberately absent: users, logins, currencies, a history of transfers.
+//! Out of scope: user management, logins, currencies, transfer history.
 
 pub mod accounts;
 mod api;
@@ -40,7 +41,7 @@ pub mod transfer;
 use std::sync::Arc;
 
 use squall_host::net::ListenError;
-use squall_host::{Diagnostics, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, Shutdown};
 use squall_resilient::{Deadline, LoadShedder};
 use tokio::task::JoinSet;
 
@@ -49,20 +50,20 @@ pub use config::Config;
 use crate::ledger::BalanceLedger;
 use crate::metrics::TransferMetrics;
 
-/// Reads flags and environment; see [`Config`].
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads the program with a [`Config`] read from flags and the environment.
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = Config::read(launch)?;
-    Ok(Loaded::server(config.listen, config, run))
+    Ok(Program::server(config.listen, config, run))
 }
 
-/// Serves until a stop is asked for and what is in progress is done, or the grace period is over.
+/// Serves until shutdown is requested and in-flight requests finish or the grace period expires.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), ListenError> {
     let listener = host.net.listen(config.listen)?;
     let http = config.http;
     let metrics = Arc::new(TransferMetrics::default());
     let shed = LoadShedder::new(config.in_flight_max);
     let (ledger, worker) = BalanceLedger::new(&config, &host, &metrics);
-    let mut tasks = JoinSet::new(); // ends with this function
+    let mut tasks = JoinSet::new(); // aborted when this function returns
     if let Some(worker) = worker {
         tasks.spawn(worker.run());
     }
@@ -74,7 +75,7 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), L
         shutdown: shutdown.clone(),
     });
     let deadline = Deadline::from(http.serve(listener, router, shutdown).await);
-    // Transfers whose clients have left are in progress, too.
-    let _ = deadline.bound(shed.emptied()).await;
+    // Also wait for transfers whose clients have disconnected.
+    let _ = deadline.bound(shed.drain()).await;
     Ok(())
 }

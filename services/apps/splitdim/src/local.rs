@@ -1,4 +1,4 @@
-//! Mode `local`: balances in this process, gone with it.
+//! Mode `local`: balances are held in memory and lost on exit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl LocalLedger {
         Ok(())
     }
 
-    /// All accounts, sorted by holder.
+    /// Returns all accounts, sorted by holder.
     pub(crate) fn accounts(&self) -> Vec<UserAccount> {
         let account = |(holder, balance): (&Arc<str>, &i64)| UserAccount {
             holder: holder.clone(),

@@ -1,4 +1,4 @@
-//! Lines about what goes wrong, so many in a second at most: an endless loop must not fill a disk.
+//! A rate-limited error log, so that an endless retry loop cannot fill the disk.
 
 use std::time::Duration;
 
@@ -25,7 +25,8 @@ impl BoundedLog {
         Self { out, period: Mutex::new(Period { began, lines: 0 }) }
     }
 
-    /// A line, unless there were too many; how many were left out is told in the next period.
+    /// Logs a line unless the rate limit is exceeded. The number of dropped lines is logged in the
+    /// next period.
     pub(crate) fn line(&self, line: &str) {
         let mut period = self.period.lock();
         if period.began.elapsed() >= PERIOD {

@@ -1,21 +1,21 @@
-//! What the instance counted since it started.
+//! Counters exported at `/metrics`.
 
 use squall_host::metrics::{MetricCounter, MetricsPage};
 
 #[derive(Debug, Default)]
 pub(crate) struct TransferMetrics {
-    /// Transfers that clients asked for, whatever became of them.
+    /// Transfer requests received, regardless of outcome.
     pub(crate) transfers: MetricCounter,
-    /// Those that were acknowledged.
+    /// Transfers that were acknowledged.
     pub(crate) transfers_applied: MetricCounter,
     pub(crate) transfers_unknown: MetricCounter,
-    /// Requests that were refused because too many were in progress.
+    /// Requests rejected by load shedding.
     pub(crate) shed: MetricCounter,
-    /// Requests to the store that were begun, those without an answer included.
+    /// Store requests started, including those that got no response.
     pub(crate) store_calls: MetricCounter,
-    /// Those of which nobody knows whether the store did what they asked.
+    /// Store requests with an indeterminate outcome.
     pub(crate) store_calls_unknown: MetricCounter,
-    /// Transactions that the store refused because this instance's versions were old.
+    /// Transactions that the store rejected because of stale versions.
     pub(crate) stale: MetricCounter,
 }
 
@@ -27,7 +27,7 @@ impl TransferMetrics {
             ("transfers_applied", "Transfers acknowledged.", &self.transfers_applied),
             (
                 "transfers_unknown",
-                "Transfers of which nobody knows whether they were applied.",
+                "Transfers whose outcome is unknown (possibly not applied).",
                 &self.transfers_unknown,
             ),
             ("shed", "Requests refused because too many were in progress.", &self.shed),

@@ -1,6 +1,6 @@
-//! The page at `GET /`: the application for a browser, in three files that are part of the program.
+//! Serves the web page at `GET /` from three files embedded in the binary.
 //!
-//! Deliberately absent: anything made here; the page asks the same API as every other client.
+//! Out of scope: server-side rendering. The page uses the same API as other clients.
 
 use axum::Router;
 use axum::http::HeaderValue;
@@ -10,12 +10,12 @@ use axum::http::header::{
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 
-/// The page's own files and API, and nothing else: no inline script or style, no other site, no frame around it.
-/// The icon is in the page.
+/// The Content Security Policy: allows only same-origin files and API calls, and the `data:` icon.
+/// Forbids inline scripts, inline styles and framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
                       form-action 'none'; base-uri 'none'; frame-ancestors 'none'";
 
-/// `GET /`.
+/// Returns the HTML page for `GET /`.
 pub(crate) fn page() -> Response {
     let mut response = file("text/html; charset=utf-8", include_str!("../page/index.html"));
     let policy = HeaderValue::from_static(POLICY);
@@ -23,7 +23,7 @@ pub(crate) fn page() -> Response {
     response
 }
 
-/// What the page asks for besides: its script and its style.
+/// Returns the routes for the page's script and stylesheet.
 pub(crate) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let script =
         async || file("text/javascript; charset=utf-8", include_str!("../page/splitdim.js"));
@@ -31,7 +31,8 @@ pub(crate) fn files<S: Clone + Send + Sync + 'static>() -> Router<S> {
     Router::new().route("/splitdim.js", get(script)).route("/splitdim.css", get(style))
 }
 
-/// To be asked for again each time: after a rolling update the three are of one version at the next look.
+/// Returns a static file with `no-cache`, so browsers load matching versions of all files after a
+/// rolling update.
 fn file(content_type: &'static str, text: &'static str) -> Response {
     let headers = [
         (CONTENT_TYPE, content_type),

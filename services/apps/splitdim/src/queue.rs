@@ -1,11 +1,11 @@
-//! Transfers that wait for their turn, and what those who wait may believe when they give up.
+//! The queue of pending transfers, with cancellation.
 //!
-//! A transfer is waiting, taken, or withdrawn; every change is one atomic step. Who gives up on one that
-//! waits knows that it will never be applied; who gives up on one that is taken knows nothing.
+//! A transfer is waiting, taken or withdrawn, and every transition is atomic. A transfer withdrawn
+//! while waiting is never applied. One withdrawn after being taken has an indeterminate outcome.
 //!
-//! Accounts are held by what was taken, until that is given back. A transfer that touches one of them
-//! waits, and so does one that touches an account for which an earlier one waits: for each account,
-//! transfers go in the order in which they came, and none waits for ever.
+//! Taken transfers lock their accounts until released. A transfer waits if one of its accounts is
+//! locked or needed by an earlier waiting transfer. Transfers are therefore FIFO per account, and
+//! none starves.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
@@ -23,23 +23,23 @@ const WAITING: u8 = 0;
 const TAKEN: u8 = 1;
 const WITHDRAWN: u8 = 2;
 
-/// Transfers in the order in which they came.
+/// Pending transfers in arrival order.
 pub(crate) struct TransferQueue {
     state: Mutex<State>,
     max: usize,
     filled: Notify,
-    /// How often the store was told to forget everything.
+    /// The number of store resets attempted.
     resets: AtomicU64,
 }
 
 #[derive(Default)]
 struct State {
     pending: VecDeque<PendingTransfer>,
-    /// Accounts of what was taken and not given back.
+    /// Accounts locked by transfers that the worker is processing.
     held: FxHashSet<Arc<str>>,
-    /// Accounts of what was left over when something was taken last, or has come since and must wait.
+    /// Accounts needed by blocked transfers. Later transfers on these accounts must also wait.
     claimed: FxHashSet<Arc<str>>,
-    /// Whether something may be taken: it has come, or was put back or freed, since that was looked at.
+    /// True if a transfer may have become runnable since the last `take`.
     is_fresh: bool,
 }
 
@@ -50,23 +50,23 @@ pub(crate) struct PendingTransfer {
     reply: oneshot::Sender<Result<(), TransferError>>,
 }
 
-/// The accounts of what was taken.
+/// The accounts locked by one batch of transfers.
 #[must_use]
 pub(crate) struct HeldAccounts(Vec<Arc<str>>);
 
-/// Who waits for a transfer; its drop withdraws it.
-struct Waiting {
+/// The requester's handle to a queued transfer. Dropping it withdraws the transfer.
+struct TransferHandle {
     state: Arc<AtomicU8>,
     answer: oneshot::Receiver<Result<(), TransferError>>,
 }
 
 impl TransferQueue {
-    /// Room for `max` transfers.
+    /// Creates a queue with capacity for `max` transfers.
     pub(crate) fn new(max: usize) -> Self {
         Self { state: Mutex::default(), max, filled: Notify::new(), resets: AtomicU64::new(0) }
     }
 
-    /// Queues a transfer and waits for what becomes of it, no longer than until the deadline.
+    /// Queues a transfer and waits for its result until the deadline.
     pub(crate) async fn transfer(
         &self,
         transfer: Transfer,
@@ -77,7 +77,7 @@ impl TransferQueue {
             Ok(Ok(answer)) => return answer,
             Ok(Err(_)) => Err("the process ends"),
             Err(_) => match waiting.answer.try_recv() {
-                Ok(answer) => return answer, // at the last moment
+                Ok(answer) => return answer, // arrived just at the deadline
                 Err(_) => Err("the store did not answer in time"),
             },
         };
@@ -91,7 +91,7 @@ impl TransferQueue {
         })
     }
 
-    fn push(&self, transfer: Transfer) -> Result<Waiting, TransferError> {
+    fn push(&self, transfer: Transfer) -> Result<TransferHandle, TransferError> {
         let mut queue = self.lock();
         if queue.pending.len() >= self.max {
             queue.pending.retain(PendingTransfer::is_awaited);
@@ -113,18 +113,18 @@ impl TransferQueue {
         if !must_wait {
             self.filled.notify_one();
         }
-        Ok(Waiting { state, answer })
+        Ok(TransferHandle { state, answer })
     }
 
-    /// Waits until there may be something to take. One task alone does this.
-    pub(crate) async fn filled(&self) {
-        while !self.lock().has_some() {
+    /// Waits until a transfer may be runnable. Only one task may call this.
+    pub(crate) async fn wait_for_runnable(&self) {
+        while !self.lock().may_have_runnable() {
             self.filled.notified().await;
         }
     }
 
-    /// Takes the first ones that are not withdrawn and need not wait: so many, or fewer when their names
-    /// have so many bytes. Their accounts are held until [`TransferQueue::give_back`].
+    /// Dequeues up to `max` runnable transfers, stopping early once their account names total
+    /// `bytes_max` bytes. Their accounts stay locked until [`TransferQueue::release`].
     pub(crate) fn take(
         &self,
         max: usize,
@@ -133,17 +133,18 @@ impl TransferQueue {
         self.lock().take(max, bytes_max)
     }
 
-    /// Frees the accounts of what was taken. What of it was surely not applied goes to the front.
-    pub(crate) fn give_back(&self, held: HeldAccounts, taken: Vec<PendingTransfer>) {
+    /// Unlocks a batch's accounts and puts the transfers in `taken`, which were definitely not
+    /// applied, back at the front of the queue.
+    pub(crate) fn release(&self, held: HeldAccounts, taken: Vec<PendingTransfer>) {
         if held.0.is_empty() {
-            return; // nothing was taken, and what was left over must still wait
+            return; // nothing was taken, so blocked transfers stay blocked
         }
         let mut queue = self.lock();
         for account in held.0 {
             queue.held.remove(&account);
         }
         for one in taken.into_iter().rev() {
-            if one.change(TAKEN, WAITING) {
+            if one.transition(TAKEN, WAITING) {
                 queue.pending.push_front(one);
             }
         }
@@ -152,7 +153,7 @@ impl TransferQueue {
         self.filled.notify_one();
     }
 
-    /// Says that the store was, or may have been, told to forget everything.
+    /// Records that the store may have been reset.
     pub(crate) fn note_reset(&self) {
         self.resets.fetch_add(1, Ordering::AcqRel);
     }
@@ -167,7 +168,7 @@ impl TransferQueue {
 }
 
 impl State {
-    fn has_some(&mut self) -> bool {
+    fn may_have_runnable(&mut self) -> bool {
         while self.pending.front().is_some_and(|one| !one.is_awaited()) {
             self.pending.pop_front();
         }
@@ -196,7 +197,7 @@ impl State {
             } else if self.must_wait(&one.transfer) {
                 self.claim(&one.transfer);
                 self.pending.push_back(one);
-            } else if one.change(WAITING, TAKEN) {
+            } else if one.transition(WAITING, TAKEN) {
                 bytes += one.transfer.sender.len() + one.transfer.receiver.len();
                 taken.push(one);
             }
@@ -212,30 +213,31 @@ impl State {
 }
 
 impl PendingTransfer {
-    /// Tells who waits, if somebody still does.
-    pub(crate) fn answer(self, answer: Result<(), TransferError>) {
+    /// Sends the result to the requester, if it is still waiting.
+    pub(crate) fn complete(self, answer: Result<(), TransferError>) {
         let _ = self.reply.send(answer);
     }
 
-    /// Whether somebody still waits for it.
+    /// Returns true if the requester is still waiting for this transfer.
     pub(crate) fn is_awaited(&self) -> bool {
         self.state.load(Ordering::Acquire) != WITHDRAWN
     }
 
-    fn change(&self, from: u8, to: u8) -> bool {
+    fn transition(&self, from: u8, to: u8) -> bool {
         let changed = self.state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire);
         changed.is_ok()
     }
 }
 
-impl Waiting {
-    /// Gives up. Says whether the transfer was taken, so that it may be applied all the same.
+impl TransferHandle {
+    /// Withdraws the transfer. Returns true if the worker has already dequeued it, so it may still
+    /// be applied.
     fn withdraw(&self) -> bool {
         self.state.swap(WITHDRAWN, Ordering::AcqRel) == TAKEN
     }
 }
 
-impl Drop for Waiting {
+impl Drop for TransferHandle {
     fn drop(&mut self) {
         self.withdraw();
     }
@@ -245,9 +247,9 @@ impl Drop for Waiting {
 mod tests {
     use super::*;
 
-    fn push(queue: &TransferQueue, sender: &str, receiver: &str) -> Waiting {
+    fn push(queue: &TransferQueue, sender: &str, receiver: &str) -> TransferHandle {
         let transfer = Transfer { sender: sender.into(), receiver: receiver.into(), amount: 1 };
-        queue.push(transfer).expect("there is room")
+        queue.push(transfer).expect("the queue has capacity")
     }
 
     fn names(taken: &[PendingTransfer]) -> Vec<String> {
@@ -257,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_touches_a_held_account_waits_and_so_does_what_comes_behind_it() {
+    fn locked_account_blocks_transfers_in_fifo_order() {
         let queue = TransferQueue::new(9);
         let _waiting = ["ab", "ba"].map(|pair| push(&queue, &pair[..1], &pair[1..]));
         let (first, held) = queue.take(9, 9);
@@ -265,28 +267,28 @@ mod tests {
         let _waiting = ["bc", "de", "cd"].map(|pair| push(&queue, &pair[..1], &pair[1..]));
         let (second, also_held) = queue.take(9, 9);
         assert_eq!(names(&second), ["de"]);
-        assert!(!queue.lock().has_some());
+        assert!(!queue.lock().may_have_runnable());
         let _waiting = ["fg", "ce"].map(|pair| push(&queue, &pair[..1], &pair[1..]));
         let (third, _) = queue.take(9, 9);
         assert_eq!(names(&third), ["fg"]);
-        queue.give_back(also_held, Vec::new());
+        queue.release(also_held, Vec::new());
         let (nothing, no_accounts) = queue.take(9, 9);
         assert!(nothing.is_empty());
-        queue.give_back(no_accounts, nothing);
-        assert!(!queue.lock().has_some());
-        queue.give_back(held, first);
+        queue.release(no_accounts, nothing);
+        assert!(!queue.lock().may_have_runnable());
+        queue.release(held, first);
         assert_eq!(names(&queue.take(9, 9).0), ["ab", "ba", "bc", "cd", "ce"]);
     }
 
     #[test]
-    fn what_does_not_fit_is_left_for_the_next() {
+    fn transfers_over_batch_limit_stay_queued() {
         let queue = TransferQueue::new(9);
         let _waiting = ["ab", "cd", "ac"].map(|pair| push(&queue, &pair[..1], &pair[1..]));
         let (first, held) = queue.take(1, 9);
         assert_eq!(names(&first), ["ab"]);
-        assert!(queue.lock().has_some());
+        assert!(queue.lock().may_have_runnable());
         assert_eq!(names(&queue.take(9, 2).0), ["cd"]);
-        queue.give_back(held, Vec::new());
+        queue.release(held, Vec::new());
         assert_eq!(names(&queue.take(9, 2).0), Vec::<String>::new());
     }
 }

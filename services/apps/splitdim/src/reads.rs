@@ -1,4 +1,4 @@
-//! What is the same in every mode with a store: all balances, and forgetting them.
+//! Lists and resets balances, for all store-backed modes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,12 +6,12 @@ use std::time::Duration;
 use squall_host::Mutex;
 use squall_resilient::{Backoff, Deadline, RandomGenerator, retry};
 
-use crate::accounts::{UserAccount, balance_of};
+use crate::accounts::{UserAccount, parse_balance};
 use crate::client::CallError;
 use crate::error::ReadError;
 use crate::store::{BalanceStore, StoreError};
 
-/// Both calls may be repeated: the second time does no more than the first.
+/// Retry policy for list and reset, which are both idempotent.
 const BACKOFF: Backoff =
     Backoff { base: Duration::from_millis(50), cap: Duration::from_secs(1), jitter: 1.0, tries: 6 };
 
@@ -25,15 +25,16 @@ impl BalanceReads {
         Self { store, random: Mutex::new(RandomGenerator::from_os()) }
     }
 
-    /// All accounts, sorted by holder.
+    /// Returns all accounts, sorted by holder.
     pub(crate) async fn accounts(&self, deadline: Deadline) -> Result<Vec<UserAccount>, ReadError> {
         let store = self.store.clone();
-        let entries = self.repeat(deadline, move || {
+        let entries = self.with_retries(deadline, move || {
             let store = store.clone();
             async move { store.list().await }
         });
         let account = |entry: crate::store::StoreEntry<'static>| {
-            let balance = balance_of(&entry.key, &entry.value).map_err(ReadError::BadAnswer)?;
+            let balance =
+                parse_balance(&entry.key, &entry.value).map_err(ReadError::BadResponse)?;
             let holder = entry.key.as_ref().into();
             Ok(UserAccount { holder, balance })
         };
@@ -49,10 +50,10 @@ impl BalanceReads {
             let store = store.clone();
             async move { store.reset().await }
         };
-        self.repeat(deadline, reset).await
+        self.with_retries(deadline, reset).await
     }
 
-    async fn repeat<T>(
+    async fn with_retries<T>(
         &self,
         deadline: Deadline,
         ask: impl AsyncFnMut() -> Result<T, StoreError>,
@@ -64,17 +65,17 @@ impl BalanceReads {
         let asked = retry(&BACKOFF, deadline, &mut random, |_| true, ask);
         match deadline.bound(asked).await {
             Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(failed)) => Err(told(&failed.last)),
-            Err(late) => Err(ReadError::Late(format!("the store: {late}"))),
+            Ok(Err(failed)) => Err(to_read_error(&failed.last)),
+            Err(late) => Err(ReadError::Timeout(format!("the store: {late}"))),
         }
     }
 }
 
-fn told(error: &StoreError) -> ReadError {
+fn to_read_error(error: &StoreError) -> ReadError {
     let text = error.to_string();
     match error {
         StoreError::Call(CallError::NotSent(_)) => ReadError::Unreachable(text),
-        StoreError::Call(CallError::Unknown(_)) => ReadError::Late(text),
-        StoreError::Status(_) | StoreError::Answer(_) => ReadError::BadAnswer(text),
+        StoreError::Call(CallError::Unknown(_)) => ReadError::Timeout(text),
+        StoreError::Status(_) | StoreError::BadResponse(_) => ReadError::BadResponse(text),
     }
 }

@@ -1,10 +1,10 @@
-//! Mode `resilientkvstore`: the original's second transfer. Each balance is tried a bounded number of times
-//! with back-off; when the receiver's fails the sender's is undone, with more patience; when that fails
-//! too, the instance refuses all further transfers until an operator has restored the store.
+//! Mode `resilientkvstore`, the original's second design. Each balance update has bounded retries
+//! with backoff. If the receiver's update fails, the sender's is undone, with more retries. If the
+//! undo fails, the instance rejects all transfers until an operator restores the store.
 //!
-//! Faithful to the original's reasoning, and to its flaw: "we can still retry a failed setBalance, provided
-//! that we immediately stop as soon as we receive a positive response". A `put` that was applied and
-//! whose answer was lost is applied again. `transactional` is the cure.
+//! This reproduces the original's flawed assumption: "we can still retry a failed setBalance,
+//! provided that we immediately stop as soon as we receive a positive response". A `put` whose
+//! response is lost is applied twice. `transactional` fixes this.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,7 +20,7 @@ use crate::set_balance::{BalanceChange, SetError, set_balance};
 use crate::store::BalanceStore;
 use crate::transfer::Transfer;
 
-/// The original's: 6 tries, 150 ms, 2 s. The jitter is the lab's own default.
+/// The original service's retry policy: 6 tries, 150 ms base delay, 2 s maximum delay, with jitter.
 const BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(150),
     cap: Duration::from_secs(2),
@@ -28,7 +28,7 @@ const BACKOFF: Backoff = Backoff {
     tries: 6,
 };
 
-/// More aggressive, for the undo: sooner and longer.
+/// Retry policy for the undo, with shorter delays and more tries.
 const UNDO: Backoff = Backoff {
     base: Duration::from_millis(50),
     cap: Duration::from_secs(2),
@@ -36,10 +36,11 @@ const UNDO: Backoff = Backoff {
     tries: 20,
 };
 
-/// Longer than all of `UNDO`, so that its tries are what bounds it.
+/// Timeout for undoing a partial transfer. It exceeds the total `UNDO` backoff, so the number of
+/// tries is the effective limit.
 const UNDO_TIME: Duration = Duration::from_secs(300);
 
-/// Transfers in the original's way.
+/// Performs transfers in mode `resilientkvstore`.
 pub(crate) struct ResilientTransfers {
     store: Arc<BalanceStore>,
     log: Arc<BoundedLog>,
@@ -63,13 +64,13 @@ impl ResilientTransfers {
         }
     }
 
-    /// Whether an undo failed: the store is inconsistent, and this instance does no more transfers.
+    /// Returns true if an undo failed, which leaves the store inconsistent and disables transfers.
     pub(crate) fn is_broken(&self) -> bool {
         self.is_broken.load(Ordering::Acquire)
     }
 
-    /// Transfers, or undoes what it did, or breaks. `deadline` ends the tries of the first step alone:
-    /// from then on stopping would leave half a transfer.
+    /// Performs a transfer, and undoes the first update if the second fails. `deadline` applies
+    /// only to the first update, because stopping later would leave a partial transfer.
     pub(crate) async fn transfer(
         &self,
         transfer: &Transfer,
@@ -82,7 +83,7 @@ impl ResilientTransfers {
         }
         let (sender, receiver, amount) = (&transfer.sender, &transfer.receiver, transfer.amount);
         let up = self.set(&BACKOFF, deadline, sender, BalanceChange::Up(amount));
-        up.await.map_err(|error| told(sender, error))?;
+        up.await.map_err(|error| to_transfer_error(sender, error))?;
         let late = Deadline::after(UNDO_TIME);
         let down = self.set(&BACKOFF, late, receiver, BalanceChange::Down(amount));
         let Err(error) = down.await else {
@@ -91,12 +92,12 @@ impl ResilientTransfers {
         let late = Deadline::after(UNDO_TIME);
         let undo = self.set(&UNDO, late, sender, BalanceChange::Down(amount)).await;
         match undo {
-            Ok(()) => Err(told(receiver, error)),
-            Err(undo) => Err(self.broken(transfer, &error, &undo)),
+            Ok(()) => Err(to_transfer_error(receiver, error)),
+            Err(undo) => Err(self.mark_broken(transfer, &error, &undo)),
         }
     }
 
-    fn broken(&self, transfer: &Transfer, error: &SetError, undo: &SetError) -> TransferError {
+    fn mark_broken(&self, transfer: &Transfer, error: &SetError, undo: &SetError) -> TransferError {
         self.is_broken.store(true, Ordering::Release);
         let Transfer { sender, receiver, amount } = transfer;
         let why = format!(
@@ -105,7 +106,7 @@ impl ResilientTransfers {
              until an operator has restored the store (`kvstore log replay`) and restarted this instance"
         );
         self.log.always(&format!("transfer: {why}"));
-        TransferError::Halfway(why)
+        TransferError::PartiallyApplied(why)
     }
 
     async fn set(
@@ -120,7 +121,8 @@ impl ResilientTransfers {
             self.log.line(&format!("transfer: could not set balance for user {holder:?}: {error}"));
             !matches!(error, SetError::Overflow(_) | SetError::Value(_))
         };
-        // Owned, for an async closure that borrows makes a future that the compiler cannot show to be `Send`.
+        // Capture owned values: the compiler cannot prove that a borrowing async closure's future
+        // is `Send`.
         let (store, overflow, name) = (self.store.clone(), self.overflow, holder.clone());
         let attempt = move || {
             let (store, name) = (store.clone(), name.clone());
@@ -130,15 +132,17 @@ impl ResilientTransfers {
         done.map_err(|failed| failed.last)
     }
 
-    /// A generator for one step, so that none is held while it waits.
+    /// Returns a new random generator seeded from the shared one, so that the shared one is not
+    /// locked across an await.
     fn random(&self) -> RandomGenerator {
         let mut random = self.random.lock();
         RandomGenerator::from_seed(random.bits())
     }
 }
 
-/// What the client is told: as in the original, a step that failed was not applied.
-fn told(holder: &str, error: SetError) -> TransferError {
+/// Converts a failed update to a transfer error. Like the original, it assumes the update was not
+/// applied.
+fn to_transfer_error(holder: &str, error: SetError) -> TransferError {
     match error {
         SetError::Overflow(error) => error,
         error => {

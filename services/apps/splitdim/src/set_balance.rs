@@ -1,8 +1,8 @@
-//! The original's little helper: `get` one balance, `put` the new one with the same version.
+//! The original's `setBalance`: `get` a balance, then `put` the new one with the same version.
 //!
-//! It is not idempotent: when the answer to the `put` is lost, doing it again changes the balance twice.
+//! It is not idempotent: retrying after a lost `put` response changes the balance twice.
 
-use crate::accounts::{OverflowPolicy, balance_of};
+use crate::accounts::{OverflowPolicy, parse_balance};
 use crate::error::TransferError;
 use crate::store::{BalanceStore, StoreEntry, StoreError};
 
@@ -12,7 +12,7 @@ pub(crate) enum BalanceChange {
     Down(i64),
 }
 
-/// Why a balance is not known to be set.
+/// The reason a balance update was not confirmed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SetError {
     #[error("get: {0}")]
@@ -32,7 +32,7 @@ pub(crate) async fn set_balance(
     change: BalanceChange,
 ) -> Result<(), SetError> {
     let now = store.get(holder).await.map_err(SetError::Get)?;
-    let balance = balance_of(holder, &now.value).map_err(SetError::Value)?;
+    let balance = parse_balance(holder, &now.value).map_err(SetError::Value)?;
     let balance = match change {
         BalanceChange::Up(amount) => overflow.add(holder, balance, amount),
         BalanceChange::Down(amount) => overflow.sub(holder, balance, amount),

@@ -1,8 +1,8 @@
-//! Who pays whom so that nobody owes anything: what `GET /api/clear` answers.
+//! Computes the payments that settle all debts, for `GET /api/clear`.
 //!
-//! Deliberately not the fewest payments (that is NP-hard), but never more than users - 1: each payment
-//! clears at least one account, and the last one two. The original paid the debtor's initial debt to
-//! each creditor; here it is what is left of it.
+//! The result is not minimal (that is NP-hard), but has at most users - 1 payments: each clears at
+//! least one account, and the last clears two. The original paid the debtor's initial debt to each
+//! creditor; this version pays the remaining debt.
 
 use serde::Serialize;
 
@@ -12,12 +12,12 @@ use crate::accounts::UserAccount;
 pub(crate) struct Payment {
     pub(crate) sender: String,
     pub(crate) receiver: String,
-    /// How much; up to 2⁶³, one more than a balance can be.
+    /// The amount to pay, up to 2⁶³ (one more than the maximum balance).
     pub(crate) amount: u64,
 }
 
-/// The payments that clear all accounts, debtors and creditors each in the accounts' order; or the sum
-/// of balances when it is not 0.
+/// Returns the payments that clear all accounts, matching debtors and creditors in account order.
+/// Fails with the sum of the balances if it is not 0.
 pub(crate) fn settle(accounts: &[UserAccount]) -> Result<Vec<Payment>, i128> {
     let sum = accounts.iter().map(|a| i128::from(a.balance)).sum();
     if sum != 0 {
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn the_seeds_example() {
+    fn single_debt_is_settled_with_one_payment() {
         let payments = settle(&accounts(&[1, 0, -1])).expect("it adds up");
         let expected = Payment { sender: "u02".to_owned(), receiver: "u00".to_owned(), amount: 1 };
         assert_eq!(payments, [expected]);
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_add_up_is_not_settled() {
+    fn settle_rejects_nonzero_balance_sum() {
         assert_eq!(settle(&accounts(&[1, -2])), Err(-1));
         let most = accounts(&[i64::MAX, i64::MAX]);
         assert_eq!(settle(&most), Err(i128::from(i64::MAX) * 2));

@@ -1,41 +1,42 @@
-//! The key-value store's own calls (scenarios/splitdim/README.md, "The store"): get, put, list, reset, transaction.
+//! The key-value store's API (scenarios/splitdim/README.md, "The store"): get, put, list, reset,
+//! transaction.
 //!
-//! Deliberately absent: retries. What may be repeated depends on who asks.
+//! Out of scope: retries, because only the caller can decide whether one is safe.
 
 use std::borrow::Cow;
 
 use axum::http::{HeaderValue, StatusCode};
 use serde::{Deserialize, Serialize};
-use squall_clients::http::escaped;
+use squall_clients::http::percent_encode;
 
 use crate::client::{CallError, StoreCall, StoreClient, StoreResponse};
 
-/// A key's value, and how often it was written.
+/// A key with its value and version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoreEntry<'a> {
     pub(crate) key: Cow<'a, str>,
     pub(crate) value: Cow<'a, str>,
-    /// 0 for a key that is not there.
+    /// The number of writes to the key, or 0 if it is absent.
     pub(crate) version: i64,
 }
 
-/// What `GET /api/get` answers.
+/// The response body of `GET /api/get`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Versioned {
     pub(crate) value: String,
     pub(crate) version: i64,
 }
 
-/// Why the store did not do it, or is not known to have.
+/// The reason a store request failed or was not confirmed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {
     #[error("HTTP error: {0}")]
     Call(#[from] CallError),
     #[error("HTTP status {0}")]
     Status(StatusCode),
-    /// The answer is 200 and makes no sense.
+    /// The status was 200 but the body is invalid.
     #[error("cannot read the answer: {0}")]
-    Answer(String),
+    BadResponse(String),
 }
 
 pub(crate) struct BalanceStore {
@@ -43,28 +44,29 @@ pub(crate) struct BalanceStore {
 }
 
 impl BalanceStore {
-    /// The value of a key; an absent one has an empty value and version 0.
+    /// Returns a key's value and version. An absent key has an empty value and version 0.
     pub(crate) async fn get(&self, key: &str) -> Result<Versioned, StoreError> {
-        let call = StoreCall::get(format!("/api/get?id={}", escaped(key)));
-        read(&ok(self.client.call(&call).await?)?)
+        let call = StoreCall::get(format!("/api/get?id={}", percent_encode(key)));
+        parse_response(&require_ok(self.client.call(&call).await?)?)
     }
 
-    /// Writes one key if its version is the given one.
+    /// Writes an entry if its version matches the stored one.
     pub(crate) async fn put(&self, entry: &StoreEntry<'_>) -> Result<(), StoreError> {
         let call = StoreCall::post("/api/put", json(entry)?);
-        ok(self.client.call(&call).await?).map(drop)
+        require_ok(self.client.call(&call).await?).map(drop)
     }
 
     pub(crate) async fn list(&self) -> Result<Vec<StoreEntry<'static>>, StoreError> {
-        read(&ok(self.client.call(&StoreCall::get("/api/list")).await?)?)
+        parse_response(&require_ok(self.client.call(&StoreCall::get("/api/list")).await?)?)
     }
 
     pub(crate) async fn reset(&self) -> Result<(), StoreError> {
-        ok(self.client.call(&StoreCall::get("/api/reset")).await?).map(drop)
+        require_ok(self.client.call(&StoreCall::get("/api/reset")).await?).map(drop)
     }
 }
 
-/// The call of a transaction: all entries are written, or, if a version is not the given one, none.
+/// Builds a transaction request. The store writes all entries, or none if any version does not
+/// match.
 pub(crate) fn transaction(
     entries: &[StoreEntry<'_>],
     idempotency_key: HeaderValue,
@@ -74,18 +76,18 @@ pub(crate) fn transaction(
     Ok(call)
 }
 
-fn ok(answer: StoreResponse) -> Result<StoreResponse, StoreError> {
+fn require_ok(answer: StoreResponse) -> Result<StoreResponse, StoreError> {
     match answer.status {
         StatusCode::OK => Ok(answer),
         status => Err(StoreError::Status(status)),
     }
 }
 
-fn read<T: for<'de> Deserialize<'de>>(answer: &StoreResponse) -> Result<T, StoreError> {
-    serde_json::from_slice(&answer.body).map_err(|error| StoreError::Answer(error.to_string()))
+fn parse_response<T: for<'de> Deserialize<'de>>(answer: &StoreResponse) -> Result<T, StoreError> {
+    serde_json::from_slice(&answer.body).map_err(|error| StoreError::BadResponse(error.to_string()))
 }
 
 fn json<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, StoreError> {
-    // Strings and numbers are always JSON; serde cannot know.
-    serde_json::to_vec(value).map_err(|error| StoreError::Answer(error.to_string()))
+    // Serializing strings and numbers cannot fail, but serde still returns a `Result`.
+    serde_json::to_vec(value).map_err(|error| StoreError::BadResponse(error.to_string()))
 }

@@ -1,17 +1,17 @@
-//! Mode `transactionalkvstore`: both balances of a transfer, and those of all that wait, in one
-//! transaction; exact when answers are lost.
+//! Mode `transactionalkvstore`: batches queued transfers into store transactions, and applies each
+//! at most once even if responses are lost.
 //!
-//! One task for each instance sends transactions, several at a time, no two of which touch the same
-//! account. It knows versions from its own last transaction or from the store's refusal (428), so that it
-//! need not read first. A transaction without an answer is repeated, byte for byte and under the same
-//! idempotency key, until there is one or nobody waits for it any more: the store applies a key once. Only
-//! after a refusal, which says that the key was not applied and, its versions being old, never will be,
-//! the transfers go into another transaction under another key. As long as one has no answer, no other is
-//! begun: the transfers that wait meanwhile are certainly not applied when their clients give up.
+//! One task per instance sends concurrent transactions on disjoint accounts. It caches versions
+//! from its last transaction or from a conflict response (428), so it does not read first. A
+//! transaction without a response is retried with the same body and idempotency key until a
+//! response arrives or all its clients time out. Its transfers move to a new transaction and key
+//! only after a conflict, which proves that the old key will never be applied. No transaction
+//! starts while another is in doubt, so queued transfers that time out meanwhile are definitely not
+//! applied.
 //!
-//! This rests on three promises of the store: a repeated key that was applied is answered 200 again, a
-//! version that is not the current one is refused, and an absent key has version 0. A store that takes
-//! any version for an absent key, as the original does, is exact until it is reset by another instance.
+//! This relies on three store guarantees: retrying an applied key returns 200, a stale version is
+//! rejected, and an absent key has version 0. If the store accepts any version for an absent key,
+//! as the original does, balances are correct only until another instance resets it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -33,26 +33,27 @@ use crate::metrics::TransferMetrics;
 use crate::queue::{HeldAccounts, PendingTransfer, TransferQueue};
 use crate::store::{BalanceStore, StoreEntry, transaction};
 
-/// Transactions at a time. More of them would each be smaller, and cost the same work.
+/// Maximum concurrent transactions. A higher limit would only make the batches smaller.
 const IN_FLIGHT_MAX: usize = 8;
-/// Transfers in one transaction.
+/// Maximum transfers per transaction.
 const BATCH_MAX: usize = 256;
-/// Bytes of names in one transaction, about; its JSON is at most six times as long and some.
+/// Approximate limit on the total bytes of account names per transaction. JSON escaping expands
+/// them at most about sixfold.
 const BATCH_BYTES_MAX: usize = 128 * 1_024;
 
-/// Between tries of what failed. It has no end of its own: who waits gives up at his deadline.
-const PAUSE: Backoff = Backoff {
+/// Backoff between retries. Tries are unlimited, because each client's deadline bounds the wait.
+const RETRY_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(10),
     cap: Duration::from_secs(1),
     jitter: 1.0,
     tries: u32::MAX,
 };
 
-/// So many refusals in a row are not others who were quicker: each says what the store has, and is
-/// followed at once by a transaction that fits it. A pause in between would let the others be first again.
-const REFUSALS_IN_A_ROW: u32 = 64;
+/// Consecutive version conflicts after which the worker backs off. Until then it retries
+/// immediately with the returned versions, because a delay would let other writers win again.
+const CONSECUTIVE_CONFLICTS_MAX: u32 = 64;
 
-/// The task that sends transactions.
+/// The background task that batches transfers and sends transactions.
 pub(crate) struct TransferWorker {
     queue: Arc<TransferQueue>,
     store: Arc<BalanceStore>,
@@ -60,28 +61,31 @@ pub(crate) struct TransferWorker {
     log: Arc<BoundedLog>,
     overflow: OverflowPolicy,
     cache: BalanceCache,
-    /// The queue's count of resets that the cache knows of.
+    /// The number of store resets at the time the balance cache was last cleared.
     resets: u64,
-    /// So many of the next transfers go alone, for the store refused them together.
-    alone: usize,
-    /// Since a transaction was applied.
-    refusals: u32,
+    /// The number of upcoming transfers to send individually, because the store rejected their
+    /// batch.
+    unbatched: usize,
+    /// Version conflicts since the last applied transaction.
+    conflicts: u32,
     doubts: Arc<AtomicUsize>,
     random: RandomGenerator,
-    /// What no other instance has, nor this one after a restart.
-    name: String,
+    /// The random prefix of idempotency keys, unique to this process.
+    key_prefix: String,
     sent: u64,
 }
 
-/// What is known of a transaction in the end.
+/// The final outcome of a transaction.
 enum Outcome {
     Applied,
-    /// It was not and will not be applied; this is what the store has, if it says so.
+    /// Rejected with a version conflict. Holds the current entries, if the store returned them.
     Stale(Vec<StoreEntry<'static>>),
-    /// It was not applied and will not be: it was not sent, or what to send instead could not be read.
+    /// Definitely not applied: it was not sent, or the current versions could not be read after a
+    /// conflict.
     NotSent(String),
-    /// Nobody knows, and nobody waits to know. Harmless for what comes next: if it is applied, or still will
-    /// be, either its versions are old or those of the next transaction, which is then refused.
+    /// The outcome is indeterminate, and no client is waiting for it. If this transaction races
+    /// with a later one on the same accounts, the store rejects the second to arrive because its
+    /// versions are stale.
     Abandoned,
     Refused(TransferError),
 }
@@ -103,10 +107,10 @@ impl TransferWorker {
             overflow,
             cache: BalanceCache::default(),
             resets: 0,
-            alone: 0,
-            refusals: 0,
+            unbatched: 0,
+            conflicts: 0,
             doubts: Arc::default(),
-            name: format!("{:016x}{:016x}", random.bits(), random.bits()),
+            key_prefix: format!("{:016x}{:016x}", random.bits(), random.bits()),
             random,
             sent: 0,
         }
@@ -120,7 +124,7 @@ impl TransferWorker {
         loop {
             let outcome = tokio::select! {
                 biased;
-                Some((sent, outcome)) = in_flight.next() => self.ended(sent, outcome),
+                Some((sent, outcome)) = in_flight.next() => self.handle_outcome(sent, outcome),
                 connection = &mut next, if in_flight.len() < IN_FLIGHT_MAX && !self.is_in_doubt() => {
                     let taken = connection.map(|connection| in_flight.extend(self.begin(connection)));
                     let taken = taken.map_err(|error| error.to_string());
@@ -136,45 +140,46 @@ impl TransferWorker {
                 Err(why) => {
                     failures += 1;
                     self.log.line(&format!("transfer: {why}"));
-                    let pause = PAUSE.delay(failures, &mut self.random).unwrap_or_default();
+                    let pause = RETRY_BACKOFF.delay(failures, &mut self.random).unwrap_or_default();
                     next.set(next_connection(self.queue.clone(), self.store.clone(), pause));
                 }
             }
         }
     }
 
-    /// Whether a transaction in flight was sent without an answer.
+    /// Returns true if an in-flight transaction is being retried because its outcome is unknown.
     fn is_in_doubt(&self) -> bool {
         self.doubts.load(Ordering::Relaxed) > 0
     }
 
-    /// Begins a transaction of what waits, if anything still does and no other one is in doubt.
+    /// Starts a transaction from queued transfers. Returns `None` if no transfer is runnable or
+    /// another transaction's outcome is still unknown.
     fn begin(
         &mut self,
         connection: Connection,
     ) -> Option<impl Future<Output = (Sent, Outcome)> + use<>> {
         if self.is_in_doubt() {
-            self.store.client.keep(connection);
+            self.store.client.release(connection);
             return None;
         }
         if self.resets != self.queue.resets() {
             self.resets = self.queue.resets();
             self.cache.clear();
         }
-        let most = match self.alone {
+        let most = match self.unbatched {
             0 => BATCH_MAX,
             _ => 1,
         };
         let (taken, held) = self.queue.take(most, BATCH_BYTES_MAX);
-        self.alone = self.alone.saturating_sub(taken.len());
+        self.unbatched = self.unbatched.saturating_sub(taken.len());
         let batch = TransferBatch::fold(taken, &self.cache, self.overflow);
         if batch.transfers.is_empty() {
-            self.queue.give_back(held, Vec::new());
-            self.store.client.keep(connection);
+            self.queue.release(held, Vec::new());
+            self.store.client.release(connection);
             return None;
         }
-        let call = transaction(&batch.entries(), self.key());
-        let settling = Settling {
+        let call = transaction(&batch.entries(), self.next_idempotency_key());
+        let settling = TransactionSender {
             store: self.store.clone(),
             log: self.log.clone(),
             doubts: self.doubts.clone(),
@@ -182,28 +187,33 @@ impl TransferWorker {
         };
         Some(async move {
             let outcome = match call {
-                Ok(call) => settling.settle(connection, &call, &batch).await,
+                Ok(call) => settling.send_until_resolved(connection, &call, &batch).await,
                 Err(error) => Outcome::Refused(TransferError::NotApplied(error.to_string())),
             };
             (Sent { batch, held }, outcome)
         })
     }
 
-    /// What follows from a transaction's outcome; an error when it could not be sent.
-    fn ended(&mut self, Sent { batch, held }: Sent, outcome: Outcome) -> Result<(), String> {
+    /// Completes or requeues a transaction's transfers. Returns an error if the worker should back
+    /// off.
+    fn handle_outcome(
+        &mut self,
+        Sent { batch, held }: Sent,
+        outcome: Outcome,
+    ) -> Result<(), String> {
         let (again, result) = match outcome {
             Outcome::Applied => {
-                self.refusals = 0;
-                self.cache.applied(&batch);
-                answer(batch.transfers, &Ok(()));
+                self.conflicts = 0;
+                self.cache.record_applied(&batch);
+                complete_transfers(batch.transfers, &Ok(()));
                 (Vec::new(), Ok(()))
             }
             Outcome::Stale(current) => {
                 self.metrics.stale.add();
-                self.cache.learn(&current);
-                self.refusals += 1;
-                let result = if self.refusals.is_multiple_of(REFUSALS_IN_A_ROW) {
-                    Err(format!("refused {} times in a row", self.refusals))
+                self.cache.update(&current);
+                self.conflicts += 1;
+                let result = if self.conflicts.is_multiple_of(CONSECUTIVE_CONFLICTS_MAX) {
+                    Err(format!("refused {} times in a row", self.conflicts))
                 } else {
                     Ok(())
                 };
@@ -211,24 +221,25 @@ impl TransferWorker {
             }
             Outcome::Abandoned => (Vec::new(), Ok(())),
             Outcome::NotSent(why) => (batch.transfers, Err(why)),
-            // One of them may be what the store does not like, such as a name that is too long for it.
+            // A single transfer may be the cause, for example a name that is too long, so retry
+            // them individually.
             Outcome::Refused(TransferError::NotApplied(_)) if batch.transfers.len() > 1 => {
-                self.alone = self.alone.max(batch.transfers.len());
+                self.unbatched = self.unbatched.max(batch.transfers.len());
                 (batch.transfers, Ok(()))
             }
             Outcome::Refused(error) => {
                 self.log.line(&format!("transfer: {error}"));
-                answer(batch.transfers, &Err(error));
+                complete_transfers(batch.transfers, &Err(error));
                 (Vec::new(), Ok(()))
             }
         };
-        self.queue.give_back(held, again);
+        self.queue.release(held, again);
         result
     }
 
-    fn key(&mut self) -> HeaderValue {
+    fn next_idempotency_key(&mut self) -> HeaderValue {
         self.sent += 1;
-        let key = format!("{}-{}", self.name, self.sent);
+        let key = format!("{}-{}", self.key_prefix, self.sent);
         HeaderValue::try_from(key)
             .unwrap_or_else(|_| panic!("hexadecimal digits are visible ASCII"))
     }
@@ -239,33 +250,33 @@ struct Sent {
     held: HeldAccounts,
 }
 
-/// What is needed to find out what becomes of a transaction.
-struct Settling {
+/// The state needed to retry a transaction until its outcome is known.
+struct TransactionSender {
     store: Arc<BalanceStore>,
     log: Arc<BoundedLog>,
     doubts: Arc<AtomicUsize>,
     random: RandomGenerator,
 }
 
-/// That a transaction was sent and has no answer; one of those that are counted.
-struct Doubt(Arc<AtomicUsize>);
+/// A guard that counts one transaction as having an unknown outcome until the guard is dropped.
+struct InDoubtGuard(Arc<AtomicUsize>);
 
-impl Doubt {
+impl InDoubtGuard {
     fn new(doubts: &Arc<AtomicUsize>) -> Self {
         doubts.fetch_add(1, Ordering::Relaxed);
         Self(doubts.clone())
     }
 }
 
-impl Drop for Doubt {
+impl Drop for InDoubtGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Settling {
-    /// Sends a transaction until its fate is known, or nobody waits for it.
-    async fn settle(
+impl TransactionSender {
+    /// Sends a transaction, and retries until its outcome is known or no client is waiting for it.
+    async fn send_until_resolved(
         mut self,
         connection: Connection,
         call: &StoreCall,
@@ -274,17 +285,17 @@ impl Settling {
         let mut answer = self.store.client.send(connection, call).await;
         let (mut doubt, mut tries) = (None, 0);
         loop {
-            let why = match told(answer, doubt.is_some()) {
+            let why = match classify_response(answer, doubt.is_some()) {
                 Ok(Outcome::Stale(current)) if current.is_empty() => {
-                    return self.read(batch).await;
+                    return self.read_current_entries(batch).await;
                 }
                 Ok(outcome) => return outcome,
                 Err(why) => why,
             };
-            doubt.get_or_insert_with(|| Doubt::new(&self.doubts));
+            doubt.get_or_insert_with(|| InDoubtGuard::new(&self.doubts));
             tries += 1;
             self.log.line(&format!("transfer: transaction: {why}; the same again"));
-            if let Some(delay) = PAUSE.delay(tries, &mut self.random) {
+            if let Some(delay) = RETRY_BACKOFF.delay(tries, &mut self.random) {
                 sleep(delay).await;
             }
             if !batch.transfers.iter().any(PendingTransfer::is_awaited) {
@@ -294,8 +305,9 @@ impl Settling {
         }
     }
 
-    /// What the store has for a batch's accounts, for a store that does not say it when it refuses.
-    async fn read(&self, batch: &TransferBatch) -> Outcome {
+    /// Reads the current entries of a batch's accounts, for stores that omit them from a conflict
+    /// response.
+    async fn read_current_entries(&self, batch: &TransferBatch) -> Outcome {
         let mut current = Vec::new();
         for entry in batch.entries() {
             let now = match self.store.get(&entry.key).await {
@@ -315,8 +327,8 @@ impl Settling {
     }
 }
 
-/// Waits until something waits, and for a connection. First the connection, then the transfers: who
-/// gives up while there is none knows that nothing was sent.
+/// Waits for a runnable transfer and then connects to the store. Transfers are dequeued only after
+/// connecting, so a transfer that times out before then was definitely not sent.
 async fn next_connection(
     queue: Arc<TransferQueue>,
     store: Arc<BalanceStore>,
@@ -325,12 +337,16 @@ async fn next_connection(
     if !pause.is_zero() {
         sleep(pause).await;
     }
-    queue.filled().await;
+    queue.wait_for_runnable().await;
     store.client.connection().await
 }
 
-/// What an answer, or none, says of the transaction; the error is why it says nothing.
-fn told(answer: Result<StoreResponse, CallError>, is_unknown: bool) -> Result<Outcome, String> {
+/// Maps a store response to the transaction's outcome. Returns an error if the outcome is still
+/// unknown.
+fn classify_response(
+    answer: Result<StoreResponse, CallError>,
+    is_unknown: bool,
+) -> Result<Outcome, String> {
     let answer = match answer {
         Ok(answer) => answer,
         Err(CallError::NotSent(why)) if !is_unknown => return Ok(Outcome::NotSent(why)),
@@ -342,7 +358,7 @@ fn told(answer: Result<StoreResponse, CallError>, is_unknown: bool) -> Result<Ou
             let current = serde_json::from_slice(&answer.body);
             Ok(Outcome::Stale(current.unwrap_or_default()))
         }
-        // Whoever says one of these may have asked the store before.
+        // A proxy may return these statuses after forwarding the request to the store.
         status @ (StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS) => {
             Err(format!("HTTP status {status}"))
         }
@@ -359,8 +375,8 @@ fn told(answer: Result<StoreResponse, CallError>, is_unknown: bool) -> Result<Ou
     }
 }
 
-fn answer(transfers: Vec<PendingTransfer>, answer: &Result<(), TransferError>) {
+fn complete_transfers(transfers: Vec<PendingTransfer>, answer: &Result<(), TransferError>) {
     for transfer in transfers {
-        transfer.answer(answer.clone());
+        transfer.complete(answer.clone());
     }
 }

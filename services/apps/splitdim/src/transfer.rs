@@ -1,8 +1,8 @@
-//! A transfer as a client sends it, read as Go's `encoding/json` decoder reads the original's struct:
-//! names of fields in any case, the last of two counts, `null` and unknown fields are passed over, text
-//! after the object is not looked at; a fraction, an exponent or a quoted number is not an amount.
+//! Parses a transfer request like Go's `encoding/json`, which the original uses. Field names are
+//! case-insensitive, the last duplicate wins, and `null`, unknown fields and trailing data are
+//! ignored. The amount must not be a fraction, have an exponent or be quoted.
 //!
-//! Deliberately stricter than Go in one point: half a surrogate pair is an error, not U+FFFD.
+//! Unlike in Go, a lone surrogate is an error instead of U+FFFD.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,25 +10,25 @@ use std::sync::Arc;
 
 use serde::de::{self, Deserializer as _, IgnoredAny, MapAccess, Visitor};
 
-/// The sender's balance goes up by the amount, the receiver's down.
+/// A transfer, which increases the sender's balance and decreases the receiver's by `amount`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
     pub sender: Arc<str>,
     pub receiver: Arc<str>,
-    /// How much; nothing and less than nothing are allowed, as in the original.
+    /// The amount to transfer. Zero and negative amounts are allowed, as in the original.
     pub amount: i64,
 }
 
 impl Transfer {
-    /// Reads a request's body; the error says what is wrong with it.
+    /// Parses a request body. The error describes why it is invalid.
     pub fn parse(body: &[u8]) -> Result<Self, String> {
-        // Go puts U+FFFD for what is not UTF-8.
+        // Go replaces invalid UTF-8 with U+FFFD.
         let text = String::from_utf8_lossy(body);
         let mut json = serde_json::Deserializer::from_str(&text);
         json.deserialize_any(TransferVisitor).map_err(|error| error.to_string())
     }
 
-    /// Whether it makes sense; the error says why not.
+    /// Checks that the sender and receiver differ and, unless `empty_names` is set, are not empty.
     pub fn check(&self, empty_names: bool) -> Result<(), String> {
         if !empty_names && (self.sender.is_empty() || self.receiver.is_empty()) {
             return Err("sender and receiver must have a name".to_owned());
@@ -60,7 +60,7 @@ impl<'de> Visitor<'de> for TransferVisitor {
                 field if is_named(field, "sender") => &mut sender,
                 field if is_named(field, "receiver") => &mut receiver,
                 field if is_named(field, "amount") => {
-                    if let Some(Whole(given)) = map.next_value()? {
+                    if let Some(JsonInteger(given)) = map.next_value()? {
                         amount = given;
                     }
                     continue;
@@ -78,7 +78,7 @@ impl<'de> Visitor<'de> for TransferVisitor {
     }
 }
 
-/// Go folds case as Unicode does: ſ is an s, too.
+/// Compares field names case-insensitively. As in Go's Unicode case folding, ſ matches s.
 fn is_named(field: &str, name: &str) -> bool {
     field == name
         || field
@@ -90,7 +90,7 @@ fn is_named(field: &str, name: &str) -> bool {
             .eq(name.chars())
 }
 
-/// A string, borrowed where it has no escapes.
+/// A JSON string, borrowed from the input if it has no escapes.
 struct Text<'de>(Cow<'de, str>);
 
 impl<'de> de::Deserialize<'de> for Text<'de> {
@@ -112,28 +112,28 @@ impl<'de> de::Deserialize<'de> for Text<'de> {
     }
 }
 
-struct Whole(i64);
+struct JsonInteger(i64);
 
-impl<'de> de::Deserialize<'de> for Whole {
+impl<'de> de::Deserialize<'de> for JsonInteger {
     fn deserialize<D: de::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct WholeVisitor;
         impl Visitor<'_> for WholeVisitor {
-            type Value = Whole;
+            type Value = JsonInteger;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a whole number that fits into 64 bits")
             }
-            fn visit_i64<E: de::Error>(self, number: i64) -> Result<Whole, E> {
-                Ok(Whole(number))
+            fn visit_i64<E: de::Error>(self, number: i64) -> Result<JsonInteger, E> {
+                Ok(JsonInteger(number))
             }
-            fn visit_u64<E: de::Error>(self, number: u64) -> Result<Whole, E> {
+            fn visit_u64<E: de::Error>(self, number: u64) -> Result<JsonInteger, E> {
                 i64::try_from(number)
-                    .map(Whole)
+                    .map(JsonInteger)
                     .map_err(|_| E::invalid_value(de::Unexpected::Unsigned(number), &self))
             }
-            fn visit_f64<E: de::Error>(self, number: f64) -> Result<Whole, E> {
-                // serde_json has -0 as a float.
+            fn visit_f64<E: de::Error>(self, number: f64) -> Result<JsonInteger, E> {
+                // serde_json parses -0 as a float.
                 if number == 0.0 && number.is_sign_negative() {
-                    return Ok(Whole(0));
+                    return Ok(JsonInteger(0));
                 }
                 Err(E::invalid_type(de::Unexpected::Float(number), &self))
             }
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_read_as_go_reads_it() {
+    fn transfer_parsing_matches_go() {
         for text in [
             r#"{"sender":"a","receiver":"b","amount":1}"#,
             r#"{"SENDER":"a","Receiver":"b","aMOUNT":1} trailing text"#,
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_go_refuses_is_refused() {
+    fn rejects_bodies_that_go_rejects() {
         for text in [
             "",
             "a",
@@ -198,13 +198,13 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_text_become_a_replacement_character() {
+    fn invalid_utf8_becomes_replacement_character() {
         let transfer = Transfer::parse(b"{\"sender\":\"\xff\"}").expect("as Go");
         assert_eq!(&*transfer.sender, "\u{fffd}");
     }
 
     #[test]
-    fn names_must_be_there_and_differ() {
+    fn names_must_be_nonempty_and_distinct() {
         let of = |sender: &str, receiver: &str| Transfer {
             sender: sender.into(),
             receiver: receiver.into(),
@@ -218,13 +218,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(sender in ".*", receiver in ".*", amount: i64) {
+        fn transfer_round_trips_through_json(sender in ".*", receiver in ".*", amount: i64) {
             let text = serde_json::json!({"sender": sender, "receiver": receiver, "amount": amount});
             prop_assert_eq!(parse(&text.to_string()), some(&sender, &receiver, amount));
         }
 
         #[test]
-        fn no_bytes_make_it_panic(bytes: Vec<u8>) {
+        fn parse_never_panics(bytes: Vec<u8>) {
             let _ = Transfer::parse(&bytes);
         }
     }

@@ -1,4 +1,4 @@
-//! The routes and their answers.
+//! HTTP routes and handlers.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Json, Response};
 use axum::routing::get;
 use serde_json::{Value, json};
-use squall_clients::postgres::as_python;
+use squall_clients::postgres::python_timestamp;
 use squall_host::{Host, Shutdown};
 
 use crate::config::{Config, HealthFormat, UsersDatabase};
@@ -23,7 +23,7 @@ struct App {
     readiness: DatabaseReadiness,
 }
 
-/// The routes; from the request to stop on, they say that they are not ready.
+/// Builds the router. `/ready` fails once shutdown is requested.
 pub(crate) fn router(config: Config, host: Host, shutdown: Shutdown) -> Router {
     let readiness = DatabaseReadiness::new(host.clone(), &config, shutdown);
     Router::new()
@@ -44,10 +44,10 @@ async fn health(State(app): State<Arc<App>>) -> Response {
     }
 }
 
-/// Whether a request would be served.
+/// The readiness probe: returns 200 if the instance can serve requests, otherwise 503.
 async fn ready(State(app): State<Arc<App>>) -> Response {
     let pod = &app.config.backend_id;
-    match app.readiness.look().await {
+    match app.readiness.check().await {
         Ok(()) => Json(json!({ "ready": true, "pod": pod })).into_response(),
         Err(reason) => {
             let body = json!({ "ready": false, "reason": reason, "pod": pod });
@@ -56,19 +56,19 @@ async fn ready(State(app): State<Arc<App>>) -> Response {
     }
 }
 
-/// The keys are in the original's order, which is the alphabet's.
+/// Handles `GET /data`. The JSON keys are in alphabetical order, as in the original.
 async fn data(State(app): State<Arc<App>>) -> Response {
     let id = &app.config.backend_id;
     let question = ["SELECT now(), inet_server_addr()"];
-    let [timestamp, address] = match app.ask(&app.config.database, &question).await {
+    let [timestamp, address] = match app.query_row(&app.config.database, &question).await {
         Ok(row) => row,
-        Err(reason) => return app.failed(json!({ "error": reason })),
+        Err(reason) => return app.error_response(json!({ "error": reason })),
     };
     app.host.out.line(&format!("[{id}] -> Connected to PostgreSQL at {address}"));
     let body = json!({
         "backend_id": id,
         "postgres_ip": address,
-        "timestamp": as_python(&timestamp),
+        "timestamp": python_timestamp(&timestamp),
     });
     Json(body).into_response()
 }
@@ -76,22 +76,22 @@ async fn data(State(app): State<Arc<App>>) -> Response {
 async fn count_users(State(app): State<Arc<App>>) -> Response {
     let pod = &app.config.backend_id;
     let question = ["SELECT count(*) FROM users"];
-    match app.ask(&app.config.database, &question).await {
+    match app.query_row(&app.config.database, &question).await {
         Ok([count]) => Json(json!({ "users": number(&count), "pod": pod })).into_response(),
-        Err(reason) => app.failed(json!({ "error": reason, "pod": pod })),
+        Err(reason) => app.error_response(json!({ "error": reason, "pod": pod })),
     }
 }
 
-/// Adds one user, whose name is the body. In a transaction of its own as psycopg2 does it, each
-/// statement waiting for the answer to the one before.
+/// Inserts a user whose name is the request body. Like psycopg2, it sends BEGIN, INSERT and COMMIT
+/// in separate round trips.
 async fn add_user(State(app): State<Arc<App>>, name: String) -> Response {
     let insert =
         format!("INSERT INTO users (name) VALUES ('{}') RETURNING id", name.replace('\'', "''"));
     let statements = ["BEGIN", &insert, "COMMIT"];
     let database = &app.config.write_database;
-    let mut added = app.ask(database, &statements).await;
-    if added.is_err() && app.host.planted.has("users-api/repeats-inserts") {
-        added = app.ask(database, &statements).await;
+    let mut added = app.query_row(database, &statements).await;
+    if added.is_err() && app.host.injected_bugs.has("users-api/repeats-inserts") {
+        added = app.query_row(database, &statements).await;
     }
     let pod = &app.config.backend_id;
     match added {
@@ -99,18 +99,18 @@ async fn add_user(State(app): State<Arc<App>>, name: String) -> Response {
             let body = json!({ "id": number(&user), "pod": pod });
             (StatusCode::CREATED, Json(body)).into_response()
         }
-        Err(reason) => app.failed(json!({ "error": reason, "pod": pod })),
+        Err(reason) => app.error_response(json!({ "error": reason, "pod": pod })),
     }
 }
 
 impl App {
-    /// The database's first row, or why there is none, which is logged.
-    async fn ask<const N: usize>(
+    /// Runs the statements and returns the first row. Logs any error.
+    async fn query_row<const N: usize>(
         &self,
         database: &UsersDatabase,
         statements: &[&str],
     ) -> Result<[String; N], String> {
-        let answer = database::ask(&self.host, database, statements).await;
+        let answer = database::query_row(&self.host, database, statements).await;
         answer.map_err(|error| {
             let id = &self.config.backend_id;
             self.host.out.line(&format!("[{id}] ERROR -> {error}"));
@@ -118,9 +118,9 @@ impl App {
         })
     }
 
-    /// The answer when the database failed.
-    fn failed(&self, body: Value) -> Response {
-        let status = if self.host.planted.has("users-api/errors-are-200") {
+    /// Builds the response for a database error.
+    fn error_response(&self, body: Value) -> Response {
+        let status = if self.host.injected_bugs.has("users-api/errors-are-200") {
             StatusCode::OK
         } else {
             self.config.error_status

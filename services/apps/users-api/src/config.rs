@@ -1,66 +1,69 @@
-//! The environment, read. `DB_HOST` to `BACKEND_ID` are the Compose original's names, `DB_PASSWORD` and
-//! `HOSTNAME` the Kubernetes original's.
+//! Configuration from environment variables. `DB_PASSWORD` and `HOSTNAME` come from the original
+//! Kubernetes system, and `DB_HOST` to `BACKEND_ID` from the original Compose system.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use squall_host::{Diagnostics, Environment, Launch};
+use squall_host::{Diagnostics, Environment, ProcessSpec};
 
-/// What the service is told, by these variables and with these defaults.
+/// The service's settings. Each field lists its environment variable.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Config {
-    /// `LISTEN` (`0.0.0.0:5000`): where it listens.
+    /// `LISTEN`: the HTTP listen address. Default: `0.0.0.0:5000`.
     pub listen: SocketAddr,
-    /// `BACKEND_ID`, or `HOSTNAME` (`unknown-backend`): its name in answers.
+    /// `BACKEND_ID` or `HOSTNAME`: the instance name in responses. Default: `unknown-backend`.
     pub backend_id: String,
     pub database: UsersDatabase,
-    /// Where writes go: `DB_WRITE_HOST` and `DB_WRITE_PORT`, or where reads go.
+    /// `DB_WRITE_HOST` and `DB_WRITE_PORT`: the database for writes. Default: the same as for
+    /// reads.
     pub write_database: UsersDatabase,
-    /// `HEALTH_FORMAT` (`text`): what `GET /health` looks like.
+    /// `HEALTH_FORMAT`: the response format of `GET /health`. Default: `text`.
     pub health_format: HealthFormat,
-    /// `READY_TIMEOUT_MS` (1000): for the whole look at the database by `GET /ready`.
+    /// `READY_TIMEOUT_MS`: total timeout for the database check of `GET /ready`. Default: 1000.
     pub ready_timeout: Duration,
-    /// `SHUTDOWN_DELAY_MS` (0): it goes on serving, not ready, for so long after it is told to stop.
+    /// `SHUTDOWN_DELAY_MS`: how long to keep serving, while not ready, after a shutdown request.
+    /// Default: 0.
     pub shutdown_delay: Duration,
-    /// `DB_ERROR_STATUS` (503) when the database fails; the originals say 500 (Compose) and 200 (Kubernetes).
+    /// `DB_ERROR_STATUS`: the HTTP status for database errors. Default: 503. The originals use 500
+    /// (Compose) and 200 (Kubernetes).
     pub error_status: StatusCode,
-    /// `CONNECTIONS_MAX` (4096): clients at a time.
+    /// `CONNECTIONS_MAX`: maximum concurrent client connections. Default: 4096.
     pub connections_max: usize,
 }
 
-/// What `GET /health` looks like.
+/// The response format of `GET /health`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HealthFormat {
-    /// `OK`
+    /// The plain text `OK`.
     Text,
-    /// `{"status":"OK","pod":…}`
+    /// The JSON object `{"status":"OK","pod":…}`.
     Json,
 }
 
-/// Where a database is, and who asks. Has no `Debug`, because of the password.
+/// A database's address, credentials and timeouts. Omits `Debug` to avoid leaking the password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UsersDatabase {
-    /// `DB_HOST` (`localhost`), a name or an address.
+    /// `DB_HOST`: the server's host name or IP address. Default: `localhost`.
     pub host: String,
-    /// `DB_PORT` (5432)
+    /// `DB_PORT`: the server's port. Default: 5432.
     pub port: u16,
-    /// `DB_USER` (`postgres`)
+    /// `DB_USER`: the database user. Default: `postgres`.
     pub user: String,
-    /// `DB_PASSWORD`, or `DB_PASS` (`postgres`)
+    /// `DB_PASSWORD` or `DB_PASS`: the user's password. Default: `postgres`.
     pub password: String,
-    /// `DB_NAME` (`postgres`)
+    /// `DB_NAME`: the database name. Default: `postgres`.
     pub name: String,
-    /// `DB_CONNECT_TIMEOUT_MS` (60000): for name, connection and login together.
+    /// `DB_CONNECT_TIMEOUT_MS`: total timeout for DNS lookup, connect and login. Default: 60000.
     pub connect_timeout: Duration,
-    /// `DB_QUERY_TIMEOUT_MS` (60000): for the answer.
+    /// `DB_QUERY_TIMEOUT_MS`: timeout for a request's statements. Default: 60000.
     pub query_timeout: Duration,
 }
 
 impl Config {
-    /// Reads the environment; complains about every value that makes no sense.
-    pub fn read(launch: &Launch) -> Result<Self, Diagnostics> {
-        let mut environment = Environment::alone(launch, "users-api");
+    /// Reads the configuration from the environment. The error lists every invalid value.
+    pub fn read(launch: &ProcessSpec) -> Result<Self, Diagnostics> {
+        let mut environment = Environment::without_args(launch, "users-api");
         let database = UsersDatabase {
             host: environment.text(&["DB_HOST"], "localhost"),
             port: environment.parsed("DB_PORT", 5_432),
@@ -95,16 +98,16 @@ impl Config {
     }
 }
 
-/// The status that a failure of the database has.
+/// Parses the HTTP status for database errors, which must be 5xx or 200.
 fn error_status(environment: &mut Environment<'_>, name: &str) -> StatusCode {
     let status: u16 = environment.parsed(name, 503);
     match StatusCode::from_u16(status) {
         Ok(status) if status.is_server_error() || status == StatusCode::OK => status,
         _ => {
-            environment.complain(
+            environment.report_invalid(
                 name,
                 &status.to_string(),
-                "a failure of the database is a 5xx, or 200 as one original has it",
+                "expected a 5xx status, or 200 as in the Kubernetes original",
             );
             StatusCode::SERVICE_UNAVAILABLE
         }
@@ -118,11 +121,11 @@ mod tests {
     fn read(env: &[(&str, &str)]) -> Result<Config, Diagnostics> {
         let env =
             env.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Config::read(&Launch { env, ..Launch::default() })
+        Config::read(&ProcessSpec { env, ..ProcessSpec::default() })
     }
 
     #[test]
-    fn an_empty_environment_is_the_originals() {
+    fn empty_environment_uses_defaults() {
         let config = read(&[]).unwrap();
         assert_eq!(config.listen, "0.0.0.0:5000".parse().unwrap());
         assert_eq!(
@@ -134,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_is_named_by_its_host_and_writes_go_to_the_primary() {
+    fn reads_hostname_and_write_host() {
         let config = read(&[
             ("HOSTNAME", "backend-5d-x"),
             ("DB_HOST", "haproxy"),
@@ -150,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_without_sense_is_named() {
+    fn error_lists_every_invalid_value() {
         let env = [
             ("DB_PORT", "abc"),
             ("LISTEN", "5000"),

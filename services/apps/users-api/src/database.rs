@@ -1,9 +1,9 @@
-//! Statements for the database, on a connection of their own.
+//! Runs a request's SQL statements on a new database connection.
 
 use std::io;
 use std::time::Duration;
 
-use squall_clients::postgres::{self, Session, words};
+use squall_clients::postgres::{self, Session, format_error};
 use squall_host::Host;
 use tokio::time::timeout;
 
@@ -15,7 +15,7 @@ pub(crate) enum Error {
     Connect(#[source] io::Error),
     #[error("no connection to the database within {0:?}")]
     ConnectTimeout(Duration),
-    #[error("the database: {}", words(.0))]
+    #[error("the database: {}", format_error(.0))]
     Database(#[from] tokio_postgres::Error),
     #[error("no answer from the database within {0:?}")]
     QueryTimeout(Duration),
@@ -32,9 +32,9 @@ impl From<postgres::Error> for Error {
     }
 }
 
-/// Connects, runs the statements one after the other, and hangs up. The first row among the answers,
-/// which must have `N` columns and no NULL.
-pub(crate) async fn ask<const N: usize>(
+/// Connects, runs the statements in order, and disconnects. Returns the first result row, which
+/// must have `N` non-NULL columns.
+pub(crate) async fn query_row<const N: usize>(
     host: &Host,
     database: &UsersDatabase,
     statements: &[&str],
@@ -45,7 +45,7 @@ pub(crate) async fn ask<const N: usize>(
     let session = timeout(database.connect_timeout, opening)
         .await
         .map_err(|_| Error::ConnectTimeout(database.connect_timeout))??;
-    let limit = if host.planted.has("users-api/no-query-deadline") {
+    let limit = if host.injected_bugs.has("users-api/no-query-deadline") {
         database.query_timeout * 1000
     } else {
         database.query_timeout
@@ -53,12 +53,12 @@ pub(crate) async fn ask<const N: usize>(
     let asking = async {
         let mut rows = Vec::new();
         for statement in statements {
-            rows.extend(session.ask(statement).await?.concat());
+            rows.extend(session.query_text(statement).await?.concat());
         }
         Ok::<_, Error>(rows)
     };
     let rows = timeout(limit, asking).await.map_err(|_| Error::QueryTimeout(limit))??;
-    session.hang_up().await;
+    session.terminate().await;
     let row = rows.into_iter().next().ok_or(Error::NoRow)?;
     let values: Option<Vec<String>> = row.into_iter().collect();
     let values = values.ok_or(Error::NoRow)?;

@@ -1,17 +1,18 @@
-//! The application of two systems. In the Compose system, `GET /data` says which instance answered, which database
-//! it reached, and the database's time. In the Kubernetes system, `GET /users` counts the rows of the table
-//! `users`, and `POST` adds one on the primary. `GET /health` says that the process lives, and `GET /ready` that it
-//! would serve a request. The routes of both systems are always there. Every other difference has its own setting.
+//! The application of two reference systems. In the Compose system, `GET /data` returns the
+//! instance name and the database's address and time. In the Kubernetes system, `GET /users` counts
+//! the rows of the `users` table, and `POST /users` inserts one on the primary. `GET /health` and
+//! `GET /ready` are the liveness and readiness probes. All routes are always enabled, and the other
+//! differences between the systems are settings.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`] | the environment, read |
-//! | `app` | the routes and their answers |
-//! | `database` | statements for the database, each on its own connection |
-//! | `readiness` | whether the instance would serve a request |
+//! | [`config`] | configuration from the environment |
+//! | `app` | HTTP routes and handlers |
+//! | `database` | runs SQL on one connection per request |
+//! | `readiness` | the readiness check |
 //!
-//! Deliberately absent: a pool. The original opens a connection for each request, and the lab shows what happens to
-//! those.
+//! Out of scope: connection pooling. The original opens a connection per request, and the scenarios
+//! test that behaviour.
 
 mod app;
 pub mod config;
@@ -22,17 +23,18 @@ use std::time::Duration;
 
 use squall_host::net::ListenError;
 use squall_host::serve::Http;
-use squall_host::{Diagnostics, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, Shutdown};
 
 pub use config::Config;
 
-/// Reads the environment; see [`Config`].
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads the program with a [`Config`] read from the environment.
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = Config::read(launch)?;
-    Ok(Loaded::server(config.listen, config, run))
+    Ok(Program::server(config.listen, config, run))
 }
 
-/// Serves until a stop is asked for, its delay is over, and the requests in flight are done.
+/// Serves until shutdown is requested, the shutdown delay has elapsed and in-flight requests have
+/// finished.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), ListenError> {
     let listener = host.net.listen(config.listen)?;
     let mut limits = Http {
@@ -40,7 +42,7 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), L
         delay: config.shutdown_delay,
         ..Http::default()
     };
-    if host.planted.has("users-api/cuts-off-at-stop") {
+    if host.injected_bugs.has("users-api/cuts-off-at-stop") {
         limits.grace = Duration::ZERO;
     }
     let router = app::router(config, host, shutdown.clone());

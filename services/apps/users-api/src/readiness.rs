@@ -1,7 +1,7 @@
-//! Whether the instance would serve a request: not when it is about to stop, and only when a database
-//! has just answered.
+//! The readiness check. An instance is ready if it is not shutting down and a recent database query
+//! succeeded.
 //!
-//! Deliberately absent: what each of its clients' requests met. A probe asks a question of its own.
+//! Out of scope: using the results of client requests. The probe sends its own query.
 
 use std::time::Duration;
 
@@ -12,15 +12,16 @@ use tokio::time::{Instant, timeout};
 use crate::config::{Config, UsersDatabase};
 use crate::database;
 
-/// For so long an answer stands, so that many probes do not burden the database.
-const STANDS: Duration = Duration::from_secs(1);
+/// How long a check's result is cached, so that frequent probes do not load the database.
+const CACHE_TTL: Duration = Duration::from_secs(1);
 
 pub(crate) struct DatabaseReadiness {
     host: Host,
     database: UsersDatabase,
     timeout: Duration,
     shutdown: Shutdown,
-    /// The last look, and when it ended. Held during a look: there is one at a time.
+    /// The completion time and result of the last check. Locked during a check, so only one runs at
+    /// a time.
     last: Mutex<Option<(Instant, Result<(), String>)>>,
 }
 
@@ -35,26 +36,26 @@ impl DatabaseReadiness {
         }
     }
 
-    /// `Ok` when a request would be served; otherwise the reason why not.
-    pub(crate) async fn look(&self) -> Result<(), String> {
-        let looked = self.database_answers().await;
+    /// Returns `Ok` if the instance is ready, or the reason it is not.
+    pub(crate) async fn check(&self) -> Result<(), String> {
+        let looked = self.check_database().await;
         if self.shutdown.is_requested() {
             return Err("it is about to stop".to_owned());
         }
         looked
     }
 
-    async fn database_answers(&self) -> Result<(), String> {
+    async fn check_database(&self) -> Result<(), String> {
         if self.shutdown.is_requested() {
-            return Ok(()); // what the database says matters no more
+            return Ok(()); // the database is irrelevant during shutdown
         }
         let mut last = self.last.lock().await;
         if let Some((at, answer)) = &*last
-            && at.elapsed() < STANDS
+            && at.elapsed() < CACHE_TTL
         {
             return answer.clone();
         }
-        let asking = database::ask::<1>(&self.host, &self.database, &["SELECT 1"]);
+        let asking = database::query_row::<1>(&self.host, &self.database, &["SELECT 1"]);
         let answer = match timeout(self.timeout, asking).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),

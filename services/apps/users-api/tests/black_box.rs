@@ -1,8 +1,8 @@
-//! The service on a real socket, with Squall's PostgreSQL behind it.
+//! Black-box tests of the service against the PostgreSQL emulator, over real sockets.
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../doubles/postgres/tests/it/support/mod.rs"]
+#[path = "../../../emulators/postgres/tests/it/support/mod.rs"]
 mod pg;
 
 use std::net::SocketAddr;
@@ -10,20 +10,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use squall_host::{Host, Launch, Shutdown, Trigger};
+use squall_host::{Host, ProcessSpec, Shutdown, Trigger};
 use squall_testing::{free_address, free_port};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinHandle;
 
-/// The longest that anything here may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout for each test operation, long enough for a loaded machine.
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn launch(env: &[(&str, &str)]) -> Launch {
+fn launch(env: &[(&str, &str)]) -> ProcessSpec {
     let env = env.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
-    Launch { env, ..Launch::default() }
+    ProcessSpec { env, ..ProcessSpec::default() }
 }
 
-/// With the table of the originals.
+/// Starts a database with the `users` table of the original services.
 async fn database() -> pg::Server {
     let table = "CREATE TABLE users (id serial PRIMARY KEY, name text NOT NULL);";
     pg::start_with(&[], &[("/docker-entrypoint-initdb.d/users.sql", table)]).await
@@ -42,7 +42,7 @@ async fn service(host: &Host, env: &[(&str, &str)]) -> Service {
         vec![("LISTEN", listen.as_str()), ("BACKEND_ID", "backend1"), ("DB_HOST", "127.0.0.1")];
     all.extend(env);
     let loaded = squall_users_api::load(&launch(&all)).unwrap();
-    assert_eq!(loaded.facts.listens[0].0, address);
+    assert_eq!(loaded.info.listens[0].0, address);
     let (stop, shutdown) = Shutdown::new();
     let running = loaded.start(host.clone(), shutdown);
     let ended = tokio::spawn(async move { running.await.is_ok() });
@@ -55,11 +55,11 @@ async fn service(host: &Host, env: &[(&str, &str)]) -> Service {
     panic!("the service does not listen");
 }
 
-/// One request on a connection of its own: status and body.
-async fn ask(host: &Host, address: SocketAddr, request: &str) -> (u16, String) {
+/// Sends one request on a new connection and returns the status and body.
+async fn send_request(host: &Host, address: SocketAddr, request: &str) -> (u16, String) {
     let exchange = async {
         let mut stream = host.net.connect(address).await.unwrap();
-        // A body, if there is one, is in the request's second line.
+        // The optional second line of `request` is the body.
         let (request, body) = request.split_once('\n').unwrap_or((request, ""));
         let head = format!(
             "{request} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
@@ -72,45 +72,45 @@ async fn ask(host: &Host, address: SocketAddr, request: &str) -> (u16, String) {
         let body = answer.split_once("\r\n\r\n").unwrap().1.to_owned();
         (status, body)
     };
-    tokio::time::timeout(PATIENCE, exchange).await.unwrap()
+    tokio::time::timeout(TEST_TIMEOUT, exchange).await.unwrap()
 }
 
 #[tokio::test]
-async fn data_says_who_when_and_where_in_the_originals_form() {
+async fn data_response_matches_original_format() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
     let service = service(&host, &[("DB_PORT", &port)]).await;
-    let (status, body) = ask(&host, service.address, "GET /data").await;
+    let (status, body) = send_request(&host, service.address, "GET /data").await;
     assert_eq!(status, 200, "{body}");
     let start = r#"{"backend_id":"backend1","postgres_ip":"127.0.0.1","timestamp":""#;
     let timestamp = body.strip_prefix(start).unwrap().strip_suffix("\"}").unwrap();
     assert!(timestamp.ends_with("+00:00"), "{timestamp}");
-    // Python leaves the fraction out in the one case that it is zero.
+    // Python omits the fraction if it is zero.
     assert!(
         timestamp.len() == "2025-09-10 01:33:07.822576+00:00".len() || !timestamp.contains('.')
     );
-    assert_eq!(ask(&host, service.address, "GET /health").await, (200, "OK".to_owned()));
-    assert_eq!(ask(&host, service.address, "GET /nothing").await.0, 404);
-    assert_eq!(ask(&host, service.address, "POST /data").await.0, 405);
+    assert_eq!(send_request(&host, service.address, "GET /health").await, (200, "OK".to_owned()));
+    assert_eq!(send_request(&host, service.address, "GET /nothing").await.0, 404);
+    assert_eq!(send_request(&host, service.address, "POST /data").await.0, 405);
     service.stop.request();
-    assert!(tokio::time::timeout(PATIENCE, service.ended).await.unwrap().unwrap());
+    assert!(tokio::time::timeout(TEST_TIMEOUT, service.ended).await.unwrap().unwrap());
 }
 
 #[tokio::test]
-async fn without_a_database_it_says_so_with_the_status_that_is_set() {
+async fn unreachable_database_returns_configured_status() {
     let host = Host::real();
-    let nobody = free_port().to_string();
-    let better = service(&host, &[("DB_PORT", &nobody)]).await;
-    let (status, body) = ask(&host, better.address, "GET /data").await;
+    let closed_port = free_port().to_string();
+    let better = service(&host, &[("DB_PORT", &closed_port)]).await;
+    let (status, body) = send_request(&host, better.address, "GET /data").await;
     assert_eq!(status, 503);
     assert!(body.starts_with(r#"{"error":"#) && body.contains("no connection"), "{body}");
-    let original = service(&host, &[("DB_PORT", &nobody), ("DB_ERROR_STATUS", "500")]).await;
-    assert_eq!(ask(&host, original.address, "GET /data").await.0, 500);
+    let original = service(&host, &[("DB_PORT", &closed_port), ("DB_ERROR_STATUS", "500")]).await;
+    assert_eq!(send_request(&host, original.address, "GET /data").await.0, 500);
 }
 
 #[tokio::test]
-async fn a_database_that_never_answers_is_given_up() {
+async fn unresponsive_database_hits_connect_timeout() {
     let host = Host::real();
     let mut silent = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let port = silent.local_addr().unwrap().port().to_string();
@@ -121,19 +121,19 @@ async fn a_database_that_never_answers_is_given_up() {
         }
     });
     let service = service(&host, &[("DB_PORT", &port), ("DB_CONNECT_TIMEOUT_MS", "50")]).await;
-    let (status, body) = ask(&host, service.address, "GET /data").await;
+    let (status, body) = send_request(&host, service.address, "GET /data").await;
     assert_eq!(status, 503);
     assert!(body.contains("within 50ms"), "{body}");
     holding.abort();
 }
 
 #[tokio::test]
-async fn what_the_database_refuses_is_in_the_answer() {
+async fn database_error_is_included_in_response() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
     let service = service(&host, &[("DB_PORT", &port), ("DB_NAME", "nowhere")]).await;
-    let (status, body) = ask(&host, service.address, "GET /data").await;
+    let (status, body) = send_request(&host, service.address, "GET /data").await;
     assert_eq!(status, 503);
     assert!(body.contains("3D000"), "{body}");
 }
@@ -144,38 +144,39 @@ async fn users_are_added_and_counted() {
     let database = database().await;
     let port = database.address.port().to_string();
     let service = service(&host, &[("DB_PORT", &port)]).await;
-    let count = async || ask(&host, service.address, "GET /users").await;
+    let count = async || send_request(&host, service.address, "GET /users").await;
     let users = |n: u32| (200, format!(r#"{{"users":{n},"pod":"backend1"}}"#));
     assert_eq!(count().await, users(0));
-    let added = ask(&host, service.address, "POST /users\nO'Brien").await;
+    let added = send_request(&host, service.address, "POST /users\nO'Brien").await;
     assert_eq!(added, (201, r#"{"id":1,"pod":"backend1"}"#.to_owned()));
     assert_eq!(count().await, users(1));
-    // What would end the statement is a part of the name.
+    // An SQL injection attempt is stored as part of the name.
     let hostile = "POST /users\n'); DELETE FROM users; --";
-    assert_eq!(ask(&host, service.address, hostile).await.0, 201);
+    assert_eq!(send_request(&host, service.address, hostile).await.0, 201);
     assert_eq!(count().await, users(2));
 }
 
 #[tokio::test]
-async fn in_kubernetes_a_pod_says_its_name_and_a_failure_can_be_a_200() {
+async fn kubernetes_settings_report_pod_name_and_errors_as_200() {
     let host = Host::real();
-    let nobody = free_port().to_string();
-    let env = [("DB_PORT", nobody.as_str()), ("DB_ERROR_STATUS", "200"), ("HEALTH_FORMAT", "json")];
+    let closed_port = free_port().to_string();
+    let env =
+        [("DB_PORT", closed_port.as_str()), ("DB_ERROR_STATUS", "200"), ("HEALTH_FORMAT", "json")];
     let service = service(&host, &env).await;
     let health = r#"{"status":"OK","pod":"backend1"}"#.to_owned();
-    assert_eq!(ask(&host, service.address, "GET /health").await, (200, health));
-    let (status, body) = ask(&host, service.address, "GET /users").await;
+    assert_eq!(send_request(&host, service.address, "GET /health").await, (200, health));
+    let (status, body) = send_request(&host, service.address, "GET /users").await;
     assert_eq!(status, 200);
     assert!(
         body.starts_with(r#"{"error":"no connection"#) && body.ends_with(r#","pod":"backend1"}"#),
         "{body}"
     );
-    // A readiness is not an answer to a user: it tells the truth in any case.
-    assert_eq!(ask(&host, service.address, "GET /ready").await.0, 503);
+    // The readiness probe ignores `DB_ERROR_STATUS`.
+    assert_eq!(send_request(&host, service.address, "GET /ready").await.0, 503);
 }
 
 #[tokio::test]
-async fn writes_go_to_the_primary_and_reads_do_not() {
+async fn writes_go_to_the_primary_and_reads_to_the_replica() {
     let host = Host::real();
     let replica = database().await;
     let primary = database().await;
@@ -186,13 +187,14 @@ async fn writes_go_to_the_primary_and_reads_do_not() {
         ("DB_WRITE_PORT", write.as_str()),
     ];
     let service = service(&host, &env).await;
-    let added = ask(&host, service.address, "POST /users\nDora").await;
+    let added = send_request(&host, service.address, "POST /users\nDora").await;
     assert_eq!(added, (201, r#"{"id":1,"pod":"backend1"}"#.to_owned()));
     let users = (200, r#"{"users":0,"pod":"backend1"}"#.to_owned());
-    assert_eq!(ask(&host, service.address, "GET /users").await, users);
+    assert_eq!(send_request(&host, service.address, "GET /users").await, users);
 }
 
-/// A database that never answers, and how many came.
+/// Starts a server that accepts connections but never responds. Returns its port and a connection
+/// counter.
 fn silent_database(host: &Host) -> (String, Arc<AtomicUsize>) {
     let mut listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let port = listener.local_addr().unwrap().port().to_string();
@@ -209,24 +211,24 @@ fn silent_database(host: &Host) -> (String, Arc<AtomicUsize>) {
 }
 
 #[tokio::test]
-async fn ready_is_who_reaches_a_database_within_the_deadline() {
+async fn readiness_requires_database_response_within_timeout() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
     let good = service(&host, &[("DB_PORT", &port)]).await;
     let ready = r#"{"ready":true,"pod":"backend1"}"#.to_owned();
-    assert_eq!(ask(&host, good.address, "GET /ready").await, (200, ready));
+    assert_eq!(send_request(&host, good.address, "GET /ready").await, (200, ready));
 
     let (port, _) = silent_database(&host);
     let env = [("DB_PORT", port.as_str()), ("READY_TIMEOUT_MS", "50")];
     let bad = service(&host, &env).await;
-    let (status, body) = ask(&host, bad.address, "GET /ready").await;
+    let (status, body) = send_request(&host, bad.address, "GET /ready").await;
     assert_eq!(status, 503);
     assert!(body.contains("within 50ms"), "{body}");
 }
 
 #[tokio::test]
-async fn probes_are_no_load_for_the_database() {
+async fn concurrent_probes_share_one_database_check() {
     let host = Host::real();
     let (port, came) = silent_database(&host);
     let env = [("DB_PORT", port.as_str()), ("READY_TIMEOUT_MS", "200")];
@@ -234,37 +236,37 @@ async fn probes_are_no_load_for_the_database() {
     let probes: Vec<_> = (0..50)
         .map(|_| {
             let (host, address) = (host.clone(), service.address);
-            tokio::spawn(async move { ask(&host, address, "GET /ready").await.0 })
+            tokio::spawn(async move { send_request(&host, address, "GET /ready").await.0 })
         })
         .collect();
     for probe in probes {
         assert_eq!(probe.await.unwrap(), 503);
     }
-    // More than one only where 50 probes take longer than an answer stands.
+    // There is more than one connection only if the 50 probes outlast the cached result.
     let came = came.load(Ordering::SeqCst);
     assert!((1..10).contains(&came), "{came} connections for 50 probes");
 }
 
 #[tokio::test]
-async fn who_is_told_to_stop_is_not_ready_and_serves_on_for_the_delay() {
+async fn shutdown_fails_readiness_and_serves_during_delay() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
     let delay = ("SHUTDOWN_DELAY_MS", "3600000");
     let late = service(&host, &[("DB_PORT", &port), delay]).await;
-    assert_eq!(ask(&host, late.address, "GET /ready").await.0, 200);
+    assert_eq!(send_request(&host, late.address, "GET /ready").await.0, 200);
     late.stop.request();
-    let (status, body) = ask(&host, late.address, "GET /ready").await;
+    let (status, body) = send_request(&host, late.address, "GET /ready").await;
     assert_eq!(status, 503);
     assert!(body.contains("about to stop"), "{body}");
-    assert_eq!(ask(&host, late.address, "GET /users").await.0, 200);
+    assert_eq!(send_request(&host, late.address, "GET /users").await.0, 200);
     assert!(!late.ended.is_finished());
     late.ended.abort();
 
-    // Once the delay is over, it ends.
+    // The service exits once the delay has elapsed.
     let soon = service(&host, &[("DB_PORT", &port), ("SHUTDOWN_DELAY_MS", "1")]).await;
     soon.stop.request();
-    let ended = tokio::time::timeout(PATIENCE, soon.ended).await;
+    let ended = tokio::time::timeout(TEST_TIMEOUT, soon.ended).await;
     assert!(ended.unwrap().unwrap());
     assert!(host.net.connect(soon.address).await.is_err());
 }

@@ -1,7 +1,8 @@
-//! Answers, and what they say when there is none: RFC 9457 problems with an `outcome`.
+//! Builds HTTP responses. Errors are RFC 9457 problem details with an extra `outcome` field.
 //!
-//! A status tells what became of a write: 200 made; 400, 404, 422 and 503 certainly not; 500 and 504 unknown, with
-//! `"outcome":"unknown"` (a 500 with `"outcome":"notDone"` is a mistake of ours, and certainly not).
+//! The status gives a write's outcome: 200 is applied; 400, 404, 422 and 503 are definitely not
+//! applied; 500 and 504 with `"outcome":"unknown"` are indeterminate. A 500 with
+//! `"outcome":"notDone"` indicates a bug in this service, and the write was not applied.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::request::WriteResult;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
-/// RFC 7234, 5.5.1.
+/// The `Warning` header value for a stale response (RFC 7234, 5.5.1).
 const IS_STALE: HeaderValue = HeaderValue::from_static("110 - \"Response is Stale\"");
 
 pub(crate) fn fresh(body: Bytes) -> Response {
@@ -33,7 +34,7 @@ pub(crate) fn stale(body: Bytes, age: Duration) -> Response {
     (headers, body).into_response()
 }
 
-pub(crate) fn done(done: WriteResult) -> Response {
+pub(crate) fn write_result(done: WriteResult) -> Response {
     match done {
         WriteResult::Made(body) => fresh(body.into()),
         WriteResult::Absent(thing) => problem(StatusCode::NOT_FOUND, &thing.to_string()),
@@ -47,38 +48,43 @@ pub(crate) fn done(done: WriteResult) -> Response {
     }
 }
 
-/// Why a read has no answer. The database's words are for developers.
-pub(crate) fn unread(failure: &StatementFailure, tells_details: bool) -> Response {
-    let detail = details(failure, tells_details);
+/// Builds the response for a failed read. It includes the database's error message only if
+/// requested, for development.
+pub(crate) fn read_error(failure: &StatementFailure, show_details: bool) -> Response {
+    let detail = details(failure, show_details);
     match failure {
         StatementFailure::Refused { .. } => problem(StatusCode::INTERNAL_SERVER_ERROR, detail),
-        _ => later(problem(StatusCode::SERVICE_UNAVAILABLE, detail), failure),
+        _ => with_retry_after(problem(StatusCode::SERVICE_UNAVAILABLE, detail), failure),
     }
 }
 
-/// Why a write was not made, or that nobody knows.
-pub(crate) fn unmade(failure: &StatementFailure, tells_details: bool) -> Response {
-    let detail = details(failure, tells_details);
+/// Builds the response for a failed or indeterminate write.
+pub(crate) fn write_error(failure: &StatementFailure, show_details: bool) -> Response {
+    let detail = details(failure, show_details);
     match failure {
         StatementFailure::Unknown { late: true, .. } => {
-            with(StatusCode::GATEWAY_TIMEOUT, detail, "unknown")
+            problem_with_outcome(StatusCode::GATEWAY_TIMEOUT, detail, "unknown")
         }
         StatementFailure::Unknown { late: false, .. } => {
-            with(StatusCode::INTERNAL_SERVER_ERROR, detail, "unknown")
+            problem_with_outcome(StatusCode::INTERNAL_SERVER_ERROR, detail, "unknown")
         }
         StatementFailure::Refused { .. } => {
-            with(StatusCode::INTERNAL_SERVER_ERROR, detail, "notDone")
+            problem_with_outcome(StatusCode::INTERNAL_SERVER_ERROR, detail, "notDone")
         }
-        _ => later(with(StatusCode::SERVICE_UNAVAILABLE, detail, "notDone"), failure),
+        _ => with_retry_after(
+            problem_with_outcome(StatusCode::SERVICE_UNAVAILABLE, detail, "notDone"),
+            failure,
+        ),
     }
 }
 
-/// A status and why; a write was not made.
+/// Builds a JSON error response whose `outcome` field is `notDone`, meaning that the request had no
+/// effect.
 pub(crate) fn problem(status: StatusCode, detail: &str) -> Response {
-    with(status, detail, "notDone")
+    problem_with_outcome(status, detail, "notDone")
 }
 
-fn with(status: StatusCode, detail: &str, outcome: &str) -> Response {
+fn problem_with_outcome(status: StatusCode, detail: &str, outcome: &str) -> Response {
     let body = json!({
         "title": status.canonical_reason().unwrap_or_default(),
         "status": status.as_u16(),
@@ -88,14 +94,14 @@ fn with(status: StatusCode, detail: &str, outcome: &str) -> Response {
     (status, [(CONTENT_TYPE, PROBLEM)], body.to_string()).into_response()
 }
 
-fn details(failure: &StatementFailure, tells_details: bool) -> &str {
+fn details(failure: &StatementFailure, show_details: bool) -> &str {
     match failure {
         StatementFailure::Busy => "too many requests wait for the database",
-        StatementFailure::Resting { .. } => "the database does not answer",
+        StatementFailure::CircuitOpen { .. } => "the database does not answer",
         StatementFailure::NotDone { why, .. }
         | StatementFailure::Unknown { why, .. }
         | StatementFailure::Refused { why }
-            if tells_details =>
+            if show_details =>
         {
             why
         }
@@ -105,10 +111,10 @@ fn details(failure: &StatementFailure, tells_details: bool) -> &str {
     }
 }
 
-/// When it may be worth another try: in whole seconds, one at least.
-fn later(mut response: Response, failure: &StatementFailure) -> Response {
+/// Adds a `Retry-After` header, rounded up to whole seconds and at least 1.
+fn with_retry_after(mut response: Response, failure: &StatementFailure) -> Response {
     let wait = match failure {
-        StatementFailure::Resting { wait } => *wait,
+        StatementFailure::CircuitOpen { wait } => *wait,
         _ => Duration::ZERO,
     };
     let seconds = wait.as_millis().div_ceil(1_000).max(1);

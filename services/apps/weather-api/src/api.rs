@@ -1,4 +1,4 @@
-//! The routes (SYSTEMS.md 1.3, 7 of the lab), in any case.
+//! HTTP routes (the original's SYSTEMS.md 1.3, 7). Paths are case-insensitive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,33 +22,35 @@ use crate::body;
 use crate::database::GuardedDatabase;
 use crate::idempotency::KEY_BYTES_MAX;
 use crate::metrics::WeatherMetrics;
-use crate::reads::{ReadAnswer, WeatherReads};
+use crate::reads::{ReadResult, WeatherReads};
 use crate::request::{WeatherChange, WeatherQuery};
 use crate::unbounded::UnboundedRequests;
 use crate::writes::WeatherWrites;
 
-/// `limit` of `/Cities` and `/Forecast`: usual, and the most.
+/// The default and maximum `limit` for `/Cities` and `/Forecast`.
 const LIST: (i64, i64) = (100, 1_000);
-/// `limit` of `/WeatherForecast`, in cities.
+/// The default and maximum `limit` for `/WeatherForecast`, in cities.
 const WEATHER: (i64, i64) = (50, 100);
-/// `forecasts` of `/WeatherForecast`: the newest of each city.
+/// The default and maximum `forecasts` for `/WeatherForecast`: the number of latest forecasts per
+/// city.
 const FORECASTS: (i64, i64) = (10, 100);
 
 pub(crate) struct WeatherService {
     pub(crate) reads: WeatherReads,
     pub(crate) writes: WeatherWrites,
-    /// The original's way, if that is asked for.
+    /// The request handler without load shedding, as in the original service. Set only with
+    /// `ON_DATABASE_LOSS=crash`.
     pub(crate) unbounded: Option<UnboundedRequests>,
     pub(crate) databases: Vec<Arc<GuardedDatabase>>,
     pub(crate) metrics: WeatherMetrics,
     pub(crate) request_timeout: Duration,
     pub(crate) body_bytes_max: usize,
-    pub(crate) tells_details: bool,
+    pub(crate) show_details: bool,
     pub(crate) shutdown: Shutdown,
 }
 
 type Shared = State<Arc<WeatherService>>;
-type Asked = Query<BTreeMap<String, String>>;
+type QueryParams = Query<BTreeMap<String, String>>;
 
 pub(crate) fn router(app: WeatherService) -> Router {
     let app = Arc::new(app);
@@ -62,51 +64,51 @@ pub(crate) fn router(app: WeatherService) -> Router {
         .route("/healthz/ready", get(ready))
         .route("/metrics", get(metrics))
         .fallback(async || answer::problem(StatusCode::NOT_FOUND, "there is no such path"))
-        .layer(from_fn_with_state(app.clone(), count))
+        .layer(from_fn_with_state(app.clone(), record_metrics))
         .layer(DefaultBodyLimit::max(app.body_bytes_max))
         .with_state(app);
-    // The path is changed before it is looked up, so from outside of the router.
-    Router::new().fallback_service(inner).layer(map_request(in_lower_case))
+    // The path must be rewritten before routing, so this layer wraps the router.
+    Router::new().fallback_service(inner).layer(map_request(normalize_path))
 }
 
 async fn city(State(app): Shared, Path(id): Path<String>) -> Response {
-    match number(&id) {
+    match parse_id(&id) {
         Ok(id) => app.read(WeatherQuery::City(id)).await,
-        Err(why) => bad(&why),
+        Err(why) => bad_request(&why),
     }
 }
 
-async fn cities(State(app): Shared, Query(query): Asked) -> Response {
+async fn cities(State(app): Shared, Query(query): QueryParams) -> Response {
     match body::page(&query, LIST.0, LIST.1) {
         Ok(page) => app.read(WeatherQuery::Cities(page)).await,
-        Err(why) => bad(&why),
+        Err(why) => bad_request(&why),
     }
 }
 
 async fn forecast(State(app): Shared, Path(id): Path<String>) -> Response {
-    match number(&id) {
+    match parse_id(&id) {
         Ok(id) => app.read(WeatherQuery::Forecast(id)).await,
-        Err(why) => bad(&why),
+        Err(why) => bad_request(&why),
     }
 }
 
-async fn forecasts(State(app): Shared, Query(query): Asked) -> Response {
+async fn forecasts(State(app): Shared, Query(query): QueryParams) -> Response {
     match body::page(&query, LIST.0, LIST.1) {
         Ok(page) => app.read(WeatherQuery::Forecasts(page)).await,
-        Err(why) => bad(&why),
+        Err(why) => bad_request(&why),
     }
 }
 
-async fn weather_forecast(State(app): Shared, Query(query): Asked) -> Response {
+async fn weather_forecast(State(app): Shared, Query(query): QueryParams) -> Response {
     let read = || {
         Ok(WeatherQuery::WeatherForecast {
             page: body::page(&query, WEATHER.0, WEATHER.1)?,
-            forecasts_max: body::in_query(&query, "forecasts", FORECASTS.0, 0, FORECASTS.1)?,
+            forecasts_max: body::query_integer(&query, "forecasts", FORECASTS.0, 0, FORECASTS.1)?,
         })
     };
     match read() {
         Ok(read) => app.read(read).await,
-        Err::<_, String>(why) => bad(&why),
+        Err::<_, String>(why) => bad_request(&why),
     }
 }
 
@@ -117,13 +119,16 @@ async fn add_city(State(app): Shared, request: Request) -> Response {
 
 async fn change_city(State(app): Shared, Path(id): Path<String>, request: Request) -> Response {
     let parse =
-        |body: &[u8]| Ok(WeatherChange::ChangeCity { id: number(&id)?, name: body::city(body)? });
+        |body: &[u8]| Ok(WeatherChange::ChangeCity { id: parse_id(&id)?, name: body::city(body)? });
     app.write(request, parse).await
 }
 
 async fn add_forecast(State(app): Shared, Path(id): Path<String>, request: Request) -> Response {
     let parse = |body: &[u8]| {
-        Ok(WeatherChange::AddForecast { city_id: number(&id)?, forecast: body::forecast(body)?.1 })
+        Ok(WeatherChange::AddForecast {
+            city_id: parse_id(&id)?,
+            forecast: body::forecast(body)?.1,
+        })
     };
     app.write(request, parse).await
 }
@@ -131,24 +136,24 @@ async fn add_forecast(State(app): Shared, Path(id): Path<String>, request: Reque
 async fn change_forecast(State(app): Shared, Path(id): Path<String>, request: Request) -> Response {
     let parse = |body: &[u8]| {
         let (city_id, forecast) = body::forecast(body)?;
-        Ok(WeatherChange::ChangeForecast { id: number(&id)?, city_id, forecast })
+        Ok(WeatherChange::ChangeForecast { id: parse_id(&id)?, city_id, forecast })
     };
     app.write(request, parse).await
 }
 
-/// In ASP.NET's words. Without a database it serves what it can, and taking it away would help nobody: only who
-/// is about to stop is not ready.
+/// The readiness probe, using ASP.NET's health statuses. It fails only during shutdown: without a
+/// database the instance can still serve some requests, so removing it would not help.
 async fn ready(State(app): Shared) -> Response {
     if app.shutdown.is_requested() {
         return (StatusCode::SERVICE_UNAVAILABLE, "Unhealthy").into_response();
     }
-    let is_degraded = app.databases.iter().any(|one| one.is_left_alone());
+    let is_degraded = app.databases.iter().any(|one| one.is_circuit_open());
     if is_degraded { "Degraded" } else { "Healthy" }.into_response()
 }
 
 async fn metrics(State(app): Shared) -> MetricsPage {
     let states: Vec<_> = app.databases.iter().map(|one| one.state()).collect();
-    app.metrics.page(&states, app.reads.cache.figures())
+    app.metrics.page(&states, app.reads.cache.stats())
 }
 
 impl WeatherService {
@@ -156,30 +161,32 @@ impl WeatherService {
         let answered = match &self.unbounded {
             None => {
                 let deadline = Deadline::after(self.request_timeout);
-                self.reads.answer(&read, deadline).await
+                self.reads.serve_read(&read, deadline).await
             }
             Some(unbounded) => match unbounded.read(&read).await {
-                Ok(Some(body)) => ReadAnswer::Fresh(body),
-                Ok(None) => ReadAnswer::Absent,
-                Err(failure) => ReadAnswer::Failed(failure),
+                Ok(Some(body)) => ReadResult::Fresh(body),
+                Ok(None) => ReadResult::Absent,
+                Err(failure) => ReadResult::Failed(failure),
             },
         };
         let from = match &answered {
-            ReadAnswer::Fresh(_) | ReadAnswer::Absent => "database",
-            ReadAnswer::Stale(..) => "cache",
-            ReadAnswer::Failed(_) => "nowhere",
+            ReadResult::Fresh(_) | ReadResult::Absent => "database",
+            ReadResult::Stale(..) => "cache",
+            ReadResult::Failed(_) => "nowhere",
         };
-        self.metrics.read(from);
+        self.metrics.record_read(from);
         match answered {
-            ReadAnswer::Fresh(body) => answer::fresh(body),
-            ReadAnswer::Stale(body, age) => answer::stale(body, age),
-            ReadAnswer::Absent => answer::problem(StatusCode::NOT_FOUND, &read.thing().to_string()),
-            ReadAnswer::Failed(failure) => answer::unread(&failure, self.tells_details),
+            ReadResult::Fresh(body) => answer::fresh(body),
+            ReadResult::Stale(body, age) => answer::stale(body, age),
+            ReadResult::Absent => {
+                answer::problem(StatusCode::NOT_FOUND, &read.record_id().to_string())
+            }
+            ReadResult::Failed(failure) => answer::read_error(&failure, self.show_details),
         }
     }
 
-    /// Makes a write in a task of its own: what has begun goes on when the client leaves, so that its connection
-    /// is of use afterwards.
+    /// Runs a write in its own task, so that it completes if the client disconnects and its
+    /// database connection stays reusable.
     async fn write(
         self: Arc<Self>,
         request: Request,
@@ -192,7 +199,7 @@ impl WeatherService {
         });
         let key = match key {
             Some(None) => {
-                return bad("Idempotency-Key: 1 to 255 printable characters are expected");
+                return bad_request("Idempotency-Key: 1 to 255 printable characters are expected");
             }
             Some(key) => key,
             None => None,
@@ -211,15 +218,15 @@ impl WeatherService {
         };
         let write = match parse(&body) {
             Ok(write) => write,
-            Err(why) => return bad(&why),
+            Err(why) => return bad_request(&why),
         };
-        let tells_details = self.tells_details;
+        let show_details = self.show_details;
         let task = tokio::spawn(async move {
             let made = match &self.unbounded {
-                None => self.writes.make(&write, key.as_deref(), deadline).await,
+                None => self.writes.apply(&write, key.as_deref(), deadline).await,
                 Some(unbounded) => unbounded.write(&write).await,
             };
-            self.metrics.wrote(&made);
+            self.metrics.record_write(&made);
             made
         });
         let made = task.await.unwrap_or_else(|error| {
@@ -229,14 +236,14 @@ impl WeatherService {
             })
         });
         match made {
-            Ok(done) => answer::done(done),
-            Err(failure) => answer::unmade(&failure, tells_details),
+            Ok(done) => answer::write_result(done),
+            Err(failure) => answer::write_error(&failure, show_details),
         }
     }
 }
 
-/// Counts every request under its route.
-async fn count(State(app): Shared, request: Request, next: Next) -> Response {
+/// Middleware that records each request's status and latency by route.
+async fn record_metrics(State(app): Shared, request: Request, next: Next) -> Response {
     let route = route(request.uri().path());
     let method = match *request.method() {
         Method::GET => "GET",
@@ -247,11 +254,11 @@ async fn count(State(app): Shared, request: Request, next: Next) -> Response {
     let begin = Instant::now();
     let response = next.run(request).await;
     let status = response.status().as_u16();
-    app.metrics.answered(route, method, status, begin.elapsed());
+    app.metrics.record_request(route, method, status, begin.elapsed());
     response
 }
 
-/// The route that a path in lower case is of, for metrics.
+/// Returns the route label of a lowercase path, for metrics.
 fn route(path: &str) -> &'static str {
     let (first, second) = match path.trim_start_matches('/').split_once('/') {
         Some((first, second)) => (first, Some(second)),
@@ -270,8 +277,8 @@ fn route(path: &str) -> &'static str {
     }
 }
 
-/// The original's paths count in any case, with or without a slash at the end.
-async fn in_lower_case(mut request: Request) -> Request {
+/// Lowercases the path and strips trailing slashes, because the original ignores both.
+async fn normalize_path(mut request: Request) -> Request {
     let path = request.uri().path();
     let mut lower = path.trim_end_matches('/').to_ascii_lowercase();
     if lower.is_empty() {
@@ -284,7 +291,7 @@ async fn in_lower_case(mut request: Request) -> Request {
         lower = format!("{lower}?{query}");
     }
     let mut parts = request.uri().clone().into_parts();
-    // A path stays one in lower case; if not, it is looked up as it is.
+    // Lowercasing should keep the path valid. If not, route the original path.
     if let Ok(path) = PathAndQuery::try_from(lower) {
         parts.path_and_query = Some(path);
         if let Ok(uri) = Uri::from_parts(parts) {
@@ -294,10 +301,10 @@ async fn in_lower_case(mut request: Request) -> Request {
     request
 }
 
-fn number(id: &str) -> Result<i64, String> {
+fn parse_id(id: &str) -> Result<i64, String> {
     id.parse().map_err(|_| format!("`{id}` is not an id: a 64-bit integer is expected"))
 }
 
-fn bad(why: &str) -> Response {
+fn bad_request(why: &str) -> Response {
     answer::problem(StatusCode::BAD_REQUEST, why)
 }

@@ -1,5 +1,5 @@
-//! What clients send, read and checked. The names of properties count in any case, as they do for the original;
-//! properties that nobody knows are passed over, `id` among them.
+//! Parses and validates request bodies and query strings. As in the original, property names are
+//! case-insensitive. Unknown properties, including `id`, are ignored.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use serde_json::{Map, Value};
 
 use crate::request::{ListPage, Weather};
 
-/// Of the column `name`, in characters.
+/// Maximum length of the `name` column, in characters.
 const NAME_CHARS_MAX: usize = 255;
 
-/// A city's name: `{"name": "…"}`, which may be null.
+/// Parses a city body, `{"name": "…"}`, and returns the name, which may be null.
 pub(crate) fn city(body: &[u8]) -> Result<Option<String>, String> {
     let fields = object(body)?;
     let name = text(&fields, "name")?;
@@ -22,7 +22,8 @@ pub(crate) fn city(body: &[u8]) -> Result<Option<String>, String> {
     }
 }
 
-/// A forecast, and its city if it is said: `{"cityId": 1, "dateTime": 1, "temperature": 1, "summary": "…"}`.
+/// Parses a forecast and its optional city id: `{"cityId": 1, "dateTime": 1, "temperature": 1,
+/// "summary": "…"}`.
 pub(crate) fn forecast(body: &[u8]) -> Result<(Option<i64>, Weather), String> {
     let fields = object(body)?;
     let forecast = Weather {
@@ -35,28 +36,28 @@ pub(crate) fn forecast(body: &[u8]) -> Result<(Option<i64>, Weather), String> {
     Ok((integer(&fields, "cityId")?, forecast))
 }
 
-/// The part of a list that a query string asks for; `usual` and `max` are of `limit`.
+/// Parses `limit` and `offset` from a query string. `default` and `max` apply to `limit`.
 pub(crate) fn page(
     query: &BTreeMap<String, String>,
-    usual: i64,
+    default: i64,
     max: i64,
 ) -> Result<ListPage, String> {
     Ok(ListPage {
-        limit: in_query(query, "limit", usual, 1, max)?,
-        offset: in_query(query, "offset", 0, 0, i64::MAX)?,
+        limit: query_integer(query, "limit", default, 1, max)?,
+        offset: query_integer(query, "offset", 0, 0, i64::MAX)?,
     })
 }
 
-pub(crate) fn in_query(
+pub(crate) fn query_integer(
     query: &BTreeMap<String, String>,
     name: &str,
-    usual: i64,
+    default: i64,
     min: i64,
     max: i64,
 ) -> Result<i64, String> {
     let given = query.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
     let Some((_, text)) = given else {
-        return Ok(usual);
+        return Ok(default);
     };
     match text.parse() {
         Ok(number) if (min..=max).contains(&number) => Ok(number),
@@ -110,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_properties_count_in_any_case() {
+    fn property_names_are_case_insensitive() {
         assert_eq!(city(br#"{"id":9,"NAME":"Omsk"}"#).unwrap().as_deref(), Some("Omsk"));
         assert_eq!(city(b"{}").unwrap(), None);
         let body = br#"{"CityID":3,"datetime":-1,"Temperature":-40,"summary":null}"#;
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_bodies_are_refused_with_a_reason() {
+    fn invalid_bodies_are_rejected_with_reason() {
         let long = format!(r#"{{"name":"{}"}}"#, "ж".repeat(256));
         for (body, why) in [
             (long.as_str(), "255"),
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_bounded() {
+    fn limit_and_offset_are_range_checked() {
         let query = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
             let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
             pairs.iter().map(owned).collect()
@@ -162,7 +163,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn anything_is_read_or_refused(body in proptest::collection::vec(any::<u8>(), 0..80)) {
+        fn body_parsing_never_panics(body in proptest::collection::vec(any::<u8>(), 0..80)) {
             let _ = city(&body);
             let _ = forecast(&body);
         }

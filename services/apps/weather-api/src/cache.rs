@@ -1,6 +1,7 @@
-//! Answers that were right once, for when there is no database: bounded in number, bytes and age.
+//! A cache of past responses, served when no database is available. Bounded by entry count, bytes
+//! and age.
 //!
-//! Deliberately absent: answering from here while there is a database, and forgetting by a timer.
+//! Out of scope: serving from the cache while a database is available, and timer-based eviction.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +16,13 @@ pub(crate) struct ResponseCache {
     entries_max: usize,
     bytes_max: usize,
     age_max: Duration,
-    kept: Mutex<Kept>,
+    state: Mutex<CacheState>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct CacheState {
     entries: BTreeMap<WeatherQuery, Entry>,
-    /// The same in the order in which they were kept.
+    /// The cache keys in insertion order.
     order: BTreeMap<u64, WeatherQuery>,
     next: u64,
     bytes: usize,
@@ -35,12 +36,12 @@ struct Entry {
 
 impl ResponseCache {
     pub(crate) fn new(entries_max: usize, bytes_max: usize, age_max: Duration) -> Self {
-        Self { entries_max, bytes_max, age_max, kept: Mutex::default() }
+        Self { entries_max, bytes_max, age_max, state: Mutex::default() }
     }
 
-    /// Keeps an answer; what was kept longest ago makes room.
-    pub(crate) fn keep(&self, read: &WeatherQuery, body: &Bytes) {
-        let mut kept = self.kept.lock();
+    /// Caches a response, evicting the oldest entries if necessary.
+    pub(crate) fn insert(&self, read: &WeatherQuery, body: &Bytes) {
+        let mut kept = self.state.lock();
         kept.remove(read);
         if body.len() > self.bytes_max || self.entries_max == 0 {
             return;
@@ -59,28 +60,28 @@ impl ResponseCache {
         kept.entries.insert(read.clone(), entry);
     }
 
-    /// Forgets an answer that is known to be wrong.
-    pub(crate) fn forget(&self, read: &WeatherQuery) {
-        let mut kept = self.kept.lock();
+    /// Removes a response that is known to be outdated.
+    pub(crate) fn invalidate(&self, read: &WeatherQuery) {
+        let mut kept = self.state.lock();
         kept.remove(read);
     }
 
-    /// An answer and its age, if it is not too old.
+    /// Returns a cached response and its age, unless it has expired.
     pub(crate) fn get(&self, read: &WeatherQuery) -> Option<(Bytes, Duration)> {
-        let kept = self.kept.lock();
+        let kept = self.state.lock();
         let entry = kept.entries.get(read)?;
         let age = entry.at.elapsed();
         (age <= self.age_max).then(|| (entry.body.clone(), age))
     }
 
-    /// How many there are, and their bytes.
-    pub(crate) fn figures(&self) -> (usize, usize) {
-        let kept = self.kept.lock();
+    /// Returns the number of entries and their total size in bytes.
+    pub(crate) fn stats(&self) -> (usize, usize) {
+        let kept = self.state.lock();
         (kept.entries.len(), kept.bytes)
     }
 }
 
-impl Kept {
+impl CacheState {
     fn remove(&mut self, read: &WeatherQuery) {
         if let Some(entry) = self.entries.remove(read) {
             self.order.remove(&entry.nth);
@@ -104,30 +105,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_too_old_is_not_given() {
+    async fn expired_entries_are_not_returned() {
         let cache = ResponseCache::new(2, 100, AGE_MAX);
-        cache.keep(&WeatherQuery::City(1), &body("one"));
+        cache.insert(&WeatherQuery::City(1), &body("one"));
         advance(AGE_MAX).await;
         assert_eq!(cache.get(&WeatherQuery::City(1)), Some((body("one"), AGE_MAX)));
         advance(Duration::from_millis(1)).await;
         assert_eq!(cache.get(&WeatherQuery::City(1)), None);
-        cache.keep(&WeatherQuery::City(1), &body("new"));
+        cache.insert(&WeatherQuery::City(1), &body("new"));
         assert_eq!(cache.get(&WeatherQuery::City(1)), Some((body("new"), Duration::ZERO)));
-        cache.forget(&WeatherQuery::City(1));
-        assert_eq!((cache.get(&WeatherQuery::City(1)), cache.figures()), (None, (0, 0)));
+        cache.invalidate(&WeatherQuery::City(1));
+        assert_eq!((cache.get(&WeatherQuery::City(1)), cache.stats()), (None, (0, 0)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_has_bounds_and_the_oldest_leave() {
+    async fn full_cache_evicts_oldest_entries() {
         let cache = ResponseCache::new(2, 10, AGE_MAX);
         for id in [1, 2, 1, 3] {
-            cache.keep(&WeatherQuery::City(id), &body("four"));
+            cache.insert(&WeatherQuery::City(id), &body("four"));
         }
         let has = |id| cache.get(&WeatherQuery::City(id)).is_some();
         assert_eq!((has(1), has(2), has(3)), (true, false, true));
-        cache.keep(&WeatherQuery::Forecast(1), &body("seven77"));
-        assert_eq!(cache.figures(), (1, 7));
-        cache.keep(&WeatherQuery::Forecast(1), &body("more than ten"));
-        assert_eq!((has(1), has(3), cache.figures()), (false, false, (0, 0)));
+        cache.insert(&WeatherQuery::Forecast(1), &body("seven77"));
+        assert_eq!(cache.stats(), (1, 7));
+        cache.insert(&WeatherQuery::Forecast(1), &body("more than ten"));
+        assert_eq!((has(1), has(3), cache.stats()), (false, false, (0, 0)));
     }
 }

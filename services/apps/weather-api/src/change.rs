@@ -1,4 +1,4 @@
-//! Writes in SQL: one statement for each, so that it is made whole or not at all, in one round trip.
+//! SQL for writes. Each write is a single statement, so it is atomic and takes one round trip.
 
 use serde_json::json;
 use squall_resilient::Deadline;
@@ -21,7 +21,7 @@ const CHANGE_FORECAST: &str = r#"
     RETURNING "cityId""#;
 const IS_FORECAST: &str = "SELECT id FROM forecast WHERE id = $1";
 
-/// Makes the change. `Ok` outside of a transaction is that it is committed.
+/// Executes a write. Outside a transaction, `Ok` means that it committed.
 pub(crate) async fn run(
     connection: &DatabaseConnection,
     write: &WeatherChange,
@@ -93,7 +93,8 @@ async fn change_forecast(
         });
         return Ok(WriteResult::Made(body.to_string()));
     }
-    // Nothing was changed: it is only to be told why, so a failure of this is not one of the write.
+    // No row changed. This query only determines why, so its failure does not make the write
+    // indeterminate.
     let found = connection.query(IS_FORECAST, &[(&id, Type::INT8)], deadline).await;
     let found = found.map_err(StatementFailure::before_commit)?;
     Ok(match (found.is_empty(), city_id) {

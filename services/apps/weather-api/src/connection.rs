@@ -1,12 +1,13 @@
-//! One connection: statements with a deadline, and what is known when there is no answer.
+//! A database connection that runs statements with a deadline and classifies their failures.
 //!
-//! Each statement is one round trip (parse, bind, execute together), so that it is either not sent, or sent whole.
+//! Each statement is one round trip (Parse, Bind and Execute together), so it is sent either
+//! completely or not at all.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use squall_clients::postgres::{Session, words};
+use squall_clients::postgres::{Session, format_error};
 use squall_host::Host;
 use squall_host::net::{KeepaliveSettings, TcpStream};
 use squall_resilient::{Deadline, DeadlinePassed};
@@ -20,23 +21,24 @@ use crate::config::DatabaseLimits;
 use crate::connection_string::ConnectionTarget;
 use crate::failure::StatementFailure;
 
-/// A statement's parameter and its type.
+/// A statement parameter and its SQL type.
 pub(crate) type Param<'a> = (&'a (dyn ToSql + Sync), Type);
 
-/// A session with a server. Dropped, it is cut off, whatever is under way.
+/// A PostgreSQL session. Dropping it closes the connection, even during a statement.
 pub(crate) struct DatabaseConnection {
     session: Session,
     sent: Arc<AtomicU64>,
-    doubtful: Arc<AtomicBool>,
-    /// A statement has this long here. The server is given less, so that it can still be told what became of it.
-    patience: Duration,
+    sync_wait_cancelled: Arc<AtomicBool>,
+    /// The client-side statement timeout. It exceeds the server's, so that the server can still
+    /// report the outcome.
+    client_timeout: Duration,
     pub(crate) since: Instant,
-    /// A transaction is open: it is of no use to anybody else.
+    /// True while a transaction is open, so the connection must not be reused.
     pub(crate) in_transaction: bool,
 }
 
 impl DatabaseConnection {
-    /// Connects and logs in, within the limit for that and the deadline.
+    /// Connects and logs in, within both the connect timeout and `deadline`.
     pub(crate) async fn open(
         host: &Host,
         target: &ConnectionTarget,
@@ -46,9 +48,9 @@ impl DatabaseConnection {
         let opening = async {
             let stream = host.net.connect_name(&target.host, target.port).await;
             let stream = stream.map_err(|error| {
-                StatementFailure::away(format!("no connection to the database: {error}"))
+                StatementFailure::unavailable(format!("no connection to the database: {error}"))
             })?;
-            quicken(&stream, limits);
+            set_tcp_timeouts(&stream, limits);
             let sent = Arc::new(AtomicU64::new(0));
             let counted = sent.clone();
             let stream = InspectWriter::new(stream, move |bytes| {
@@ -57,19 +59,22 @@ impl DatabaseConnection {
             let doubtful = Arc::new(AtomicBool::new(false));
             let heard = doubtful.clone();
             let login = login(target, limits);
-            let opened = Session::over(stream, &login, move |notice| {
-                if is_doubt(&notice) {
+            let opened = Session::from_stream(stream, &login, move |notice| {
+                if is_sync_wait_cancelled(&notice) {
                     heard.store(true, Ordering::Relaxed);
                 }
             });
             let session = opened.await.map_err(|error| {
-                StatementFailure::away(format!("no session with the database: {}", words(&error)))
+                StatementFailure::unavailable(format!(
+                    "no session with the database: {}",
+                    format_error(&error)
+                ))
             })?;
             Ok(Self {
                 session,
                 sent,
-                doubtful,
-                patience: limits.statement_timeout + limits.statement_timeout / 4,
+                sync_wait_cancelled: doubtful,
+                client_timeout: limits.statement_timeout + limits.statement_timeout / 4,
                 since: Instant::now(),
                 in_transaction: false,
             })
@@ -77,11 +82,13 @@ impl DatabaseConnection {
         let opened = deadline.at_most(limits.connect_timeout).bound(opening).await;
         opened.unwrap_or_else(|DeadlinePassed| {
             let ms = limits.connect_timeout.as_millis();
-            Err(StatementFailure::away(format!("no session with the database within {ms} ms")))
+            Err(StatementFailure::unavailable(format!(
+                "no session with the database within {ms} ms"
+            )))
         })
     }
 
-    /// Runs one statement. For a write outside of a transaction, `Ok` is that it is committed.
+    /// Runs one statement. For a write outside a transaction, `Ok` means that it committed.
     pub(crate) async fn query(
         &self,
         sql: &str,
@@ -90,16 +97,19 @@ impl DatabaseConnection {
     ) -> Result<Vec<Row>, StatementFailure> {
         let before = self.sent.load(Ordering::Relaxed);
         let asked = self.session.query_typed(sql, params);
-        let answer = deadline.at_most(self.patience).bound(asked).await;
+        let answer = deadline.at_most(self.client_timeout).bound(asked).await;
         let is_sent = self.sent.load(Ordering::Relaxed) > before;
         match answer {
-            Ok(Ok(_)) if self.doubtful.load(Ordering::Relaxed) => Err(StatementFailure::Unknown {
-                why: "committed by the leader alone: its wait for the standby was cancelled".into(),
-                late: false,
-            }),
+            Ok(Ok(_)) if self.sync_wait_cancelled.load(Ordering::Relaxed) => {
+                Err(StatementFailure::Unknown {
+                    why: "committed by the leader alone: its wait for the standby was cancelled"
+                        .into(),
+                    late: false,
+                })
+            }
             Ok(Ok(rows)) => Ok(rows),
-            Ok(Err(error)) => Err(StatementFailure::of(&error, is_sent)),
-            Err(DeadlinePassed) => Err(StatementFailure::late(is_sent)),
+            Ok(Err(error)) => Err(StatementFailure::from_error(&error, is_sent)),
+            Err(DeadlinePassed) => Err(StatementFailure::timed_out(is_sent)),
         }
     }
 
@@ -107,21 +117,22 @@ impl DatabaseConnection {
         self.session.is_closed()
     }
 
-    pub(crate) async fn hang_up(self) {
-        self.session.hang_up().await;
+    pub(crate) async fn close(self) {
+        self.session.terminate().await;
     }
 }
 
-/// Bounds for a peer that is silent: data that nobody acknowledges, and a connection that nobody uses.
-fn quicken(stream: &TcpStream, limits: &DatabaseLimits) {
+/// Enables TCP keepalive and `TCP_USER_TIMEOUT` to detect an unresponsive peer.
+fn set_tcp_timeouts(stream: &TcpStream, limits: &DatabaseLimits) {
     let time = (limits.connect_timeout + limits.statement_timeout).max(Duration::from_secs(1));
     let keepalive = KeepaliveSettings { idle: time, interval: time, count: 3 };
-    // A stream that cannot be set up is dead, which its first statement will say.
+    // If these fail, the socket is broken and the first statement will return the error.
     let _ = stream.set_keepalive(keepalive);
     let _ = stream.set_user_timeout(time);
 }
 
-/// Limits that the server keeps to, so that what is abandoned here ends there.
+/// Builds the login parameters, including server-side timeouts that cancel work the client has
+/// abandoned.
 fn login(target: &ConnectionTarget, limits: &DatabaseLimits) -> tokio_postgres::Config {
     let statement_ms = limits.statement_timeout.as_millis();
     let mut login = tokio_postgres::Config::new();
@@ -137,9 +148,9 @@ fn login(target: &ConnectionTarget, limits: &DatabaseLimits) -> tokio_postgres::
     login
 }
 
-/// A commit that is said to be done although its standby does not have it (PostgreSQL, syncrep.c). It comes as a
-/// warning, before the answer.
-fn is_doubt(notice: &DbError) -> bool {
+/// Returns true for the warning that a commit's wait for the synchronous standby was cancelled
+/// (PostgreSQL, syncrep.c). It arrives before the successful result.
+fn is_sync_wait_cancelled(notice: &DbError) -> bool {
     ["canceling wait for", "canceling the wait for"]
         .iter()
         .any(|start| notice.message().starts_with(start))

@@ -1,16 +1,17 @@
-//! A connection string as Npgsql reads it: `Host=haproxy;Port=5000;Database=weather;Username=app;Password=…`.
+//! Parses Npgsql connection strings:
+//! `Host=haproxy;Port=5000;Database=weather;Username=app;Password=…`.
 //!
-//! The grammar is ADO.NET's (`DbConnectionStringBuilder`): keys in any case, with or without spaces; `==` in a key
-//! stands for `=`; a value with a semicolon is in quotes of either kind, which are doubled inside; of equal keys
-//! the last one counts.
+//! The grammar is that of ADO.NET's `DbConnectionStringBuilder`. Keys ignore case and spaces, and
+//! `==` in a key escapes `=`. A value containing a semicolon must be quoted with `'` or `"`, and a
+//! quote inside it is written twice. The last duplicate key wins.
 //!
-//! Deliberately absent: several hosts (a proxy finds the leader), TLS, and whatever of Npgsql's keys would change
-//! nothing here; each is refused by name.
+//! Out of scope: multiple hosts (a proxy routes to the leader), TLS, and Npgsql keys that would
+//! have no effect here. Each is rejected with an error that names it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Where a database is, and who asks. Has no `Debug`, because of the password.
+/// A database's address, credentials and options. Omits `Debug` to avoid leaking the password.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct ConnectionTarget {
     pub host: String,
@@ -18,23 +19,23 @@ pub struct ConnectionTarget {
     pub database: String,
     pub user: String,
     pub password: String,
-    /// What the server calls the sessions.
+    /// The `application_name` reported to the server.
     pub application_name: String,
-    /// `Timeout`, if it is said: for a connection.
+    /// The connect timeout, from the optional `Timeout` key.
     pub connect_timeout: Option<Duration>,
-    /// `Command Timeout`, if it is said: for a statement.
+    /// The statement timeout, from the optional `Command Timeout` key.
     pub command_timeout: Option<Duration>,
-    /// `Maximum Pool Size`, if it is said.
+    /// The pool size limit, from the optional `Maximum Pool Size` key.
     pub pool_max: Option<usize>,
 }
 
 impl ConnectionTarget {
-    /// Reads a connection string. The error has everything that is wrong with it, and no password.
+    /// Parses a connection string. The error lists every problem and never includes the password.
     pub fn parse(text: &str) -> Result<Self, Vec<String>> {
         let mut values = pairs(text).map_err(|why| vec![why])?;
         let mut problems = Vec::new();
         let mut take = |names: &[&str]| {
-            // Synonyms are one key; if there are several, our last one counts.
+            // If several synonyms are present, the last one in `names` wins.
             names.iter().filter_map(|name| values.remove(*name)).reduce(|_, last| last)
         };
         let host = take(&["host", "server"]).unwrap_or_default();
@@ -58,13 +59,13 @@ impl ConnectionTarget {
             problems.push("`Username` is missing".to_owned());
         }
         if let Some(value) = pooling.filter(|value| !value.eq_ignore_ascii_case("true")) {
-            problems.push(format!("Pooling=`{value}`: there is always a pool"));
+            problems.push(format!("Pooling=`{value}`: pooling cannot be disabled"));
         }
         let plain = ["disable", "allow", "prefer"];
         if let Some(value) = ssl_mode
             && !plain.iter().any(|mode| value.eq_ignore_ascii_case(mode))
         {
-            problems.push(format!("SSL Mode=`{value}`: there is no TLS here"));
+            problems.push(format!("SSL Mode=`{value}`: TLS is not supported"));
         }
         let mut number = |key: &str, value: Option<String>, max: u64| -> Option<u64> {
             let value = value?;
@@ -92,13 +93,13 @@ impl ConnectionTarget {
             application_name: application_name.unwrap_or_else(|| "weather-api".to_owned()),
         };
         for key in values.keys() {
-            problems.push(format!("`{key}`: not known here"));
+            problems.push(format!("`{key}`: unsupported key"));
         }
         if problems.is_empty() { Ok(target) } else { Err(problems) }
     }
 }
 
-/// The pairs, keys in lower case and without spaces.
+/// Splits a connection string into key-value pairs. Keys are lowercased and stripped of spaces.
 fn pairs(text: &str) -> Result<BTreeMap<String, String>, String> {
     let mut pairs = BTreeMap::new();
     let mut chars = text.chars().peekable();
@@ -112,7 +113,7 @@ fn pairs(text: &str) -> Result<BTreeMap<String, String>, String> {
             match chars.next() {
                 Some('=') if chars.next_if_eq(&'=').is_some() => key.push('='),
                 Some('=') => break,
-                // What stands there may be a part of a password.
+                // Do not include the text in the error: it may be part of a password.
                 Some(';') | None => return Err("a part has no `=`".to_owned()),
                 Some(c) => key.push(c),
             }
@@ -128,7 +129,7 @@ fn pairs(text: &str) -> Result<BTreeMap<String, String>, String> {
                     .ok_or_else(|| format!("the quote of `{key}` is not closed"))?;
                 while chars.next_if(|c| c.is_whitespace()).is_some() {}
                 if !matches!(chars.next(), None | Some(';')) {
-                    return Err(format!("`;` is expected behind the quote of `{key}`"));
+                    return Err(format!("expected `;` after the quoted value of `{key}`"));
                 }
                 value
             }
@@ -141,7 +142,7 @@ fn pairs(text: &str) -> Result<BTreeMap<String, String>, String> {
     }
 }
 
-/// A value up to its closing quote, which is taken, too.
+/// Consumes a quoted value, including its closing quote.
 fn quoted(chars: &mut std::iter::Peekable<std::str::Chars<'_>>, quote: char) -> Option<String> {
     let mut value = String::new();
     loop {
@@ -165,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_manifests_say_is_read() {
+    fn parses_typical_connection_strings() {
         let text = "Host=haproxy;Port=5000;Database=weather;Username=app;Password=s;Timeout=3; Command Timeout = 4 ;";
         let target = parse(text);
         assert_eq!((target.host.as_str(), target.port), ("haproxy", 5_000));
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_wrong_is_told_and_no_password() {
+    fn errors_list_all_problems_without_password() {
         let text = "Port=0;Timeout=soon;Password=secret;SSL Mode=Require;Pooling=false;Fnord=1";
         let problems = ConnectionTarget::parse(text).err().unwrap().join("\n");
         for part in
@@ -195,15 +196,15 @@ mod tests {
         }
     }
 
-    /// As ADO.NET's builder writes a value.
-    fn written(value: &str, quote: char) -> String {
+    /// Quotes a value as ADO.NET's builder does.
+    fn quote_value(value: &str, quote: char) -> String {
         let doubled = value.replace(quote, &format!("{quote}{quote}"));
         format!("{quote}{doubled}{quote}")
     }
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(
+        fn quoted_values_round_trip(
             host in "[a-z0-9.-]{1,20}",
             port in 1..u16::MAX,
             user in ".{1,20}",
@@ -213,7 +214,7 @@ mod tests {
             let quote = if single { '\'' } else { '"' };
             let text = format!(
                 "hOST={host};Port={port};User Id={};PassWord={}",
-                written(&user, quote), written(&password, quote),
+                quote_value(&user, quote), quote_value(&password, quote),
             );
             let target = parse(&text);
             prop_assert_eq!((target.host, target.port), (host, port));
@@ -221,13 +222,13 @@ mod tests {
         }
 
         #[test]
-        fn bare_values_are_trimmed_and_nothing_else(value in "[^;'\"\\s][^;]{0,20}") {
+        fn unquoted_values_are_only_trimmed(value in "[^;'\"\\s][^;]{0,20}") {
             let target = parse(&format!("Host=h;Username=u;Password=  {value} ;"));
             prop_assert_eq!(target.password, value.trim_end());
         }
 
         #[test]
-        fn anything_is_read_or_refused(text in ".{0,80}") {
+        fn parse_never_panics(text in ".{0,80}") {
             let _ = ConnectionTarget::parse(&text);
             let _ = ConnectionTarget::parse(&format!("Host=h;Username=u;{text}"));
         }

@@ -1,6 +1,7 @@
-//! One way to the database with everything that bounds its cost: a queue, a circuit breaker, a pool.
+//! A database endpoint protected by a bounded queue, a circuit breaker and a connection pool.
 //!
-//! There are two, for writes and for reads, so that the absence of one costs nothing to the other.
+//! Reads and writes have separate instances, so an outage of one endpoint does not affect the
+//! other.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -13,10 +14,10 @@ use crate::config::DatabaseLimits;
 use crate::connection::DatabaseConnection;
 use crate::connection_string::ConnectionTarget;
 use crate::failure::StatementFailure;
-use crate::pool::{ConnectionLease, ConnectionPool, PoolFigures};
+use crate::pool::{ConnectionLease, ConnectionPool, PoolMetrics};
 
 pub(crate) struct GuardedDatabase {
-    /// `leader` or `replica`, for logs and metrics.
+    /// The endpoint's name in logs and metrics: `leader` or `replica`.
     pub(crate) name: &'static str,
     queue: LoadShedder,
     queue_max: usize,
@@ -24,11 +25,11 @@ pub(crate) struct GuardedDatabase {
     pool: ConnectionPool,
     shed: AtomicU64,
     opened: AtomicU64,
-    is_left_alone: AtomicBool,
+    is_circuit_open: AtomicBool,
     out: StandardOutput,
 }
 
-/// A request that has a connection. Say how it went, by [`Session::end`].
+/// A connection checked out for one request. Report the result with [`Session::end`].
 #[must_use]
 pub(crate) struct Session<'a> {
     database: &'a GuardedDatabase,
@@ -37,16 +38,16 @@ pub(crate) struct Session<'a> {
     _inside: ShedderPermit,
 }
 
-/// What can be seen of it, for metrics.
-pub(crate) struct DatabaseFigures {
+/// A snapshot of one database endpoint's metrics.
+pub(crate) struct DatabaseStats {
     pub(crate) name: &'static str,
-    pub(crate) pool: PoolFigures,
+    pub(crate) pool: PoolMetrics,
     pub(crate) breaker: BreakerStatus,
-    /// How often the breaker has opened.
+    /// The number of times the circuit breaker has opened.
     pub(crate) opened: u64,
     pub(crate) queue: usize,
     pub(crate) queue_max: usize,
-    /// Requests that found no place in the queue.
+    /// Requests rejected because the queue was full.
     pub(crate) shed: u64,
 }
 
@@ -61,79 +62,84 @@ impl GuardedDatabase {
             name,
             queue: LoadShedder::new(limits.queue_max),
             queue_max: limits.queue_max,
-            breaker: CircuitBreaker::new(limits.breaker_failures, limits.breaker_rest),
+            breaker: CircuitBreaker::new(limits.breaker_failures, limits.breaker_cooldown),
             pool: ConnectionPool::new(host.clone(), target, limits),
             shed: AtomicU64::new(0),
             opened: AtomicU64::new(0),
-            is_left_alone: AtomicBool::new(false),
+            is_circuit_open: AtomicBool::new(false),
             out: host.out.clone(),
         }
     }
 
-    /// A connection, if there is one to be had by the deadline and within the limits.
-    pub(crate) async fn enter(&self, deadline: Deadline) -> Result<Session<'_>, StatementFailure> {
+    /// Acquires a connection, subject to the queue limit, the circuit breaker and `deadline`.
+    pub(crate) async fn acquire(
+        &self,
+        deadline: Deadline,
+    ) -> Result<Session<'_>, StatementFailure> {
         let inside = self.queue.try_enter().map_err(|_| {
             self.shed.fetch_add(1, Ordering::Relaxed);
             StatementFailure::Busy
         })?;
-        // Who would be refused anyway need not wait for a place.
-        match self.breaker.seen() {
+        // If the breaker is open, fail without waiting for a pool slot.
+        match self.breaker.status() {
             BreakerStatus::Open { wait } if !wait.is_zero() => {
-                return Err(StatementFailure::Resting { wait });
+                return Err(StatementFailure::CircuitOpen { wait });
             }
             _ => {}
         }
-        let place = self.pool.place(deadline).await?;
-        let call =
-            self.breaker.enter().map_err(|open| StatementFailure::Resting { wait: open.wait })?;
+        let place = self.pool.acquire_permit(deadline).await?;
+        let call = self
+            .breaker
+            .enter()
+            .map_err(|open| StatementFailure::CircuitOpen { wait: open.wait })?;
         match self.pool.connection(place, deadline).await {
             Ok(lease) => Ok(Session { database: self, lease, call, _inside: inside }),
             Err(failure) => {
-                self.count(call, Some(&failure));
+                self.record_result(call, Some(&failure));
                 Err(failure)
             }
         }
     }
 
-    pub(crate) fn is_left_alone(&self) -> bool {
-        self.is_left_alone.load(Ordering::Relaxed)
+    pub(crate) fn is_circuit_open(&self) -> bool {
+        self.is_circuit_open.load(Ordering::Relaxed)
     }
 
-    /// Waits for those inside until `end`, then says goodbye. Nobody gets in any more.
+    /// Waits until `end` for in-flight requests, then closes the pool to new requests.
     pub(crate) async fn close(&self, end: Deadline) {
-        let _ = end.bound(self.queue.emptied()).await;
+        let _ = end.bound(self.queue.drain()).await;
         self.pool.close().await;
     }
 
-    pub(crate) fn state(&self) -> DatabaseFigures {
-        DatabaseFigures {
+    pub(crate) fn state(&self) -> DatabaseStats {
+        DatabaseStats {
             name: self.name,
-            pool: self.pool.figures(),
-            breaker: self.breaker.seen(),
+            pool: self.pool.metrics(),
+            breaker: self.breaker.status(),
             opened: self.opened.load(Ordering::Relaxed),
-            queue: self.queue.inside(),
+            queue: self.queue.in_flight(),
             queue_max: self.queue_max,
             shed: self.shed.load(Ordering::Relaxed),
         }
     }
 
-    /// Tells the breaker how it went, and the log when that changes something.
-    fn count(&self, call: GuardedCall<'_>, failure: Option<&StatementFailure>) {
-        match failure.filter(|failure| failure.is_databases()) {
+    /// Reports a result to the circuit breaker, and logs when the endpoint goes down or recovers.
+    fn record_result(&self, call: GuardedCall<'_>, failure: Option<&StatementFailure>) {
+        match failure.filter(|failure| failure.is_database_failure()) {
             None => {
                 call.succeeded();
-                if self.is_left_alone.swap(false, Ordering::Relaxed) {
+                if self.is_circuit_open.swap(false, Ordering::Relaxed) {
                     self.out.line(&format!("{}: answers again", self.name));
                 }
             }
             Some(failure) => {
                 call.failed();
                 self.pool.clear();
-                let is_open = matches!(self.breaker.seen(), BreakerStatus::Open { .. });
+                let is_open = matches!(self.breaker.status(), BreakerStatus::Open { .. });
                 if is_open {
                     self.opened.fetch_add(1, Ordering::Relaxed);
                 }
-                if is_open && !self.is_left_alone.swap(true, Ordering::Relaxed) {
+                if is_open && !self.is_circuit_open.swap(true, Ordering::Relaxed) {
                     self.out.line(&format!("{}: is left alone: {failure}", self.name));
                 }
             }
@@ -146,13 +152,14 @@ impl Session<'_> {
         &mut self.lease.connection
     }
 
-    /// Says how it went, and gives the connection back if it is of use.
+    /// Reports the result to the circuit breaker, and returns the connection to the pool if it is
+    /// reusable.
     pub(crate) fn end<T>(self, result: Result<T, StatementFailure>) -> Result<T, StatementFailure> {
         let failure = result.as_ref().err();
-        let is_of_use = failure.is_none_or(|failure| !failure.is_databases());
-        self.database.count(self.call, failure);
+        let is_of_use = failure.is_none_or(|failure| !failure.is_database_failure());
+        self.database.record_result(self.call, failure);
         if is_of_use {
-            self.lease.give_back();
+            self.lease.release();
         }
         result
     }

@@ -1,107 +1,112 @@
-//! Why the database gave nothing, and what is known of a write then.
+//! Classifies database errors by cause and by whether a write may have been applied.
 
 use std::time::Duration;
 
-use squall_clients::postgres::words;
+use squall_clients::postgres::format_error;
 use tokio_postgres::error::{DbError, Severity, SqlState};
 
-/// What became of a statement that has no result.
+/// The reason a statement returned no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum StatementFailure {
-    /// Too many wait already. Nothing was begun.
+    /// The request queue is full. The statement was not sent.
     #[error("too many requests wait for the database")]
     Busy,
-    /// The database is left alone for a while. Nothing was begun.
+    /// The circuit breaker is open. The statement was not sent.
     #[error("the database did not answer lately and is left alone for {} ms more", wait.as_millis())]
-    Resting { wait: Duration },
+    CircuitOpen { wait: Duration },
     #[error("{why}")]
     NotDone {
         why: String,
-        /// What it says about the way to the database.
-        blame: Blame,
+        /// The cause, which determines whether the failure counts against the circuit breaker.
+        blame: FailureCause,
     },
-    /// It was sent and there is no answer: done or not.
+    /// The statement was sent, but its outcome is indeterminate.
     #[error("{why}")]
     Unknown { why: String, late: bool },
-    /// The server found something wrong with the statement: a mistake of ours. Not done.
+    /// The server rejected the statement as invalid, which indicates a bug in this service.
     #[error("{why}")]
     Refused { why: String },
 }
 
-/// Whose fault it is that something was not done.
+/// The cause of a definite statement failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Blame {
-    /// The database, or the way to it: it counts for the breaker, and the connection is of no use.
+pub(crate) enum FailureCause {
+    /// The database or the network failed. Counts against the circuit breaker and discards the
+    /// connection.
     Database,
-    /// The moment: a conflict, a lock, every connection in use. The connection is as good as before.
-    Moment,
-    Tables,
+    /// A transient condition: a conflict, a lock or an exhausted pool. The connection remains
+    /// usable.
+    Transient,
+    MissingTable,
 }
 
 impl StatementFailure {
-    /// The database's fault, and certainly not done.
-    pub(crate) fn away(why: impl Into<String>) -> Self {
-        Self::NotDone { why: why.into(), blame: Blame::Database }
+    /// Creates a definite failure caused by an unavailable database.
+    pub(crate) fn unavailable(why: impl Into<String>) -> Self {
+        Self::NotDone { why: why.into(), blame: FailureCause::Database }
     }
 
-    /// Not done, and not the database's fault.
-    pub(crate) fn moment(why: impl Into<String>) -> Self {
-        Self::NotDone { why: why.into(), blame: Blame::Moment }
+    /// Creates a definite failure caused by a transient condition.
+    pub(crate) fn transient(why: impl Into<String>) -> Self {
+        Self::NotDone { why: why.into(), blame: FailureCause::Transient }
     }
 
-    /// Of a statement. `sent` says whether a byte of it has left.
-    pub(crate) fn of(error: &tokio_postgres::Error, sent: bool) -> Self {
+    /// Classifies a statement's error. `sent` is true if any byte of the statement was written.
+    pub(crate) fn from_error(error: &tokio_postgres::Error, sent: bool) -> Self {
         match error.as_db_error() {
-            Some(said) => Self::said(said),
+            Some(output) => Self::from_db_error(output),
             None if sent => Self::Unknown {
-                why: format!("the connection to the database was lost: {}", words(error)),
+                why: format!("the connection to the database was lost: {}", format_error(error)),
                 late: false,
             },
-            None => {
-                Self::away(format!("the connection to the database was lost: {}", words(error)))
-            }
+            None => Self::unavailable(format!(
+                "the connection to the database was lost: {}",
+                format_error(error)
+            )),
         }
     }
 
-    /// No answer in time. `sent` says whether a byte of the statement has left.
-    pub(crate) fn late(sent: bool) -> Self {
+    /// Creates a timeout failure. `sent` is true if any byte of the statement was written.
+    pub(crate) fn timed_out(sent: bool) -> Self {
         let why = "the database did not answer in time".to_owned();
-        if sent { Self::Unknown { why, late: true } } else { Self::away(why) }
+        if sent { Self::Unknown { why, late: true } } else { Self::unavailable(why) }
     }
 
-    /// An error that the server answered: its transaction is undone, whatever it is.
-    fn said(said: &DbError) -> Self {
-        let code = said.code();
-        let why = format!("{} ({})", said.message(), code.code());
+    /// Classifies an error response from the server by its SQLSTATE.
+    fn from_db_error(output: &DbError) -> Self {
+        let code = output.code();
+        let why = format!("{} ({})", output.message(), code.code());
         if *code == SqlState::UNDEFINED_TABLE {
-            return Self::NotDone { why, blame: Blame::Tables };
+            return Self::NotDone { why, blame: FailureCause::MissingTable };
         }
         if *code == SqlState::T_R_STATEMENT_COMPLETION_UNKNOWN {
             return Self::Unknown { why, late: false };
         }
-        // 40: serialization, deadlock. 55: locks.
+        // SQLSTATE class 40: serialization failure or deadlock. 55: locks.
         let is_moment = ["40", "55"].iter().any(|class| code.code().starts_with(class));
-        // 08: connections. 25006: a standby. 53: too many clients, no memory, no disk. 57: an operator, a stop,
-        // a statement's timeout. 58: the machine.
+        // 08: connection exception. 25006: read-only standby. 53: insufficient resources. 57:
+        // operator intervention, shutdown or statement timeout. 58: system error.
         let is_database =
             ["08", "25006", "53", "57", "58"].iter().any(|class| code.code().starts_with(class))
-                || matches!(said.parsed_severity(), Some(Severity::Fatal | Severity::Panic));
+                || matches!(output.parsed_severity(), Some(Severity::Fatal | Severity::Panic));
         match (is_moment, is_database) {
-            (true, _) => Self::moment(why),
-            (_, true) => Self::away(why),
+            (true, _) => Self::transient(why),
+            (_, true) => Self::unavailable(why),
             _ => Self::Refused { why },
         }
     }
 
-    /// The same for a statement in a transaction that will not be committed.
+    /// Converts an indeterminate failure to a definite one, for a statement whose transaction will
+    /// not commit.
     pub(crate) fn before_commit(self) -> Self {
         match self {
-            Self::Unknown { why, .. } => Self::away(why),
+            Self::Unknown { why, .. } => Self::unavailable(why),
             known => known,
         }
     }
 
-    /// The same for a repetition of a write whose outcome is not known.
+    /// Converts any failure to an indeterminate one, for the retry of a write that may already have
+    /// been applied.
     pub(crate) fn in_doubt(self) -> Self {
         match self {
             Self::Unknown { .. } => self,
@@ -112,13 +117,14 @@ impl StatementFailure {
         }
     }
 
-    /// Whether it counts for the breaker, and the connection is of no more use.
-    pub(crate) fn is_databases(&self) -> bool {
-        matches!(self, Self::Unknown { .. } | Self::NotDone { blame: Blame::Database, .. })
+    /// Returns true if the failure counts against the circuit breaker and makes the connection
+    /// unusable.
+    pub(crate) fn is_database_failure(&self) -> bool {
+        matches!(self, Self::Unknown { .. } | Self::NotDone { blame: FailureCause::Database, .. })
     }
 
-    /// Whether the tables are missing.
-    pub(crate) fn is_without_tables(&self) -> bool {
-        matches!(self, Self::NotDone { blame: Blame::Tables, .. })
+    /// Returns true if the statement failed because a table does not exist.
+    pub(crate) fn is_missing_table(&self) -> bool {
+        matches!(self, Self::NotDone { blame: FailureCause::MissingTable, .. })
     }
 }

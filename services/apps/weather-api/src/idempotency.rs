@@ -1,10 +1,11 @@
-//! A write under a key: made once, however often it is asked for, and answered the same.
+//! Idempotent writes: a write with an `Idempotency-Key` is applied once, and every retry gets the
+//! same response.
 //!
-//! The answer is kept by the write's own transaction. Of two that come at once, the second waits in the index for
-//! the first, then takes its own change back and answers what the first one did. Nothing is looked up before: a
-//! repetition is rare, and costs a number of the sequence.
+//! The response is stored in the write's own transaction. Of two concurrent requests, the second
+//! blocks on the unique index until the first commits, then rolls back and returns the first
+//! response. There is no lookup in advance: retries are rare, and only waste a sequence value.
 //!
-//! Source of the header and of 422 for another request: draft-ietf-httpapi-idempotency-key-header.
+//! Source for the header and for 422 on key reuse: draft-ietf-httpapi-idempotency-key-header.
 
 use std::time::{Duration, SystemTime};
 
@@ -17,15 +18,15 @@ use crate::failure::StatementFailure;
 use crate::query::value;
 use crate::request::{RecordId, WeatherChange, WriteResult};
 
-/// The longest key, in bytes.
+/// Maximum length of an idempotency key, in bytes.
 pub(crate) const KEY_BYTES_MAX: usize = 255;
 
-const KEEP: &str = "INSERT INTO idempotency (key, request, status, body, created_ms)
+const INSERT_KEY: &str = "INSERT INTO idempotency (key, request, status, body, created_ms)
     VALUES ($1, $2, $3, $4, $5) ON CONFLICT (key) DO NOTHING RETURNING key";
-const KEPT: &str = "SELECT request, status, body FROM idempotency WHERE key = $1";
-const FORGET: &str = "DELETE FROM idempotency WHERE created_ms < $1";
+const SELECT_KEY: &str = "SELECT request, status, body FROM idempotency WHERE key = $1";
+const DELETE_EXPIRED: &str = "DELETE FROM idempotency WHERE created_ms < $1";
 
-/// Makes the write, or finds that it was made before.
+/// Applies the write, or returns the stored result if the key was already used.
 pub(crate) async fn run(
     connection: &mut DatabaseConnection,
     write: &WeatherChange,
@@ -35,12 +36,12 @@ pub(crate) async fn run(
     connection.in_transaction = true;
     let before = connection.query("BEGIN", &[], deadline).await;
     before.map_err(StatementFailure::before_commit)?;
-    let made = make(connection, write, key, deadline).await;
+    let made = apply_and_store(connection, write, key, deadline).await;
     let made = match made.map_err(StatementFailure::before_commit) {
         Ok(made) => made,
         Err(failure) => {
-            // The connection may be good; the transaction is not.
-            if !failure.is_databases() {
+            // The connection may still be usable, but the transaction is aborted.
+            if !failure.is_database_failure() {
                 rollback(connection, deadline).await?;
             }
             return Err(failure);
@@ -53,36 +54,36 @@ pub(crate) async fn run(
     }
     rollback(connection, deadline).await?;
     let params = [(&key as _, Type::TEXT)];
-    let rows = connection.query(KEPT, &params, deadline).await;
+    let rows = connection.query(SELECT_KEY, &params, deadline).await;
     match rows.map_err(StatementFailure::before_commit)?.first() {
         Some(row) if value::<&str>(row, 0)? == format!("{write:?}") => {
-            done(value(row, 1)?, value(row, 2)?)
+            decode_result(value(row, 1)?, value(row, 2)?)
         }
         Some(_) => Ok(WriteResult::OtherRequest),
-        None => Err(StatementFailure::moment("the key was forgotten at this moment")),
+        None => Err(StatementFailure::transient("the key was forgotten at this moment")),
     }
 }
 
-/// Forgets keys that are older than `keep`.
-pub(crate) async fn forget(
+/// Deletes idempotency keys older than `keep`.
+pub(crate) async fn delete_expired_keys(
     connection: &DatabaseConnection,
     keep: Duration,
     deadline: Deadline,
 ) -> Result<(), StatementFailure> {
     let oldest = now_ms() - i64::try_from(keep.as_millis()).unwrap_or(i64::MAX);
     let params = [(&oldest as _, Type::INT8)];
-    connection.query(FORGET, &params, deadline).await.map(drop)
+    connection.query(DELETE_EXPIRED, &params, deadline).await.map(drop)
 }
 
-/// `None` when the key is there already.
-async fn make(
+/// Applies the write and stores its result. Returns `None` if the key already exists.
+async fn apply_and_store(
     connection: &DatabaseConnection,
     write: &WeatherChange,
     key: &str,
     deadline: Deadline,
 ) -> Result<Option<WriteResult>, StatementFailure> {
     let done = change::run(connection, write, deadline).await?;
-    let (status, body) = kept(&done);
+    let (status, body) = encode_result(&done);
     let (request, now) = (format!("{write:?}"), now_ms());
     let params = [
         (&key as _, Type::TEXT),
@@ -91,7 +92,7 @@ async fn make(
         (&body as _, Type::TEXT),
         (&now as _, Type::INT8),
     ];
-    let rows = connection.query(KEEP, &params, deadline).await?;
+    let rows = connection.query(INSERT_KEY, &params, deadline).await?;
     Ok((!rows.is_empty()).then_some(done))
 }
 
@@ -105,8 +106,9 @@ async fn rollback(
     Ok(())
 }
 
-/// An answer as the table has it: the status, and the body or what it is about.
-fn kept(done: &WriteResult) -> (i32, String) {
+/// Encodes a result for the `idempotency` table: the status, and the body or the id of the missing
+/// record.
+fn encode_result(done: &WriteResult) -> (i32, String) {
     match done {
         WriteResult::Made(body) => (200, body.clone()),
         WriteResult::Absent(RecordId::City(id)) => (404, format!("city {id}")),
@@ -116,7 +118,7 @@ fn kept(done: &WriteResult) -> (i32, String) {
     }
 }
 
-fn done(status: i32, body: &str) -> Result<WriteResult, StatementFailure> {
+fn decode_result(status: i32, body: &str) -> Result<WriteResult, StatementFailure> {
     let id = |prefix| body.strip_prefix(prefix).and_then(|id| id.parse().ok());
     let done = match status {
         200 => Some(WriteResult::Made(body.to_owned())),
@@ -144,16 +146,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_is_answered_again() {
+    fn stored_write_results_round_trip() {
         for answer in [
             WriteResult::Made(r#"{"id":7}"#.to_owned()),
             WriteResult::Absent(RecordId::City(7)),
             WriteResult::Absent(RecordId::Forecast(-1)),
             WriteResult::NoSuchCity(9),
         ] {
-            let (status, body) = kept(&answer);
-            assert_eq!(done(status, &body).unwrap(), answer);
+            let (status, body) = encode_result(&answer);
+            assert_eq!(decode_result(status, &body).unwrap(), answer);
         }
-        assert!(done(500, "").is_err());
+        assert!(decode_result(500, "").is_err());
     }
 }

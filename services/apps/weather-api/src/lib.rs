@@ -1,24 +1,25 @@
-//! Cities and their forecasts over a PostgreSQL group. Writes go to the leader and reads to replicas. Without a
-//! database the API answers from a cache or with 503, and keeps running.
+//! HTTP API for cities and forecasts, backed by a PostgreSQL cluster. Writes go to the leader and
+//! reads to replicas. Without a database, the API keeps running and responds from a cache or with
+//! 503.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`], [`connection_string`] | the environment, read |
-//! | `api`, `body`, `answer` | the routes; what clients send; what they get |
+//! | [`config`], [`connection_string`] | configuration from the environment |
+//! | `api`, `body`, `answer` | routes, request bodies, responses |
 //! | `request` | reads and writes as values |
-//! | `reads`, `cache` | from a replica, else the leader, else from what was read before |
-//! | `writes`, `idempotency` | to the leader, once; a key makes a repetition harmless |
-//! | `query`, `change`, `tables` | SQL: reads, writes, the tables |
-//! | `database` | queue, circuit breaker and pool around one way to the database |
-//! | `pool`, `connection` | connections, shared; one connection, with deadlines |
-//! | `failure` | why there is no result, and what that means for a write |
-//! | `unbounded` | mode `crash`: the original's, which dies without a database |
-//! | `metrics` | what is counted |
+//! | `reads`, `cache` | reads from a replica, then the leader, then the cache |
+//! | `writes`, `idempotency` | writes to the leader; idempotency keys make retries safe |
+//! | `query`, `change`, `tables` | SQL for reads, writes and the schema |
+//! | `database` | queue, circuit breaker and pool for one database endpoint |
+//! | `pool`, `connection` | connection pool; one connection with deadlines |
+//! | `failure` | statement failures, and whether a failed write may have been applied |
+//! | `unbounded` | `crash` mode: like the original, runs out of memory without a database |
+//! | `metrics` | Prometheus metrics |
 //!
-//! The status says what happened to a write: 200 means done; 400, 404, 422 and 503 mean certainly not done; 500 and
-//! 504 mean unknown, and the body says so.
+//! The status gives the outcome of a write: 200 means applied; 400, 404, 422 and 503 mean not
+//! applied; 500 and 504 mean indeterminate, which the body also states.
 //!
-//! Deliberately absent: knowledge of who leads (the proxy has it), and a way to delete (the original has none
+//! Out of scope: leader discovery (the proxy does that) and deletion (the original has none
 //! either).
 
 mod answer;
@@ -44,7 +45,7 @@ mod writes;
 use std::sync::Arc;
 
 use squall_host::net::ListenError;
-use squall_host::{Diagnostics, Host, Launch, Loaded, Shutdown};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, Shutdown};
 use squall_resilient::Deadline;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -56,27 +57,27 @@ use crate::cache::ResponseCache;
 use crate::database::GuardedDatabase;
 use crate::metrics::WeatherMetrics;
 use crate::reads::WeatherReads;
-use crate::tables::TableKeeper;
+use crate::tables::SchemaMaintainer;
 use crate::unbounded::UnboundedRequests;
 use crate::writes::WeatherWrites;
 
-/// Why the service ended by itself.
+/// An error that terminates the service.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
     Listen(#[from] ListenError),
-    /// In mode `crash` alone.
+    /// The modelled memory limit was exceeded. Only in `crash` mode.
     #[error(transparent)]
     OutOfMemory(#[from] OutOfMemory),
 }
 
-/// Reads the environment; see [`Config`].
-pub fn load(launch: &Launch) -> Result<Loaded, Diagnostics> {
+/// Loads the service from its environment variables; see [`Config`].
+pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let config = Config::read(launch)?;
-    Ok(Loaded::server(config.listen, config, run))
+    Ok(Program::server(config.listen, config, run))
 }
 
-/// Serves until a stop is asked for and what is in flight is done, or the grace period is over.
+/// Serves until shutdown is requested and in-flight requests finish or the grace period expires.
 pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), Error> {
     let listener = host.net.listen(config.listen)?;
     let http = config.http;
@@ -90,9 +91,9 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), E
         config.crash_memory_max.map(|limit| UnboundedRequests::new(&config, &host, limit));
     let memory = unbounded.as_ref().map(UnboundedRequests::memory);
 
-    let mut tasks = JoinSet::new(); // ends with this function
-    let tables = TableKeeper::new(&config, leader.clone(), missing.clone(), host.out.clone());
-    tasks.spawn(tables.keep());
+    let mut tasks = JoinSet::new(); // the tasks are aborted on return
+    let tables = SchemaMaintainer::new(&config, leader.clone(), missing.clone(), host.out.clone());
+    tasks.spawn(tables.run());
 
     let router = api::router(api::WeatherService {
         reads: WeatherReads {
@@ -112,7 +113,7 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), E
         metrics: WeatherMetrics::default(),
         request_timeout: config.request_timeout,
         body_bytes_max: config.body_bytes_max,
-        tells_details: config.tells_details,
+        show_details: config.show_details,
         shutdown: shutdown.clone(),
     });
     let exhausted = async {
@@ -126,7 +127,7 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), E
         out = exhausted => return Err(out.into()),
     };
     tasks.shutdown().await;
-    // Writes whose clients have left are in flight, too.
+    // Also wait for in-flight writes whose clients have disconnected.
     futures::future::join(leader.close(end), replica.close(end)).await;
     Ok(())
 }

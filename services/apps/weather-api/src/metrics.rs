@@ -1,6 +1,6 @@
-//! What the instance counted since it started.
+//! Prometheus metrics of this instance, counted since it started.
 //!
-//! Labels are of a fixed set, whatever clients ask for.
+//! Label values come from a fixed set, so clients cannot increase cardinality.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use squall_host::Mutex;
 use squall_host::metrics::MetricsPage;
 use squall_resilient::breaker::BreakerStatus;
 
-use crate::database::DatabaseFigures;
+use crate::database::DatabaseStats;
 use crate::failure::StatementFailure;
 use crate::request::WriteResult;
 
-/// Upper bounds of latency, in milliseconds.
+/// Upper bounds of the latency histogram buckets, in milliseconds.
 const BUCKETS_MS: [u64; 11] = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
 
 #[derive(Default)]
@@ -29,14 +29,14 @@ struct Counts {
 
 #[derive(Default)]
 struct Histogram {
-    /// Not above each bound, and not above the one before.
+    /// Number of requests in each latency bucket (not cumulative).
     buckets: [u64; BUCKETS_MS.len()],
     count: u64,
     sum: Duration,
 }
 
 impl WeatherMetrics {
-    pub(crate) fn answered(
+    pub(crate) fn record_request(
         &self,
         route: &'static str,
         method: &'static str,
@@ -54,12 +54,12 @@ impl WeatherMetrics {
         }
     }
 
-    /// Where a read was answered from: `database`, `cache`, `nowhere`.
-    pub(crate) fn read(&self, from: &'static str) {
+    /// Counts a read by the source of its response: `database`, `cache` or `nowhere`.
+    pub(crate) fn record_read(&self, from: &'static str) {
         *self.0.lock().reads.entry(from).or_default() += 1;
     }
 
-    pub(crate) fn wrote(&self, made: &Result<WriteResult, StatementFailure>) {
+    pub(crate) fn record_write(&self, made: &Result<WriteResult, StatementFailure>) {
         let outcome = match made {
             Ok(WriteResult::Made(_)) => "done",
             Ok(_) => "refused",
@@ -69,7 +69,7 @@ impl WeatherMetrics {
         *self.0.lock().writes.entry(outcome).or_default() += 1;
     }
 
-    pub(crate) fn page(&self, databases: &[DatabaseFigures], cache: (usize, usize)) -> MetricsPage {
+    pub(crate) fn page(&self, databases: &[DatabaseStats], cache: (usize, usize)) -> MetricsPage {
         let mut page = MetricsPage::default();
         self.0.lock().write(&mut page);
         let (entries, bytes) = cache;
@@ -122,12 +122,12 @@ impl Counts {
     }
 }
 
-fn write_databases(page: &mut MetricsPage, databases: &[DatabaseFigures]) {
-    type Value = fn(&DatabaseFigures) -> u64;
+fn write_databases(page: &mut MetricsPage, databases: &[DatabaseStats]) {
+    type Value = fn(&DatabaseStats) -> u64;
     #[rustfmt::skip]
     let metrics: [(&str, &str, &str, Value); 10] = [
         ("weather_pool_connections_in_use", "gauge", "Connections in use or being opened.", |it| it.pool.in_use as u64),
-        ("weather_pool_connections_idle", "gauge", "Connections that nobody uses.", |it| it.pool.idle as u64),
+        ("weather_pool_connections_idle", "gauge", "Idle connections in the pool.", |it| it.pool.idle as u64),
         ("weather_pool_waiting", "gauge", "Requests that wait for a connection.", |it| it.pool.waiting as u64),
         ("weather_pool_opened_total", "counter", "Connections that were begun.", |it| it.pool.opened),
         ("weather_breaker_state", "gauge", "0 closed, 1 half-open, 2 open.", |it| match it.breaker {

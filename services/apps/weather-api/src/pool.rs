@@ -1,9 +1,9 @@
-//! Connections to one address, shared: at most so many, each used by one request at a time.
+//! A bounded pool of connections to one address. Each connection serves one request at a time.
 //!
-//! Why not a crate: deadpool-postgres and bb8-postgres connect by themselves, through tokio's network, and both
-//! recycle in ways that know neither a read-only server nor our deadlines.
+//! deadpool-postgres and bb8-postgres do not fit: they connect through tokio's network, and their
+//! recycling handles neither read-only servers nor our deadlines.
 //!
-//! Deliberately absent: a task of its own. A connection that is too old is found out when it must be used.
+//! Out of scope: a background task. Expired connections are detected at checkout.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
@@ -22,9 +22,9 @@ pub(crate) struct ConnectionPool {
     host: Host,
     target: ConnectionTarget,
     limits: DatabaseLimits,
-    /// One for each connection that is in use or being opened. Idle ones are taken before new ones are opened, so
-    /// there are never more than places, both together.
-    places: Semaphore,
+    /// One permit per connection that is in use or being opened. Idle connections are reused first,
+    /// so the total never exceeds the number of permits.
+    permits: Semaphore,
     idle: Mutex<Vec<Idle>>,
     waiting: AtomicUsize,
     opened: AtomicU64,
@@ -35,22 +35,22 @@ struct Idle {
     since: Instant,
 }
 
-pub(crate) struct Place<'a> {
+pub(crate) struct PoolPermit<'a> {
     _permit: SemaphorePermit<'a>,
 }
 
-/// A connection in use. Dropped, it is cut off.
+/// A checked-out connection. Dropping the lease closes the connection.
 pub(crate) struct ConnectionLease<'a> {
     pub(crate) connection: DatabaseConnection,
     pool: &'a ConnectionPool,
-    _place: Place<'a>,
+    _place: PoolPermit<'a>,
 }
 
-pub(crate) struct PoolFigures {
+pub(crate) struct PoolMetrics {
     pub(crate) in_use: usize,
     pub(crate) idle: usize,
     pub(crate) waiting: usize,
-    /// Since the start.
+    /// Number of connection attempts since the service started.
     pub(crate) opened: u64,
 }
 
@@ -60,27 +60,32 @@ impl ConnectionPool {
             host,
             target,
             limits,
-            places: Semaphore::new(limits.pool_max.min(Semaphore::MAX_PERMITS)),
+            permits: Semaphore::new(limits.pool_max.min(Semaphore::MAX_PERMITS)),
             idle: Mutex::default(),
             waiting: AtomicUsize::new(0),
             opened: AtomicU64::new(0),
         }
     }
 
-    /// Waits for a place, in the order of coming.
-    pub(crate) async fn place(&self, deadline: Deadline) -> Result<Place<'_>, StatementFailure> {
-        let _waits = Waits::begin(&self.waiting);
-        match deadline.at_most(self.limits.acquire_timeout).bound(self.places.acquire()).await {
-            Ok(Ok(permit)) => Ok(Place { _permit: permit }),
-            Ok(Err(_)) => Err(StatementFailure::moment("this instance is stopping")),
-            Err(DeadlinePassed) => Err(StatementFailure::moment("no connection was free in time")),
+    /// Waits for a pool permit, in FIFO order.
+    pub(crate) async fn acquire_permit(
+        &self,
+        deadline: Deadline,
+    ) -> Result<PoolPermit<'_>, StatementFailure> {
+        let _waits = WaiterGuard::new(&self.waiting);
+        match deadline.at_most(self.limits.acquire_timeout).bound(self.permits.acquire()).await {
+            Ok(Ok(permit)) => Ok(PoolPermit { _permit: permit }),
+            Ok(Err(_)) => Err(StatementFailure::transient("this instance is stopping")),
+            Err(DeadlinePassed) => {
+                Err(StatementFailure::transient("no connection was free in time"))
+            }
         }
     }
 
-    /// The connection that was used last, or a new one.
+    /// Returns the most recently used idle connection, or opens a new one.
     pub(crate) async fn connection<'a>(
         &'a self,
-        place: Place<'a>,
+        place: PoolPermit<'a>,
         deadline: Deadline,
     ) -> Result<ConnectionLease<'a>, StatementFailure> {
         let connection = match self.take() {
@@ -93,21 +98,21 @@ impl ConnectionPool {
         Ok(ConnectionLease { connection, pool: self, _place: place })
     }
 
-    /// Leaves all idle connections: what one found out holds for the others.
+    /// Drops all idle connections, since a failure on one probably affects the others.
     pub(crate) fn clear(&self) {
         self.idle.lock().clear();
     }
 
-    /// Says goodbye on all idle connections; there will be no others.
+    /// Closes the pool and gracefully terminates all idle connections.
     pub(crate) async fn close(&self) {
-        self.places.close();
+        self.permits.close();
         let idle = std::mem::take(&mut *self.idle.lock());
-        join_all(idle.into_iter().map(|idle| idle.connection.hang_up())).await;
+        join_all(idle.into_iter().map(|idle| idle.connection.close())).await;
     }
 
-    pub(crate) fn figures(&self) -> PoolFigures {
-        PoolFigures {
-            in_use: self.limits.pool_max - self.places.available_permits(),
+    pub(crate) fn metrics(&self) -> PoolMetrics {
+        PoolMetrics {
+            in_use: self.limits.pool_max - self.permits.available_permits(),
             idle: self.idle.lock().len(),
             waiting: self.waiting.load(Ordering::Relaxed),
             opened: self.opened.load(Ordering::Relaxed),
@@ -121,7 +126,7 @@ impl ConnectionPool {
                 || connection.since.elapsed() > self.limits.lifetime_max;
             match (connection.is_closed(), is_old) {
                 (true, _) => {}
-                (false, true) => drop(tokio::spawn(connection.hang_up())),
+                (false, true) => drop(tokio::spawn(connection.close())),
                 (false, false) => return Some(connection),
             }
         }
@@ -130,25 +135,25 @@ impl ConnectionPool {
 }
 
 impl ConnectionLease<'_> {
-    /// Puts the connection back for others, if it is of use to them.
-    pub(crate) fn give_back(self) {
+    /// Returns the connection to the pool, unless it is closed or in a transaction.
+    pub(crate) fn release(self) {
         if !self.connection.is_closed() && !self.connection.in_transaction {
             self.pool.idle.lock().push(Idle { connection: self.connection, since: Instant::now() });
         }
     }
 }
 
-/// Counts who waits, also if it leaves.
-struct Waits<'a>(&'a AtomicUsize);
+/// Guard that counts a waiting request until dropped, including on cancellation.
+struct WaiterGuard<'a>(&'a AtomicUsize);
 
-impl<'a> Waits<'a> {
-    fn begin(count: &'a AtomicUsize) -> Self {
+impl<'a> WaiterGuard<'a> {
+    fn new(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count)
     }
 }
 
-impl Drop for Waits<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

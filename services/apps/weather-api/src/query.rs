@@ -1,4 +1,4 @@
-//! Reads in SQL, and their JSON.
+//! SQL for reads, and serialization of the results as JSON.
 
 use axum::body::Bytes;
 use serde::Serialize;
@@ -40,8 +40,8 @@ const FORECAST: &str =
 const FORECASTS: &str = r#"SELECT id, "cityId", "dateTime", temperature, summary FROM forecast
     ORDER BY id LIMIT $1 OFFSET $2"#;
 
-/// One question for a page of cities: the index has the ids of each city's newest forecasts, the primary key has
-/// their rows.
+/// Fetches a page of cities with their newest forecasts in one query. It finds the forecast ids in
+/// an index, then fetches the rows by primary key.
 const WEATHER_FORECAST: &str = r#"
     SELECT c.id, c.name, f.id, f."cityId", f."dateTime", f.temperature, f.summary
     FROM (SELECT id, name,
@@ -52,11 +52,11 @@ const WEATHER_FORECAST: &str = r#"
     LEFT JOIN forecast f ON f.id = ANY(c.newest)
     ORDER BY c.id, f."dateTime" DESC, f.id DESC"#;
 
-/// The original's question for one city.
-const OF_CITY: &str = r#"SELECT id, "cityId", "dateTime", temperature, summary FROM forecast
+/// The original application's query for the forecasts of one city.
+const CITY_FORECASTS: &str = r#"SELECT id, "cityId", "dateTime", temperature, summary FROM forecast
     WHERE "cityId" = $1 ORDER BY "dateTime" DESC, id DESC LIMIT $2"#;
 
-/// The answer as JSON; `None` when there is no such thing.
+/// Runs a read and returns its JSON, or `None` if the record does not exist.
 pub(crate) async fn run(
     connection: &DatabaseConnection,
     read: &WeatherQuery,
@@ -85,20 +85,20 @@ pub(crate) async fn run(
             let mut list = Vec::new();
             for row in ask(CITIES, &[limit, offset]).await? {
                 let City { id, name } = city(&row)?;
-                let rows = ask(OF_CITY, &[id, forecasts_max]).await?;
+                let rows = ask(CITY_FORECASTS, &[id, forecasts_max]).await?;
                 let forecast = rows.iter().map(|row| forecast(row, 0)).collect::<Result<_, _>>()?;
                 list.push(WeatherForecast { id, name, forecast });
             }
             json(&list)
         }
         WeatherQuery::WeatherForecast { page: ListPage { limit, offset }, forecasts_max } => {
-            json(&gathered(&ask(WEATHER_FORECAST, &[limit, offset, forecasts_max]).await?)?)
+            json(&group_by_city(&ask(WEATHER_FORECAST, &[limit, offset, forecasts_max]).await?)?)
         }
     }
 }
 
-/// Rows in the order of cities, as one entry for each.
-fn gathered(rows: &[Row]) -> Result<Vec<WeatherForecast>, StatementFailure> {
+/// Groups rows sorted by city into one entry per city.
+fn group_by_city(rows: &[Row]) -> Result<Vec<WeatherForecast>, StatementFailure> {
     let mut list: Vec<WeatherForecast> = Vec::new();
     for row in rows {
         let City { id, name } = city(row)?;
@@ -142,7 +142,7 @@ fn city(row: &Row) -> Result<City, StatementFailure> {
 fn forecast(row: &Row, from: usize) -> Result<Forecast, StatementFailure> {
     Ok(Forecast {
         id: value(row, from)?,
-        // The original's columns may be empty; its numbers are 0 then.
+        // The original's columns are nullable; it reads NULL numbers as 0.
         city_id: value::<Option<_>>(row, from + 1)?.unwrap_or_default(),
         date_time: value::<Option<_>>(row, from + 2)?.unwrap_or_default(),
         temperature: value::<Option<_>>(row, from + 3)?.unwrap_or_default(),
@@ -150,7 +150,7 @@ fn forecast(row: &Row, from: usize) -> Result<Forecast, StatementFailure> {
     })
 }
 
-/// A column's value; tables of another shape are an answer, not a panic.
+/// Returns a column's value. An unexpected schema causes an error instead of a panic.
 pub(crate) fn value<'a, T: tokio_postgres::types::FromSql<'a>>(
     row: &'a Row,
     at: usize,

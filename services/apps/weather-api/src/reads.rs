@@ -1,4 +1,4 @@
-//! Reads: from a replica, else from the leader, else from what was read before.
+//! Serves reads from a replica, falling back to the leader and then to the cache.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use crate::failure::StatementFailure;
 use crate::query;
 use crate::request::WeatherQuery;
 
-pub(crate) enum ReadAnswer {
+pub(crate) enum ReadResult {
     Fresh(Bytes),
-    /// There is no database; it was so at this time ago.
+    /// A cached body and its age, served because the database is unavailable.
     Stale(Bytes, Duration),
     Absent,
     Failed(StatementFailure),
@@ -23,7 +23,7 @@ pub(crate) enum ReadAnswer {
 
 pub(crate) struct WeatherReads {
     pub(crate) replica: Arc<GuardedDatabase>,
-    /// Where to ask what the replica cannot say, if that is elsewhere.
+    /// The leader to fall back to, if its endpoint differs from the replica's.
     pub(crate) leader: Option<Arc<GuardedDatabase>>,
     pub(crate) cache: ResponseCache,
     pub(crate) is_n_plus_1: bool,
@@ -31,64 +31,66 @@ pub(crate) struct WeatherReads {
 }
 
 impl WeatherReads {
-    pub(crate) async fn answer(&self, read: &WeatherQuery, deadline: Deadline) -> ReadAnswer {
-        match self.fresh(read, deadline).await {
+    pub(crate) async fn serve_read(&self, read: &WeatherQuery, deadline: Deadline) -> ReadResult {
+        match self.read_fresh(read, deadline).await {
             Ok(Some(body)) => {
-                self.cache.keep(read, &body);
-                ReadAnswer::Fresh(body)
+                self.cache.insert(read, &body);
+                ReadResult::Fresh(body)
             }
             Ok(None) => {
-                self.cache.forget(read);
-                ReadAnswer::Absent
+                self.cache.invalidate(read);
+                ReadResult::Absent
             }
             Err(failure) => {
-                if failure.is_without_tables() {
+                if failure.is_missing_table() {
                     self.missing.notify_one();
                 }
                 match self.cache.get(read) {
-                    Some((body, age)) => ReadAnswer::Stale(body, age),
-                    None => ReadAnswer::Failed(failure),
+                    Some((body, age)) => ReadResult::Stale(body, age),
+                    None => ReadResult::Failed(failure),
                 }
             }
         }
     }
 
-    /// What a replica does not have, the leader may: replicas lag.
-    async fn fresh(
+    /// Reads from the replica. Falls back to the leader if the read fails or finds nothing, since
+    /// the replica may lag.
+    async fn read_fresh(
         &self,
         read: &WeatherQuery,
         deadline: Deadline,
     ) -> Result<Option<Bytes>, StatementFailure> {
-        let first = self.from(&self.replica, read, deadline).await;
+        let first = self.read_with_retry(&self.replica, read, deadline).await;
         match (&first, &self.leader) {
             (Ok(Some(_)) | Err(StatementFailure::Busy), _) | (_, None) => first,
-            (_, Some(leader)) => self.from(leader, read, deadline).await,
+            (_, Some(leader)) => self.read_with_retry(leader, read, deadline).await,
         }
     }
 
-    /// Asks, and once more if the connection was lost: it may have been dead for long.
-    async fn from(
+    /// Runs the read, and retries once on connection loss, since a pooled connection may have
+    /// closed while idle.
+    async fn read_with_retry(
         &self,
         database: &GuardedDatabase,
         read: &WeatherQuery,
         deadline: Deadline,
     ) -> Result<Option<Bytes>, StatementFailure> {
-        let first = self.once(database, read, deadline).await;
+        let first = self.read_once(database, read, deadline).await;
         match first {
             Err(StatementFailure::Unknown { late: false, .. }) => {
-                self.once(database, read, deadline).await
+                self.read_once(database, read, deadline).await
             }
             _ => first,
         }
     }
 
-    async fn once(
+    async fn read_once(
         &self,
         database: &GuardedDatabase,
         read: &WeatherQuery,
         deadline: Deadline,
     ) -> Result<Option<Bytes>, StatementFailure> {
-        let mut session = database.enter(deadline).await?;
+        let mut session = database.acquire(deadline).await?;
         let answer = query::run(session.connection(), read, self.is_n_plus_1, deadline).await;
         session.end(answer)
     }

@@ -1,4 +1,4 @@
-//! What is asked for: reads and writes as values, so that they can be run, kept as a key, and run again.
+//! Reads and writes as values, so that they can be executed, used as keys and retried.
 
 use std::fmt;
 
@@ -8,21 +8,22 @@ pub(crate) enum WeatherQuery {
     Cities(ListPage),
     Forecast(i64),
     Forecasts(ListPage),
-    /// Cities with their newest forecasts.
+    /// A page of cities with their newest forecasts.
     WeatherForecast {
         page: ListPage,
         forecasts_max: i64,
     },
 }
 
-/// A part of a list in the order of ids.
+/// A page of a list ordered by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ListPage {
     pub(crate) limit: i64,
     pub(crate) offset: i64,
 }
 
-/// A change. Its `Debug` is what a repetition under the same `Idempotency-Key` is told apart by.
+/// A write request. Its `Debug` output is compared to detect reuse of an `Idempotency-Key` for a
+/// different write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WeatherChange {
     AddCity {
@@ -36,7 +37,7 @@ pub(crate) enum WeatherChange {
         city_id: i64,
         forecast: Weather,
     },
-    /// Without a city it stays with its own.
+    /// Updates a forecast. If `city_id` is `None`, the forecast keeps its city.
     ChangeForecast {
         id: i64,
         city_id: Option<i64>,
@@ -51,15 +52,15 @@ pub(crate) struct Weather {
     pub(crate) summary: Option<String>,
 }
 
-/// What became of a write that was made.
+/// The result of a write that the database executed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum WriteResult {
     Made(String),
-    /// Nothing, as there is no such thing.
+    /// Not applied: the target record does not exist.
     Absent(RecordId),
-    /// Nothing, as it asks for a city that is not there.
+    /// Not applied: the write references a city that does not exist.
     NoSuchCity(i64),
-    /// Nothing, as its `Idempotency-Key` was used for another write.
+    /// Not applied: the `Idempotency-Key` was already used for a different write.
     OtherRequest,
 }
 
@@ -70,12 +71,12 @@ pub(crate) enum RecordId {
 }
 
 impl WeatherQuery {
-    /// What is absent when there is no answer.
-    pub(crate) fn thing(&self) -> RecordId {
+    /// Returns the id of the record to report as missing if the read finds nothing.
+    pub(crate) fn record_id(&self) -> RecordId {
         match *self {
             Self::City(id) => RecordId::City(id),
             Self::Forecast(id) => RecordId::Forecast(id),
-            // Lists are never absent.
+            // List queries always have a result.
             Self::Cities(_) | Self::Forecasts(_) | Self::WeatherForecast { .. } => {
                 RecordId::City(0)
             }

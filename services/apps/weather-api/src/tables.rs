@@ -1,6 +1,6 @@
-//! The tables, made where they are missing, and keys forgotten that nobody will repeat any more.
+//! Background task that creates missing tables and deletes expired idempotency keys.
 //!
-//! Both need a leader, and wait for one as long as it takes.
+//! Both need a leader, and retry indefinitely until there is one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +15,13 @@ use crate::database::GuardedDatabase;
 use crate::failure::StatementFailure;
 use crate::idempotency;
 
-const REST: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Between two times that keys are forgotten.
-const FORGET_EVERY: Duration = Duration::from_secs(60);
+/// Interval between deletions of expired idempotency keys.
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// `cities` and `forecast` are the original's. The first index is for the forecasts of a city, newest first.
+/// The statements that create the schema. The `cities` and `forecast` tables match the original
+/// service's. The first index finds a city's newest forecasts.
 const TABLES: [&str; 5] = [
     "CREATE TABLE IF NOT EXISTS cities (id bigserial PRIMARY KEY, name varchar(255))",
     r#"CREATE TABLE IF NOT EXISTS forecast (id bigserial PRIMARY KEY, "cityId" bigint, "dateTime" bigint,
@@ -31,7 +32,7 @@ const TABLES: [&str; 5] = [
     "CREATE INDEX IF NOT EXISTS idempotency_created ON idempotency (created_ms)",
 ];
 
-pub(crate) struct TableKeeper {
+pub(crate) struct SchemaMaintainer {
     leader: Arc<GuardedDatabase>,
     missing: Arc<Notify>,
     keys_keep: Duration,
@@ -39,8 +40,9 @@ pub(crate) struct TableKeeper {
     out: StandardOutput,
 }
 
-impl TableKeeper {
-    /// Whoever finds a table missing notifies `missing`.
+impl SchemaMaintainer {
+    /// Creates the task that sets up the tables. Request handlers notify `missing` when a table
+    /// does not exist.
     pub(crate) fn new(
         config: &Config,
         leader: Arc<GuardedDatabase>,
@@ -50,40 +52,43 @@ impl TableKeeper {
         Self {
             leader,
             missing,
-            keys_keep: config.keys_keep,
+            keys_keep: config.key_retention,
             request_timeout: config.request_timeout,
             out,
         }
     }
 
-    pub(crate) async fn keep(self) {
+    pub(crate) async fn run(self) {
         loop {
             self.create().await;
-            // A group that lost its tables has lost what came after its last copy.
-            while timeout(FORGET_EVERY, self.missing.notified()).await.is_err() {
-                // Next time will do, too.
-                let _ = self.forget().await;
+            // A cluster that lost its tables has lost everything since its last copy.
+            while timeout(CLEANUP_INTERVAL, self.missing.notified()).await.is_err() {
+                // On failure, the next interval retries.
+                let _ = self.delete_expired_keys().await;
             }
         }
     }
 
     async fn create(&self) {
-        let mut told = None;
+        let mut reported = None;
         while let Err(failure) = self.try_create().await {
             let why = failure.to_string();
-            // What is the same as before is not told again; the remaining rest differs each time.
-            if !matches!(failure, StatementFailure::Resting { .. }) && told.as_ref() != Some(&why) {
+            // Log each distinct error once. Skip open-breaker errors: their remaining time differs
+            // on every attempt.
+            if !matches!(failure, StatementFailure::CircuitOpen { .. })
+                && reported.as_ref() != Some(&why)
+            {
                 self.out.line(&format!("tables: not yet: {why}"));
-                told = Some(why);
+                reported = Some(why);
             }
-            sleep(REST).await;
+            sleep(RETRY_DELAY).await;
         }
         self.out.line("tables: there");
     }
 
     async fn try_create(&self) -> Result<(), StatementFailure> {
         let deadline = Deadline::after(self.request_timeout);
-        let mut session = self.leader.enter(deadline).await?;
+        let mut session = self.leader.acquire(deadline).await?;
         let mut result = Ok(());
         for sql in TABLES {
             result = session.connection().query(sql, &[], deadline).await.map(drop);
@@ -94,10 +99,11 @@ impl TableKeeper {
         session.end(result)
     }
 
-    async fn forget(&self) -> Result<(), StatementFailure> {
+    async fn delete_expired_keys(&self) -> Result<(), StatementFailure> {
         let deadline = Deadline::after(self.request_timeout);
-        let mut session = self.leader.enter(deadline).await?;
-        let forgot = idempotency::forget(session.connection(), self.keys_keep, deadline).await;
+        let mut session = self.leader.acquire(deadline).await?;
+        let forgot =
+            idempotency::delete_expired_keys(session.connection(), self.keys_keep, deadline).await;
         session.end(forgot)
     }
 }

@@ -1,15 +1,15 @@
-//! Mode `ON_DATABASE_LOSS=crash`: what killed the original's pods, when both databases were down under 100 requests
-//! a second.
+//! `ON_DATABASE_LOSS=crash`: models what killed the original's pods when both databases were down
+//! under 100 requests per second.
 //!
-//! What is known of it is that the process died within seconds, 133 to 140 times in 36 days, under a memory limit
-//! of 128 to 256 MiB. This is a model of why: every request is kept until it gets a database, as Entity Framework's
-//! `EnableRetryOnFailure` does over Npgsql with its defaults (a pool of 100, 15 s for a connection, 30 s for a
-//! statement, six repetitions after 0, 1, 3, 7, 15 and 30 s). So a request waits for about a minute, nothing says
-//! no to those that come meanwhile, and each holds buffers, a task and the exceptions of its failures. The runtime
-//! needs 90 MiB by itself; once those who wait need the rest, the process is out of memory and ends. With 128 KiB
-//! for each these are 304: three seconds at 100 requests a second.
+//! The known facts: the process died within seconds, 133 to 140 times in 36 days, under a memory
+//! limit of 128 to 256 MiB. The model: every request is held until it gets a database, as with
+//! Entity Framework's `EnableRetryOnFailure` over Npgsql's defaults (pool of 100, 15 s connect
+//! timeout, 30 s statement timeout, six retries after 0, 1, 3, 7, 15 and 30 s). A request thus
+//! waits about a minute, there is no load shedding, and each request holds buffers, a task and its
+//! exceptions. The runtime needs 90 MiB; once waiting requests use the rest, the process runs out
+//! of memory and exits. At 128 KiB each, that takes 304 requests: three seconds at 100 per second.
 //!
-//! Memory is counted here, not used up: a run is to end for this reason and for no other.
+//! Memory is only counted, not allocated, so that a run cannot fail for another reason.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -27,16 +27,16 @@ use crate::pool::{ConnectionLease, ConnectionPool};
 use crate::request::{WeatherChange, WeatherQuery, WriteResult};
 use crate::{change, query};
 
-/// What the runtime needs before the first request.
+/// Modelled memory use of the runtime before the first request, in bytes.
 const RUNTIME_BYTES: u64 = 90 << 20;
 
-/// What a request needs that waits.
+/// Modelled memory use of one waiting request, in bytes.
 const REQUEST_BYTES: u64 = 128 << 10;
 
-/// Before each repetition (`ExecutionStrategy.GetNextDelay`, without its jitter).
+/// Delay before each retry, in seconds (`ExecutionStrategy.GetNextDelay`, without jitter).
 const DELAYS_S: [u64; 6] = [0, 1, 3, 7, 15, 30];
 
-/// The process has no memory left.
+/// The process exceeded its modelled memory limit.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "out of memory: {requests} requests wait for a database, {limit} bytes are the limit (ON_DATABASE_LOSS=crash)"
@@ -53,10 +53,10 @@ pub(crate) struct UnboundedRequests {
     memory: Arc<Memory>,
 }
 
-/// What the process is made to believe of its memory.
+/// The modelled memory use of the process.
 pub(crate) struct Memory {
     limit: u64,
-    inside: AtomicU64,
+    in_flight: AtomicU64,
     is_over: AtomicBool,
     over: Notify,
 }
@@ -78,7 +78,7 @@ impl UnboundedRequests {
             is_n_plus_1: config.is_n_plus_1,
             memory: Arc::new(Memory {
                 limit,
-                inside: AtomicU64::new(0),
+                in_flight: AtomicU64::new(0),
                 is_over: AtomicBool::new(false),
                 over: Notify::new(),
             }),
@@ -99,14 +99,15 @@ impl UnboundedRequests {
             let answer = match open(&self.replica).await {
                 Ok(lease) => {
                     let connection = &lease.connection;
-                    let answer = query::run(connection, read, self.is_n_plus_1, never()).await;
+                    let answer =
+                        query::run(connection, read, self.is_n_plus_1, no_deadline()).await;
                     end(lease, &answer);
                     answer
                 }
                 Err(failure) => Err(failure),
             };
             match (answer, delays.next()) {
-                (Err(failure), Some(delay)) if failure.is_databases() => {
+                (Err(failure), Some(delay)) if failure.is_database_failure() => {
                     sleep(Duration::from_secs(*delay)).await;
                 }
                 (answer, _) => return answer,
@@ -114,8 +115,8 @@ impl UnboundedRequests {
         }
     }
 
-    /// Unlike the original it repeats nothing that may be done already: lost and doubled writes are not part of
-    /// this mode.
+    /// Runs a write with retries. Unlike the original, it never retries a write that may have been
+    /// applied: this mode does not model lost or duplicate writes.
     pub(crate) async fn write(
         &self,
         write: &WeatherChange,
@@ -125,7 +126,7 @@ impl UnboundedRequests {
         loop {
             let made = match open(&self.leader).await {
                 Ok(lease) => {
-                    let made = change::run(&lease.connection, write, never()).await;
+                    let made = change::run(&lease.connection, write, no_deadline()).await;
                     end(lease, &made);
                     made
                 }
@@ -133,7 +134,7 @@ impl UnboundedRequests {
             };
             match (made, delays.next()) {
                 (Err(failure @ StatementFailure::NotDone { .. }), Some(delay))
-                    if failure.is_databases() =>
+                    if failure.is_database_failure() =>
                 {
                     sleep(Duration::from_secs(*delay)).await;
                 }
@@ -144,47 +145,47 @@ impl UnboundedRequests {
 }
 
 impl Memory {
-    /// Returns once there is none left.
+    /// Waits until the memory limit is exceeded.
     pub(crate) async fn exhausted(&self) -> OutOfMemory {
         while !self.is_over.load(Ordering::Relaxed) {
             self.over.notified().await;
         }
-        OutOfMemory { requests: self.inside.load(Ordering::Relaxed), limit: self.limit }
+        OutOfMemory { requests: self.in_flight.load(Ordering::Relaxed), limit: self.limit }
     }
 
-    fn hold(&self) -> Held<'_> {
-        let inside = self.inside.fetch_add(1, Ordering::Relaxed) + 1;
+    fn hold(&self) -> MemoryReservation<'_> {
+        let inside = self.in_flight.fetch_add(1, Ordering::Relaxed) + 1;
         if RUNTIME_BYTES + inside * REQUEST_BYTES > self.limit {
             self.is_over.store(true, Ordering::Relaxed);
             self.over.notify_one();
         }
-        Held(self)
+        MemoryReservation(self)
     }
 }
 
-struct Held<'a>(&'a Memory);
+struct MemoryReservation<'a>(&'a Memory);
 
-impl Drop for Held<'_> {
+impl Drop for MemoryReservation<'_> {
     fn drop(&mut self) {
-        self.0.inside.fetch_sub(1, Ordering::Relaxed);
+        self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 async fn open(pool: &ConnectionPool) -> Result<ConnectionLease<'_>, StatementFailure> {
     let place = pool
-        .place(never())
+        .acquire_permit(no_deadline())
         .await
-        .map_err(|_| StatementFailure::away("the connection pool has been exhausted"))?;
-    pool.connection(place, never()).await
+        .map_err(|_| StatementFailure::unavailable("the connection pool has been exhausted"))?;
+    pool.connection(place, no_deadline()).await
 }
 
 fn end<T>(lease: ConnectionLease<'_>, result: &Result<T, StatementFailure>) {
-    if !result.as_ref().is_err_and(StatementFailure::is_databases) {
-        lease.give_back();
+    if !result.as_ref().is_err_and(StatementFailure::is_database_failure) {
+        lease.release();
     }
 }
 
-/// The pool's own limits are all that there are.
-fn never() -> Deadline {
+/// Returns a deadline that never expires, so that only the pool's timeouts apply.
+fn no_deadline() -> Deadline {
     Deadline::after(Duration::MAX)
 }

@@ -1,4 +1,4 @@
-//! Writes: to the leader, once, unless a key makes a repetition harmless.
+//! Sends writes to the leader. A write is retried only if it has an idempotency key.
 
 use std::sync::Arc;
 
@@ -16,36 +16,36 @@ pub(crate) struct WeatherWrites {
 }
 
 impl WeatherWrites {
-    /// Makes the write. With a key it is tried once more when the connection is lost.
-    pub(crate) async fn make(
+    /// Applies the write. With an idempotency key, retries once if the connection is lost.
+    pub(crate) async fn apply(
         &self,
         write: &WeatherChange,
         key: Option<&str>,
         deadline: Deadline,
     ) -> Result<WriteResult, StatementFailure> {
-        let mut made = self.once(write, key, deadline).await;
-        if key.is_some() && made.as_ref().is_err_and(StatementFailure::is_databases) {
+        let mut made = self.try_write(write, key, deadline).await;
+        if key.is_some() && made.as_ref().is_err_and(StatementFailure::is_database_failure) {
             let unknown =
                 made.is_err_and(|failure| matches!(failure, StatementFailure::Unknown { .. }));
-            made = self.once(write, key, deadline).await;
-            // That the second was not made says nothing about the first.
+            made = self.try_write(write, key, deadline).await;
+            // A failed retry does not prove that the first attempt was not applied.
             if unknown {
                 made = made.map_err(StatementFailure::in_doubt);
             }
         }
-        if made.as_ref().is_err_and(StatementFailure::is_without_tables) {
+        if made.as_ref().is_err_and(StatementFailure::is_missing_table) {
             self.missing.notify_one();
         }
         made
     }
 
-    async fn once(
+    async fn try_write(
         &self,
         write: &WeatherChange,
         key: Option<&str>,
         deadline: Deadline,
     ) -> Result<WriteResult, StatementFailure> {
-        let mut session = self.leader.enter(deadline).await?;
+        let mut session = self.leader.acquire(deadline).await?;
         let connection = session.connection();
         let made = match key {
             Some(key) => idempotency::run(connection, write, key, deadline).await,

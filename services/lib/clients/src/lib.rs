@@ -1,14 +1,15 @@
-//! Clients over a machine's own network (`squall_host::net`), so that the simulator plays what they meet.
+//! Clients that use a host's network (`squall_host::net`), so that they work both in production and
+//! in simulation.
 //!
-//! | module, and the feature that it needs | idea |
+//! | module and feature | purpose |
 //! |---|---|
-//! | `http` | HTTP/1.1 calls, on connections of their own or kept ones |
-//! | `reqwest` | the calls of the crate of that name, for services that use it |
-//! | `postgres` | tokio-postgres' `connect`, and a session with PostgreSQL |
+//! | `http` | HTTP/1.1 requests on new or pooled connections |
+//! | `reqwest` | a subset of the `reqwest` API |
+//! | `postgres` | tokio-postgres' `connect`, and a session wrapper |
 //!
-//! Dropping a connection, or a call in progress, closes its socket at once. Deliberately absent: TLS, retries, and
-//! any knowledge of what is asked. etcd has a crate of its own, `squall-etcd-client`.
-// Others write their code against this crate.
+//! Dropping a connection or an in-progress call closes its socket immediately. Out of scope: TLS,
+//! retries and application logic. For etcd, see `squall-etcd-client`.
+// This crate is public API.
 #![warn(missing_docs)]
 
 #[cfg(feature = "http")]

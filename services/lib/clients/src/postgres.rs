@@ -1,6 +1,6 @@
-//! A session with PostgreSQL: tokio-postgres over a machine's own network. [`connect`] is its `connect`.
+//! tokio-postgres over a host's network. [`connect`] replaces `tokio_postgres::connect`.
 //!
-//! Deliberately absent: deadlines (whoever asks knows how long an answer is of use) and a pool.
+//! Out of scope: timeouts, which are up to the caller, and pooling.
 
 mod dial;
 
@@ -20,34 +20,40 @@ use tokio_util::task::AbortOnDropHandle;
 
 pub use dial::connect;
 
-/// For saying goodbye; nothing waits for an answer to it.
-const HANG_UP_TIMEOUT: Duration = Duration::from_millis(100);
+/// Timeout for sending the Terminate message, which has no response.
+const TERMINATE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A row, as text; `None` is NULL.
+/// A row in text format. `None` is NULL.
 pub type Row = Vec<Option<String>>;
 
-/// An open session, with all that a [`Client`] can do. Dropped, it is cut off, whatever is under way.
+/// An open PostgreSQL session. Dereferences to [`Client`]. Dropping it closes the socket, even
+/// during a query.
 pub struct Session {
     client: Client,
-    /// Does the input and output.
+    /// The task that drives the connection's I/O.
     driver: AbortOnDropHandle<()>,
     closed: CancellationToken,
 }
 
-/// Why there is no session, or no answer.
+/// A connection or query failure.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The network did not lead to the server.
+    /// Name resolution or the TCP connection failed.
     #[error("no connection: {0}")]
     Connect(#[source] io::Error),
-    /// The server refused, or the connection to it was lost.
-    #[error("{}", words(.0))]
+    /// The server returned an error, or the connection was lost.
+    #[error("{}", format_error(.0))]
     Database(#[from] tokio_postgres::Error),
 }
 
 impl Session {
-    /// Resolves a name, connects, and logs in. The future is boxed, or tokio-postgres' loop would be compiled again
-    /// for each caller.
+    /// Resolves `host`, connects and authenticates. The future is boxed so that tokio-postgres'
+    /// connection code is compiled only once.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Connect`] if the server is unreachable, and [`Error::Database`] if startup
+    /// or authentication fails.
     pub fn open<'a>(
         net: &'a Net,
         host: &'a str,
@@ -57,13 +63,21 @@ impl Session {
         Box::pin(async move {
             let stream = net.connect_name(host, port).await;
             let stream = stream.map_err(Error::Connect)?;
-            Ok(Self::over(stream, login, |_| {}).await?)
+            Ok(Self::from_stream(stream, login, |_| {}).await?)
         })
     }
 
-    /// Logs in on a connection, and hands what the server remarks beside its answers to `on_notice`. A remark
-    /// about a statement comes before its answer.
-    pub async fn over(
+    /// Starts a session on an existing stream. Server notices are passed to `on_notice`, each
+    /// before the result of the statement that caused it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if startup or authentication fails.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a tokio runtime.
+    pub async fn from_stream(
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         login: &Config,
         mut on_notice: impl FnMut(DbError) + Send + 'static,
@@ -73,7 +87,7 @@ impl Session {
         let closes = closed.clone().drop_guard();
         let driver = tokio::spawn(async move {
             let _closes = closes;
-            // Whoever waits for an answer is told by the client why the connection ended.
+            // The client reports connection errors to pending queries.
             while let Some(Ok(message)) = poll_fn(|cx| connection.poll_message(cx)).await {
                 if let AsyncMessage::Notice(notice) = message {
                     on_notice(notice);
@@ -84,20 +98,28 @@ impl Session {
         Ok(Self { client, driver, closed })
     }
 
-    /// Ends with the connection, whoever closes it.
+    /// Returns a future that completes when either side closes the connection.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         self.closed.clone().cancelled_owned()
     }
 
-    /// Runs statements in one round trip; the rows of each that returns some, in order.
-    pub async fn ask(&self, statements: &str) -> Result<Vec<Vec<Row>>, tokio_postgres::Error> {
+    /// Runs statements with the simple query protocol, in one round trip. Returns the result sets
+    /// in order.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a statement fails or the connection is lost.
+    pub async fn query_text(
+        &self,
+        statements: &str,
+    ) -> Result<Vec<Vec<Row>>, tokio_postgres::Error> {
         let mut sets: Vec<Vec<Row>> = Vec::new();
         for message in self.client.simple_query(statements).await? {
             match message {
                 SimpleQueryMessage::RowDescription(_) => sets.push(Vec::new()),
                 SimpleQueryMessage::Row(row) => {
                     let cells = (0..row.len()).map(|at| row.get(at).map(str::to_owned));
-                    // Their description comes before them.
+                    // The row description always precedes the rows.
                     if let Some(rows) = sets.last_mut() {
                         rows.push(cells.collect());
                     }
@@ -108,12 +130,12 @@ impl Session {
         Ok(sets)
     }
 
-    /// Ends the session as PostgreSQL's clients do: with a word (Terminate).
-    pub async fn hang_up(self) {
+    /// Closes the session gracefully by sending Terminate.
+    pub async fn terminate(self) {
         let Self { client, driver, .. } = self;
         drop(client);
-        // A server that does not take it any more has given its answers.
-        let _ = timeout(HANG_UP_TIMEOUT, driver).await;
+        // A timeout is harmless: all results have been received.
+        let _ = timeout(TERMINATE_TIMEOUT, driver).await;
     }
 }
 
@@ -125,18 +147,19 @@ impl Deref for Session {
     }
 }
 
-/// An error with its cause: tokio-postgres keeps what the server said apart from its own words.
-pub fn words(error: &tokio_postgres::Error) -> String {
+/// Formats an error with its SQLSTATE or cause, which tokio-postgres omits from `Display`.
+pub fn format_error(error: &tokio_postgres::Error) -> String {
     match (error.as_db_error(), std::error::Error::source(error)) {
-        (Some(said), _) => format!("{} ({})", said.message(), said.code().code()),
+        (Some(output), _) => format!("{} ({})", output.message(), output.code().code()),
         (None, Some(cause)) => format!("{error}: {cause}"),
         (None, None) => error.to_string(),
     }
 }
 
-/// `2025-09-10 01:33:07.8225+00` as Python prints it, with six digits and with minutes in the offset: Patroni and
-/// the original applications are written in Python.
-pub fn as_python(timestamp: &str) -> String {
+/// Reformats a timestamp such as `2025-09-10 01:33:07.8225+00` as Python prints it, with six
+/// fractional digits and minutes in the offset. Patroni and the reference applications are written
+/// in Python.
+pub fn python_timestamp(timestamp: &str) -> String {
     let Some(at) = timestamp.rfind(['+', '-']).filter(|at| *at > 10) else {
         return timestamp.to_owned();
     };
@@ -154,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timestamps_look_as_python_prints_them() {
+    fn timestamps_match_python_format() {
         let cases = [
             ("2025-09-10 01:33:07.822576+00", "2025-09-10 01:33:07.822576+00:00"),
             ("2025-09-10 01:33:07.8+00", "2025-09-10 01:33:07.800000+00:00"),
@@ -162,7 +185,7 @@ mod tests {
             ("2025-09-10 01:33:07.5-03:30", "2025-09-10 01:33:07.500000-03:30"),
         ];
         for (given, wanted) in cases {
-            assert_eq!(as_python(given), wanted);
+            assert_eq!(python_timestamp(given), wanted);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! A client with the methods of `reqwest`'s, for services that use it: what changes is where it comes from.
+//! A subset of the `reqwest` API. To port a service, change the import and the client's
+//! constructor.
 //!
 //! ```no_run
 //! # use squall_clients::reqwest;
@@ -9,8 +10,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! `reqwest` itself opens its own sockets, which a simulation refuses. Deliberately absent: what a service rarely
-//! asks another one for, such as TLS, redirects, cookies, and bodies that are streams.
+//! `reqwest` itself opens real sockets, which the simulator rejects. Out of scope: TLS, redirects,
+//! cookies and streaming bodies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,45 +25,45 @@ use serde::de::DeserializeOwned;
 use squall_host::Mutex;
 use squall_host::net::Net;
 
-use crate::http::{Error as CallError, Idle, server};
+use crate::http::{Error as CallError, IdlePool, host_and_port};
 
-/// For a call, from the name's look-up to the end of the answer, unless said otherwise.
+/// Default request timeout, from name resolution to the end of the response.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest answer that is read.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// Connections to one server that wait for the next call, and for how long; the time is reqwest's.
+/// Maximum response body size.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// Maximum idle connections per server, and their idle timeout (reqwest's default).
 const IDLE_MAX: usize = 64;
 const IDLE_TIME_MAX: Duration = Duration::from_secs(90);
 
-/// Why a call failed.
+/// A request failure.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A part of the request is not one.
-    #[error("not a request: {0}")]
+    /// The URL or a header is invalid.
+    #[error("invalid request: {0}")]
     Request(String),
-    /// There is no answer.
+    /// No complete response was received.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The answer has this status ([`Response::error_for_status`]).
+    /// The response has an error status; see [`Response::error_for_status`].
     #[error("{1}: {0}")]
     Status(StatusCode, Uri),
-    /// The answer is not the JSON that was asked for.
-    #[error("the answer is not what was expected: {0}")]
+    /// JSON serialization or deserialization failed.
+    #[error("invalid JSON: {0}")]
     Json(#[from] serde_json::Error),
 }
 
 impl Error {
-    /// Whether the time was up.
+    /// Returns true if the request timed out.
     pub fn is_timeout(&self) -> bool {
-        matches!(self, Self::Call(CallError::Late(_)))
+        matches!(self, Self::Call(CallError::Timeout(_)))
     }
 
-    /// Whether there was no connection.
+    /// Returns true if name resolution or connecting failed.
     pub fn is_connect(&self) -> bool {
         matches!(self, Self::Call(CallError::Name(_) | CallError::Connect(_)))
     }
 
-    /// The status that is held to be an error.
+    /// Returns the status code if the error came from [`Response::error_for_status`].
     pub fn status(&self) -> Option<StatusCode> {
         match self {
             Self::Status(status, _) => Some(*status),
@@ -71,97 +72,100 @@ impl Error {
     }
 }
 
-/// A client over a machine's own network. Clones share its connections.
+/// An HTTP client over a host's network. Clones share the connection pool.
 #[derive(Clone)]
 pub struct Client {
     net: Net,
     timeout: Duration,
-    idle: Arc<Mutex<BTreeMap<String, Arc<Idle>>>>,
+    idle: Arc<Mutex<BTreeMap<String, Arc<IdlePool>>>>,
 }
 
 impl Client {
-    /// A client on this network.
+    /// Creates a client that uses `net`.
     pub fn new(net: &Net) -> Self {
         Self { net: net.clone(), timeout: TIMEOUT, idle: Arc::default() }
     }
 
-    /// The same with another time for each call; 30 s unless said otherwise.
+    /// Sets the timeout for each request. Default: 30s.
     #[must_use]
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
 
-    /// `GET`
+    /// Starts building a `GET` request.
     pub fn get(&self, url: impl AsRef<str>) -> RequestBuilder {
         self.request(Method::GET, url)
     }
 
-    /// `POST`
+    /// Starts building a `POST` request.
     pub fn post(&self, url: impl AsRef<str>) -> RequestBuilder {
         self.request(Method::POST, url)
     }
 
-    /// `PUT`
+    /// Starts building a `PUT` request.
     pub fn put(&self, url: impl AsRef<str>) -> RequestBuilder {
         self.request(Method::PUT, url)
     }
 
-    /// `DELETE`
+    /// Starts building a `DELETE` request.
     pub fn delete(&self, url: impl AsRef<str>) -> RequestBuilder {
         self.request(Method::DELETE, url)
     }
 
-    /// Any method.
+    /// Starts building a request with the given method.
     pub fn request(&self, method: Method, url: impl AsRef<str>) -> RequestBuilder {
         let request = Request::builder().method(method).uri(url.as_ref());
-        RequestBuilder { client: self.clone(), request: wanted(request.body(Bytes::new())) }
+        RequestBuilder {
+            client: self.clone(),
+            request: map_request_error(request.body(Bytes::new())),
+        }
     }
 
-    /// Connections to this server that are kept.
-    fn idle(&self, request: &Request<Bytes>) -> Arc<Idle> {
+    /// Returns the connection pool for the request's server.
+    fn idle(&self, request: &Request<Bytes>) -> Arc<IdlePool> {
         let server = request.uri().authority().map_or("", |server| server.as_str());
         let mut all = self.idle.lock();
-        let new = || Arc::new(Idle::new(IDLE_MAX, IDLE_TIME_MAX));
+        let new = || Arc::new(IdlePool::new(IDLE_MAX, IDLE_TIME_MAX));
         all.entry(server.to_owned()).or_insert_with(new).clone()
     }
 
     async fn send(&self, request: &Request<Bytes>) -> Result<http::Response<Bytes>, CallError> {
-        let (host, port) = server(request.uri())?;
+        let (host, port) = host_and_port(request.uri())?;
         let idle = self.idle(request);
         let to = (&self.net, host, port);
-        idle.send(to, request, ANSWER_BYTES_MAX).await
+        idle.send(to, request, RESPONSE_BYTES_MAX).await
     }
 }
 
-/// A request in the making.
+/// A builder for a request.
 pub struct RequestBuilder {
     client: Client,
     request: Result<Request<Bytes>, Error>,
 }
 
 impl RequestBuilder {
-    /// With this header.
+    /// Appends a header.
     #[must_use]
     pub fn header(
         self,
         name: impl TryInto<HeaderName, Error: Into<http::Error>>,
         value: impl TryInto<HeaderValue, Error: Into<http::Error>>,
     ) -> Self {
-        let name = wanted(name.try_into().map_err(Into::into));
-        let value = wanted(value.try_into().map_err(Into::into));
+        let name = map_request_error(name.try_into().map_err(Into::into));
+        let value = map_request_error(value.try_into().map_err(Into::into));
         self.and(|request| {
             request.headers_mut().append(name?, value?);
             Ok(())
         })
     }
 
-    /// With a token.
+    /// Adds an `Authorization: Bearer` header.
     #[must_use]
     pub fn bearer_auth(self, token: impl std::fmt::Display) -> Self {
         self.header(AUTHORIZATION, format!("Bearer {token}"))
     }
 
-    /// With this body.
+    /// Sets the request body.
     #[must_use]
     pub fn body(self, body: impl Into<Bytes>) -> Self {
         self.and(|request| {
@@ -170,7 +174,7 @@ impl RequestBuilder {
         })
     }
 
-    /// With this value as JSON.
+    /// Sets a JSON body and, if it is unset, the `Content-Type` header.
     #[must_use]
     pub fn json(self, value: &(impl Serialize + ?Sized)) -> Self {
         let json = serde_json::to_vec(value);
@@ -182,23 +186,24 @@ impl RequestBuilder {
         })
     }
 
-    /// With another time for this call.
+    /// Overrides the timeout for this request.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.client.timeout = timeout;
         self
     }
 
-    /// Sends it, and reads the whole answer.
+    /// Sends the request and reads the whole response.
     ///
     /// # Errors
     ///
-    /// [`Error`] if there is no answer; each status is one.
+    /// Fails if the request is invalid or no complete response arrives. An HTTP error status is not
+    /// an error.
     pub async fn send(self) -> Result<Response, Error> {
         let (request, time) = (self.request?, self.client.timeout);
         let sent = tokio::time::timeout(time, self.client.send(&request)).await;
         Ok(Response {
-            answer: sent.unwrap_or(Err(CallError::Late(time)))?,
+            answer: sent.unwrap_or(Err(CallError::Timeout(time)))?,
             url: request.uri().clone(),
         })
     }
@@ -213,28 +218,32 @@ impl RequestBuilder {
     }
 }
 
-fn wanted<T>(part: Result<T, http::Error>) -> Result<T, Error> {
+fn map_request_error<T>(part: Result<T, http::Error>) -> Result<T, Error> {
     part.map_err(|error| Error::Request(error.to_string()))
 }
 
-/// An answer. Its methods are `async` as reqwest's are; all of it has come.
+/// A fully buffered response. Its body methods are `async` only for compatibility with reqwest.
 pub struct Response {
     answer: http::Response<Bytes>,
     url: Uri,
 }
 
 impl Response {
-    /// Its status.
+    /// Returns the status code.
     pub fn status(&self) -> StatusCode {
         self.answer.status()
     }
 
-    /// Its headers.
+    /// Returns the response headers.
     pub fn headers(&self) -> &HeaderMap {
         self.answer.headers()
     }
 
-    /// Itself, unless its status is one of an error (400 to 599).
+    /// Turns an error status into an error.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Status`] if the status is 400 to 599.
     pub fn error_for_status(self) -> Result<Self, Error> {
         let status = self.status();
         if status.is_client_error() || status.is_server_error() {
@@ -244,17 +253,29 @@ impl Response {
         }
     }
 
-    /// Its body.
+    /// Returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// Never fails. The signature matches reqwest.
     pub async fn bytes(self) -> Result<Bytes, Error> {
         Ok(self.answer.into_body())
     }
 
-    /// Its body as text.
+    /// Returns the response body as text, replacing invalid UTF-8.
+    ///
+    /// # Errors
+    ///
+    /// Never fails. The signature matches reqwest.
     pub async fn text(self) -> Result<String, Error> {
         Ok(String::from_utf8_lossy(self.answer.body()).into_owned())
     }
 
-    /// Its body as a value, from JSON.
+    /// Deserializes the response body from JSON.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Json`] if the body is not valid JSON for `T`.
     pub async fn json<T: DeserializeOwned>(self) -> Result<T, Error> {
         Ok(serde_json::from_slice(self.answer.body())?)
     }

@@ -1,5 +1,5 @@
-//! What an etcd can commit: `puts ENDPOINTS CONNECTIONS COUNT` puts one key so often in all, one put after
-//! the other on each of so many connections, and prints the puts a second. The yardstick of
+//! Measures etcd's commit rate. `puts ENDPOINTS CONNECTIONS COUNT` writes one key COUNT times in
+//! total, sequentially on each connection, and prints puts per second. This is the baseline for
 //! `scenarios/ha-counter/real/bench.sh`.
 
 use std::process::ExitCode;
@@ -10,8 +10,8 @@ use squall_host::Host;
 use squall_resilient::Deadline;
 use tokio::time::Instant;
 
-/// For one put, on a disk that stalls.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout of one put, long enough for a slow disk.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -22,13 +22,13 @@ async fn main() -> ExitCode {
     };
     let net = Host::real().net;
     let each = count / connections;
-    let limits = EtcdLimits { try_timeout: PATIENCE, ..EtcdLimits::default() };
+    let limits = EtcdLimits { try_timeout: TIMEOUT, ..EtcdLimits::default() };
     let began = Instant::now();
     let puts = (0..connections).map(|_| {
         let etcd = EtcdClient::new(net.clone(), &endpoints, limits);
         async move {
             for n in 0..each {
-                let deadline = Deadline::after(PATIENCE);
+                let deadline = Deadline::after(TIMEOUT);
                 etcd.put("puts", &n.to_string(), None, deadline).await?;
             }
             Ok::<(), squall_etcd_client::Error>(())

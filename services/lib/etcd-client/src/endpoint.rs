@@ -1,33 +1,33 @@
-//! Where the members are, read from a list such as `http://etcd0:2379,http://etcd1:2379`.
+//! Parses endpoint lists such as `http://etcd0:2379,http://etcd1:2379`.
 //!
-//! Deliberately absent: `https://` and `unix://`, which are refused; SRV records.
+//! Out of scope: `https://` and `unix://`, which are rejected; SRV records.
 
 use std::fmt;
 use std::str::FromStr;
 
 use squall_host::net::HostPort;
 
-/// The port of a member whose endpoint names none (etcd: `--listen-client-urls`).
+/// etcd's default client port (`--listen-client-urls`).
 const PORT: u16 = 2379;
 
-/// The members of a group, one at least, in the order in which they were written.
+/// A non-empty, ordered list of etcd endpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EtcdEndpoints(Vec<HostPort>);
 
-/// A list of endpoints that is none. `Display` says which part and why.
+/// An invalid endpoint list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadEndpoints {
-    #[error("no endpoint: expected `http://HOST:PORT`, several with commas between them")]
+    #[error("no endpoint: expected `http://HOST:PORT`, or a comma-separated list")]
     Empty,
-    /// A scheme that this client does not speak.
-    #[error("`{0}`: this scheme is not supported, only `http://`")]
+    /// An unsupported URL scheme.
+    #[error("unsupported scheme in `{0}`: expected `http://`")]
     Scheme(String),
-    #[error("`{0}`: expected `http://HOST:PORT`")]
+    #[error("invalid endpoint `{0}`: expected `http://HOST:PORT`")]
     Form(String),
 }
 
 impl EtcdEndpoints {
-    /// One member on this machine, etcd's own default.
+    /// Returns etcd's default endpoint, `localhost:2379`.
     pub fn localhost() -> Self {
         Self(vec![HostPort { host: "localhost".to_owned(), port: PORT }])
     }
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_is_read_as_the_lab_writes_it() {
+    fn parses_comma_separated_endpoints() {
         let text = "http://etcd0:2379,http://etcd1:2379, etcd2 ,http://[::1]:1/";
         let endpoints: EtcdEndpoints = text.parse().unwrap();
         let shown = "http://etcd0:2379,http://etcd1:2379,http://etcd2:2379,http://[::1]:1";
@@ -84,11 +84,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_endpoint_is_named() {
+    fn invalid_endpoint_is_reported() {
         for (text, why) in [
             ("", "no endpoint"),
             (" , ", "no endpoint"),
-            ("https://etcd0:2379", "not supported"),
+            ("https://etcd0:2379", "unsupported scheme"),
             ("http://etcd0:2379,unix://x", "`unix://x`"),
             ("http://:2379", "`http://:2379`"),
             ("http://etcd0:0", "expected"),
@@ -104,7 +104,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_shown_is_read_again(text in "[a-z0-9:,./\\[\\]]{0,24}") {
+        fn endpoints_round_trip_through_display(text in "[a-z0-9:,./\\[\\]]{0,24}") {
             if let Ok(endpoints) = text.parse::<EtcdEndpoints>() {
                 prop_assert_eq!(endpoints.to_string().parse::<EtcdEndpoints>(), Ok(endpoints));
             }

@@ -1,4 +1,4 @@
-//! What a failed call tells: not done, refused, or unknown.
+//! Classifies failed calls as not applied, rejected or indeterminate.
 
 use etcd_client::Error as ClientError;
 use tonic::{Code, Status};
@@ -7,16 +7,16 @@ use crate::member::NotSent;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Certainly not done, and never will be: no member took it. Later it may go well.
+    /// No member accepted the request, so it was not applied. A retry may succeed.
     #[error("not done: {0}")]
     NotDone(String),
-    /// etcd's answer is no: certainly not done, and asking again does not help.
+    /// etcd rejected the request. It was not applied, and a retry will not help.
     #[error("refused: {0}")]
     Refused(ClientError),
-    /// The events that a watch waits for are gone: what it watches must be read anew.
+    /// The events that a watch needs were compacted. The caller must read the keys again.
     #[error("the history before revision {0} is compacted")]
     Compacted(i64),
-    /// It was sent, and nobody said what became of it. It may also be done later.
+    /// The request was sent but its outcome is indeterminate. It may still be applied.
     #[error("unknown whether it was done: {0}")]
     Unknown(String),
 }
@@ -30,10 +30,10 @@ impl Error {
     }
 }
 
-/// Statuses with which etcd answers before anything is proposed to the group; another member, or this one
-/// later, may do it (etcd 3.4: `api/v3rpc/interceptor.go`, `server.go::processInternalRaftRequestOnce`).
-/// `request timed out` and `server stopped` are not among them: those come after.
-const BEFORE: [&str; 5] = [
+/// Errors that etcd returns before proposing a request, so a retry is safe (etcd 3.4:
+/// `api/v3rpc/interceptor.go`, `server.go::processInternalRaftRequestOnce`). `request timed out`
+/// and `server stopped` are excluded because they occur after the proposal.
+const PRE_PROPOSAL_ERRORS: [&str; 5] = [
     "etcdserver: no leader",
     "etcdserver: not capable",
     "etcdserver: too many requests",
@@ -41,8 +41,8 @@ const BEFORE: [&str; 5] = [
     "raft proposal dropped",
 ];
 
-/// What a failed try says about the request.
-pub(crate) fn judged(error: ClientError) -> Error {
+/// Classifies a client error by whether the request may have been applied.
+pub(crate) fn classify_error(error: ClientError) -> Error {
     match &error {
         ClientError::GRpcStatus(status) if was_not_done(status) => {
             Error::NotDone(error.to_string())
@@ -65,7 +65,8 @@ fn is_refusal(status: &Status) -> bool {
         | Code::OutOfRange
         | Code::ResourceExhausted
         | Code::Unauthenticated => {
-            // Without etcd's own words it is some layer between, which may have failed on the way back.
+            // Without etcd's prefix, the error may come from a proxy that failed after forwarding
+            // the request.
             status.message().starts_with("etcdserver: ")
         }
         code => code == Code::Unimplemented,
@@ -75,7 +76,7 @@ fn is_refusal(status: &Status) -> bool {
 fn was_not_done(status: &Status) -> bool {
     let first = std::error::Error::source(status);
     let mut causes = std::iter::successors(first, |cause| cause.source());
-    causes.any(|cause| cause.is::<NotSent>()) || BEFORE.contains(&status.message())
+    causes.any(|cause| cause.is::<NotSent>()) || PRE_PROPOSAL_ERRORS.contains(&status.message())
 }
 
 #[cfg(test)]
@@ -83,10 +84,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_comes_before_a_proposal_is_certain() {
-        let judged = |code, message: &str| judged(Status::new(code, message).into());
+    fn only_errors_before_raft_proposal_are_definite_failures() {
+        let classify = |code, message: &str| classify_error(Status::new(code, message).into());
         let unavailable = Code::Unavailable;
-        let before = judged(unavailable, "etcdserver: no leader");
+        let before = classify(unavailable, "etcdserver: no leader");
         assert!(matches!(before, Error::NotDone(_)));
         for (code, after) in [
             (unavailable, "etcdserver: request timed out"),
@@ -97,11 +98,11 @@ mod tests {
             (Code::NotFound, "no such route"),
             (Code::Internal, "h2 protocol error"),
         ] {
-            assert!(matches!(judged(code, after), Error::Unknown(_)), "{after}");
+            assert!(matches!(classify(code, after), Error::Unknown(_)), "{after}");
         }
-        let lost = judged(Code::NotFound, "etcdserver: requested lease not found");
+        let lost = classify(Code::NotFound, "etcdserver: requested lease not found");
         assert!(matches!(lost, Error::Refused(_)));
         let not_sent = Status::from_error(Box::new(NotSent("gone".to_owned())));
-        assert!(matches!(super::judged(not_sent.into()), Error::NotDone(_)));
+        assert!(matches!(classify_error(not_sent.into()), Error::NotDone(_)));
     }
 }

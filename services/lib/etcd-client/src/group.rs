@@ -1,9 +1,9 @@
-//! All members of a group: which one is asked, and what is asked again of another.
+//! A client for an etcd cluster: member selection, failover and retries.
 //!
-//! One member is preferred until it fails; then the next one is. That keeps one connection busy instead of
-//! many, and a client's reads on one member. A member that comes back is asked again when its turn comes.
+//! The client uses one member until it fails, then moves to the next in round-robin order. This
+//! keeps one connection busy instead of many, and keeps a client's reads on one member.
 //!
-//! Deliberately absent: finding members by themselves (`member list`), and a choice by load.
+//! Out of scope: member discovery (`member list`) and load balancing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -20,17 +20,18 @@ use tokio::time::{Instant, sleep};
 use tower::util::BoxCloneSyncService;
 
 use crate::endpoint::EtcdEndpoints;
-use crate::error::{Error, judged};
+use crate::error::{Error, classify_error};
 use crate::member::MemberChannel;
 
-/// Bounds on a try; what all tries of a call take together is bounded by the call's deadline.
+/// Timeouts for a single attempt. The call's deadline limits all attempts together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EtcdLimits {
-    /// For the look-up of a member's name and the connection to it.
+    /// Timeout for name resolution and connecting.
     pub connect_timeout: Duration,
-    /// For one member's answer, the connection included; after that another one is asked.
+    /// Timeout for one member's response, including connecting. The next member is tried
+    /// afterwards.
     pub try_timeout: Duration,
-    /// When every member was asked in vain, all are left alone for so long; the pause doubles up to `try_timeout`.
+    /// Initial delay after every member has failed. Doubles up to `try_timeout`.
     pub pause: Duration,
 }
 
@@ -44,47 +45,47 @@ impl Default for EtcdLimits {
     }
 }
 
-/// What is asked, as far as asking again is concerned.
+/// The retry policy of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdCallKind {
-    /// It changes nothing, or does the same when done twice: asked of the next member after every failure.
+    /// Read-only or idempotent: retried on the next member after any failure.
     Read,
-    /// As `Read`, and a member may answer by itself, without the group (a serializable read).
+    /// Like `Read`, but a member may respond without a leader (a serializable read).
     Local,
-    /// It changes something: asked again only if it certainly was not done.
+    /// Not idempotent: retried only if it was definitely not applied.
     Write,
 }
 
-/// A group of etcd members. Clones share the connections.
+/// A client for an etcd cluster. Clones share connections.
 #[derive(Clone)]
 pub struct EtcdClient(Arc<Shared>);
 
 struct Shared {
-    members: Vec<Asked>,
+    members: Vec<MemberClients>,
     preferred: AtomicUsize,
     limits: EtcdLimits,
     calls: AtomicU64,
 }
 
-/// A member with etcd's client for it.
-struct Asked {
+/// One member's connection and the `etcd_client` clients that use it.
+struct MemberClients {
     member: MemberChannel,
-    /// Its calls are refused while the member knows no leader.
-    led: Client,
-    alone: Client,
+    /// Client whose calls fail while the member has no leader.
+    with_leader: Client,
+    without_leader: Client,
 }
 
 impl EtcdClient {
-    /// A client of these members. Nothing is sent before the first call.
+    /// Creates a client. It connects lazily, on the first call.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime, later, when it first dials.
+    /// The first call panics outside a tokio runtime.
     pub fn new(net: Net, endpoints: &EtcdEndpoints, limits: EtcdLimits) -> Self {
         let members = endpoints.list().iter().map(|endpoint| {
             let member = MemberChannel::new(net.clone(), endpoint, limits.connect_timeout);
             let [led, alone] = [true, false].map(|led| client(&member, led));
-            Asked { member, led, alone }
+            MemberClients { member, with_leader: led, without_leader: alone }
         });
         Self(Arc::new(Shared {
             members: members.collect(),
@@ -94,12 +95,13 @@ impl EtcdClient {
         }))
     }
 
-    /// How many requests were begun, those without an answer included.
+    /// Returns the number of requests started, including those without a response.
     pub fn calls(&self) -> u64 {
         self.0.calls.load(Ordering::Relaxed)
     }
 
-    /// Reads keys; with [`GetOptions::with_serializable`] say [`EtcdCallKind::Local`] to [`EtcdClient::call`] instead.
+    /// Reads keys. For [`GetOptions::with_serializable`], use [`EtcdClient::call`] with
+    /// [`EtcdCallKind::Local`] instead.
     pub async fn get(
         &self,
         key: &str,
@@ -141,7 +143,8 @@ impl EtcdClient {
         self.call(EtcdCallKind::Write, deadline, delete).await
     }
 
-    /// Runs a transaction. One that is the same when run twice may be an [`EtcdCallKind::Read`].
+    /// Runs a transaction. To retry an idempotent transaction after any failure, use
+    /// [`EtcdCallKind::Read`].
     pub async fn txn(
         &self,
         txn: &Txn,
@@ -155,7 +158,7 @@ impl EtcdClient {
         self.call(ask, deadline, run).await
     }
 
-    /// Lists the members, as one of them knows them (before etcd 3.5 without asking the others).
+    /// Lists the members. Before etcd 3.5, this is one member's local view.
     pub async fn members(&self, deadline: Deadline) -> Result<MemberListResponse, Error> {
         let list = |client: &Client| {
             let mut cluster = client.cluster_client();
@@ -164,8 +167,8 @@ impl EtcdClient {
         self.call(EtcdCallKind::Read, deadline, list).await
     }
 
-    /// Grants a lease of so many seconds. Unknown, it lasts that long and harms nobody, so it is asked
-    /// for again.
+    /// Grants a lease with a TTL in seconds. Retried after any failure, because an orphaned lease
+    /// just expires.
     pub async fn grant(&self, ttl_s: i64, deadline: Deadline) -> Result<LeaseGrantResponse, Error> {
         let grant = |client: &Client| {
             let mut leases = client.lease_client();
@@ -174,7 +177,7 @@ impl EtcdClient {
         self.call(EtcdCallKind::Read, deadline, grant).await
     }
 
-    /// Ends a lease; its keys are deleted. A lease that is not there is ended.
+    /// Revokes a lease and deletes its keys. Succeeds if the lease does not exist.
     pub async fn revoke(&self, lease: i64, deadline: Deadline) -> Result<(), Error> {
         let revoke = |client: &Client| {
             let mut leases = client.lease_client();
@@ -186,11 +189,11 @@ impl EtcdClient {
         }
     }
 
-    /// Makes a call of etcd's client, of one member after the other until it is answered, it is unknown
-    /// what became of it and it may not be repeated, or the deadline is over.
+    /// Sends a request to each member in turn. Stops when a member responds, when a write has an
+    /// indeterminate outcome, or at the deadline.
     ///
-    /// `call` begins one try; it takes what it needs of the client. (An `AsyncFn` would borrow, and its
-    /// future could not be sent to another task.)
+    /// `call` starts one attempt and must clone what it needs from the client. (The future of an
+    /// `AsyncFn` would borrow and could not be sent to another task.)
     pub async fn call<T, F>(
         &self,
         ask: EtcdCallKind,
@@ -211,7 +214,7 @@ impl EtcdClient {
                 answered => return answered,
             };
             let why = format!("{}: {why}", asked.member.endpoint());
-            self.leave(at);
+            self.fail_over(at);
             if is_unknown && ask == EtcdCallKind::Write {
                 return Err(Error::Unknown(why));
             }
@@ -227,8 +230,8 @@ impl EtcdClient {
         }
     }
 
-    /// Prefers the next member; of many calls that failed together one moves on for all.
-    fn leave(&self, at: usize) {
+    /// Moves from member `at` to the next one. Concurrent failures advance only once.
+    fn fail_over(&self, at: usize) {
         let next = (at + 1) % self.0.members.len();
         let preferred = &self.0.preferred;
         let _ = preferred.compare_exchange(at, next, Ordering::Relaxed, Ordering::Relaxed);
@@ -240,7 +243,7 @@ impl EtcdClient {
 
     async fn attempt<T, F>(
         &self,
-        asked: &Asked,
+        asked: &MemberClients,
         ask: EtcdCallKind,
         deadline: Deadline,
         call: &impl Fn(&Client) -> F,
@@ -256,14 +259,14 @@ impl EtcdClient {
         }
         self.0.calls.fetch_add(1, Ordering::Relaxed);
         let client = match ask {
-            EtcdCallKind::Local => &asked.alone,
-            EtcdCallKind::Read | EtcdCallKind::Write => &asked.led,
+            EtcdCallKind::Local => &asked.without_leader,
+            EtcdCallKind::Read | EtcdCallKind::Write => &asked.with_leader,
         };
         let began = Instant::now();
         match slice.bound(call(client)).await {
-            Ok(answer) => answer.map_err(judged),
+            Ok(answer) => answer.map_err(classify_error),
             Err(DeadlinePassed) => {
-                asked.member.give_up_on(began);
+                asked.member.discard_connection(began);
                 let why = format!("no answer within {:?}", began.elapsed());
                 Err(Error::Unknown(why))
             }
@@ -274,9 +277,11 @@ impl EtcdClient {
 fn client(member: &MemberChannel, led: bool) -> Client {
     let channel = Channel::Custom(BoxCloneSyncService::new(member.clone()));
     let options = ConnectOptions::new().with_require_leader(led);
-    // Without a user it has nothing to ask, so it neither waits nor fails.
+    // Without credentials this does no I/O, so it completes immediately and cannot fail.
     let client = Client::from_channel(channel, Some(options)).now_or_never();
-    client.and_then(Result::ok).unwrap_or_else(|| panic!("a client without a user logs in"))
+    client
+        .and_then(Result::ok)
+        .unwrap_or_else(|| panic!("creating a client without credentials cannot fail"))
 }
 
 impl std::fmt::Debug for EtcdClient {

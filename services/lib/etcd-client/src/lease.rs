@@ -1,4 +1,4 @@
-//! A lease, kept alive until it is dropped or lost.
+//! A lease that is renewed until it is dropped or lost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep};
 use crate::error::Error;
 use crate::group::{EtcdCallKind, EtcdClient};
 
-/// What etcd says of a lease that is not there, or not any more.
+/// etcd's error message for an unknown or expired lease.
 pub const NOT_FOUND: &str = "etcdserver: requested lease not found";
 
-/// A lease that is renewed every third of its time, as etcd's client does it. Dropped, it is not renewed any
-/// more, and so ends by itself; [`RenewedLease::revoke`] ends it at once.
+/// A lease that is renewed every third of its TTL, as in etcd's own client. When dropped, it
+/// expires; [`RenewedLease::revoke`] revokes it immediately.
 #[derive(Debug)]
 pub struct RenewedLease {
     etcd: EtcdClient,
@@ -26,7 +26,7 @@ pub struct RenewedLease {
 }
 
 impl RenewedLease {
-    /// Grants a lease of so many seconds (etcd may make them more) and begins to renew it.
+    /// Grants a lease and starts renewing it. `ttl_s` is in seconds; etcd may increase it.
     pub async fn grant(etcd: &EtcdClient, ttl_s: i64, deadline: Deadline) -> Result<Self, Error> {
         let granted = etcd.grant(ttl_s, deadline).await?;
         let (id, ttl_s) = (granted.id(), granted.ttl().max(1));
@@ -36,13 +36,13 @@ impl RenewedLease {
         Ok(Self { etcd: etcd.clone(), id, lost, _renewal: renewal })
     }
 
-    /// Its number, for what is put under it.
+    /// Returns the lease id.
     pub fn id(&self) -> i64 {
         self.id
     }
 
-    /// Whether it is known to have ended, or could not be renewed for all of its time. The contrary is not
-    /// proven: whoever must be sure compares in the transaction.
+    /// Returns true if the lease has expired or could not be renewed within its TTL. A false result
+    /// does not prove that the lease is valid; only a comparison in a transaction does.
     pub fn is_lost(&self) -> bool {
         self.lost.load(Ordering::Relaxed)
     }
@@ -59,7 +59,7 @@ async fn renew(etcd: EtcdClient, id: i64, ttl_s: u64, lost: Arc<AtomicBool>) {
         sleep(ttl / 3).await;
         let asked = Instant::now();
         let left = ttl.saturating_sub(renewed.elapsed());
-        // A stream for each renewal, on the connection that is there anyway: so it is any member's.
+        // Each renewal opens a new stream on the existing connection, so it can go to any member.
         let keep = |client: &Client| {
             let mut leases = client.lease_client();
             async move { leases.keep_alive(id).await }

@@ -1,19 +1,20 @@
-//! A client of an etcd group over a host's sockets. It tries the members in turn, and every call has a deadline.
+//! An etcd client over a host's network, with failover between members and a deadline on every
+//! call.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`endpoint`] | the members' addresses, read from `http://HOST:PORT,…` |
-//! | `member` | one member: one connection, and whether a request was sent on it |
-//! | [`error`] | what a failed call means: not done, refused, unknown |
-//! | [`group`] | all members: which one to ask, and which requests to repeat |
-//! | [`watch`] | events of a key range, over lost connections, none twice and none left out |
-//! | [`lease`] | a lease, kept alive |
+//! | [`endpoint`] | parses `http://HOST:PORT,…` |
+//! | `member` | the connection to one member; tracks whether a request was sent |
+//! | [`error`] | classifies failures as not applied, rejected or indeterminate |
+//! | [`group`] | member selection and retries |
+//! | [`watch`] | watches that resume without duplicates or gaps |
+//! | [`lease`] | automatically renewed leases |
 //!
-//! Why not the balancing of the crate `etcd-client`? It connects by itself, chooses at random with its own
-//! generator, and repeats nothing. Why not tonic's channel for each member? For a failed request, it says whether
-//! the connection failed, but not whether the request was sent. A write may be repeated only if it was not sent.
+//! The load balancer in `etcd-client` is not used because it opens its own sockets, uses its own
+//! random generator and never retries. tonic's channel is not used because it does not report
+//! whether a failed request was sent, and only unsent writes are safe to retry.
 //!
-//! Deliberately absent: TLS, passwords, and what the keys are for.
+//! Out of scope: TLS and authentication.
 
 pub mod endpoint;
 pub mod error;

@@ -1,6 +1,7 @@
-//! One member: one HTTP/2 connection, dialled when it is needed, and whether a request was sent on it.
+//! A lazily opened HTTP/2 connection to one member, which reports whether a failed request was
+//! sent.
 //!
-//! Deliberately absent: which member is asked, and what is asked again.
+//! Member selection and retries are in `group`.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -19,17 +20,17 @@ use tokio::time::{Instant, timeout};
 use tonic::body::Body;
 use tower::BoxError;
 
-/// A quiet connection with calls under way is asked whether its peer lives after this. Not more often:
-/// etcd hangs up on whom it finds impatient (`--grpc-keepalive-min-time`, 5 s by default), and on
-/// whoever asks without a call under way.
-const PING_EVERY: Duration = Duration::from_secs(6);
+/// Keepalive ping interval while calls are in flight. etcd disconnects clients that ping more often
+/// than `--grpc-keepalive-min-time` (default 5s), or without an active call.
+const PING_INTERVAL: Duration = Duration::from_secs(6);
 
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// For how long sent bytes may stay unacknowledged. It finds a dead host; the ping finds a dead process.
+/// The socket's `TCP_USER_TIMEOUT`, which detects a dead host. An unresponsive process is detected
+/// by HTTP/2 pings instead.
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 
-/// A member and the connection to it. Clones share both.
+/// The connection to one member. Clones share it.
 #[derive(Clone)]
 pub(crate) struct MemberChannel(Arc<Shared>);
 
@@ -39,7 +40,7 @@ struct Shared {
     net: Net,
     connect_timeout: Duration,
     open: Mutex<Option<Open>>,
-    /// Held while somebody dials; remembers when dialling last failed, and why.
+    /// Held while connecting. Stores the time and reason of the last failure.
     dialling: tokio::sync::Mutex<Option<(Instant, String)>>,
 }
 
@@ -48,7 +49,7 @@ struct Open {
     opened: Instant,
 }
 
-/// The request was not sent: it is certainly not done.
+/// Error: the request was not sent, so it was definitely not applied.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("not sent: {0}")]
 pub(crate) struct NotSent(pub(crate) String);
@@ -58,7 +59,7 @@ impl MemberChannel {
         let authority = endpoint.to_string().parse();
         Self(Arc::new(Shared {
             endpoint: endpoint.clone(),
-            // An endpoint holds nothing that an authority may not.
+            // Every valid endpoint is a valid authority.
             authority: authority.unwrap_or_else(|_| Authority::from_static("etcd")),
             net,
             connect_timeout,
@@ -71,7 +72,7 @@ impl MemberChannel {
         &self.0.endpoint
     }
 
-    /// Sees to it that there is a connection. Of many at the same time one dials, and all learn how it went.
+    /// Connects if necessary. Concurrent callers share one attempt and its result.
     pub(crate) async fn connect(&self) -> Result<(), NotSent> {
         if self.sender().is_some() {
             return Ok(());
@@ -100,9 +101,9 @@ impl MemberChannel {
         }
     }
 
-    /// Does not use a connection again on which a call that began at `asked` got no answer in time, so that
-    /// the next one dials: a silent peer may be gone. What still runs on it is not cut off.
-    pub(crate) fn give_up_on(&self, asked: Instant) {
+    /// Discards the connection after a call that started at `asked` timed out, so that the next
+    /// call reconnects. Calls in flight on it continue.
+    pub(crate) fn discard_connection(&self, asked: Instant) {
         let mut open = self.open();
         if open.as_ref().is_some_and(|open| open.opened <= asked) {
             *open = None;
@@ -121,7 +122,7 @@ impl MemberChannel {
         self.0.open.lock()
     }
 
-    /// The future is boxed, or HTTP/2's loop would be compiled again for each caller.
+    /// Opens the connection. The future is boxed so that the HTTP/2 code is compiled only once.
     fn dial(&self) -> BoxFuture<'_, Result<SendRequest<Body>, String>> {
         Box::pin(async move {
             let HostPort { host, port } = &self.0.endpoint;
@@ -130,25 +131,31 @@ impl MemberChannel {
             let stream = connected
                 .map_err(|_| format!("no connection within {within:?}"))?
                 .map_err(|error| error.to_string())?;
-            watched(&stream).map_err(|error| error.to_string())?;
+            enable_keepalive(&stream).map_err(|error| error.to_string())?;
             let (sender, connection) = Builder::new(TokioExecutor::new())
                 .timer(TokioTimer::new())
-                .keep_alive_interval(PING_EVERY)
+                .keep_alive_interval(PING_INTERVAL)
                 .keep_alive_timeout(PING_TIMEOUT)
                 .handshake(TokioIo::new(stream))
                 .await
                 .map_err(|error| error.to_string())?;
-            // Ends with the last sender and the last call; its error is told to each call.
+            // The task exits when the last sender and call are dropped. Errors are reported to each
+            // call.
             tokio::spawn(connection);
             Ok(sender)
         })
     }
 }
 
-/// A dead peer is found out in seconds, also by who only listens.
-fn watched(stream: &TcpStream) -> std::io::Result<()> {
+/// Enables keepalive and a user timeout, so that even a read-only stream detects a dead peer within
+/// seconds.
+fn enable_keepalive(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_user_timeout(UNACKNOWLEDGED_MAX)?;
-    stream.set_keepalive(KeepaliveSettings { idle: PING_EVERY, interval: PING_TIMEOUT, count: 2 })
+    stream.set_keepalive(KeepaliveSettings {
+        idle: PING_INTERVAL,
+        interval: PING_TIMEOUT,
+        count: 2,
+    })
 }
 
 impl tower::Service<Request<Body>> for MemberChannel {
@@ -160,8 +167,8 @@ impl tower::Service<Request<Body>> for MemberChannel {
         Poll::Ready(Ok(()))
     }
 
-    /// Sends on the open connection. Never dials: whoever calls has seen to it, and knows then that
-    /// until now nothing was sent.
+    /// Sends a request on the open connection. The caller must connect first, so that a connection
+    /// failure always means that the request was not sent.
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let sender = self.sender();
         let authority = self.0.authority.clone();
@@ -179,7 +186,8 @@ impl tower::Service<Request<Body>> for MemberChannel {
     }
 }
 
-/// HTTP/2 wants scheme and authority (RFC 9113, 8.3.1); tonic writes paths.
+/// Adds the scheme and authority that HTTP/2 requires (RFC 9113, 8.3.1). tonic supplies only the
+/// path.
 fn absolute(path: &Uri, authority: Authority) -> Result<Uri, http::Error> {
     let path = path.path_and_query().cloned();
     Uri::builder()

@@ -1,6 +1,6 @@
-//! Events of a key range, over lost connections and dead members: none twice, none left out.
+//! Watches a key range across connection and member failures, without duplicates or gaps.
 //!
-//! Deliberately absent: several ranges on one stream, and fragments.
+//! Out of scope: multiple ranges on one stream, and fragmented responses.
 
 use std::collections::VecDeque;
 
@@ -11,20 +11,20 @@ use tokio::time::sleep;
 use crate::error::Error;
 use crate::group::{EtcdCallKind, EtcdClient};
 
-/// A watch. It goes on at the next member, at the revision where it was, when its stream breaks.
+/// A watch that resumes at the same revision on the next member when its stream breaks.
 pub struct EtcdWatch {
     etcd: EtcdClient,
     key: Vec<u8>,
     options: WatchOptions,
-    /// From where events are still to come; 0 for now.
+    /// The next revision to deliver; 0 means the current one.
     next: i64,
     stream: Option<WatchStream>,
     arrived: VecDeque<Event>,
 }
 
 impl EtcdWatch {
-    /// Events from this revision on; 0 for those after the watch is made, which is when [`EtcdWatch::next`] is
-    /// first called. `options` say which keys; their start revision is not looked at.
+    /// Creates a watch that starts at `revision`. If `revision` is 0, the watch starts at the first
+    /// call to [`EtcdWatch::next`]. `options` selects the keys; its start revision is ignored.
     pub fn new(
         etcd: &EtcdClient,
         key: impl Into<Vec<u8>>,
@@ -41,8 +41,8 @@ impl EtcdWatch {
         }
     }
 
-    /// The next event. Without one by the deadline it is [`Error::NotDone`], and nothing is lost: the next
-    /// call waits on. Cancel safe.
+    /// Returns the next event, or [`Error::NotDone`] at the deadline. No event is lost on timeout.
+    /// Cancel safe.
     pub async fn next(&mut self, deadline: Deadline) -> Result<Event, Error> {
         loop {
             if let Some(event) = self.arrived.pop_front() {
@@ -78,14 +78,14 @@ impl EtcdWatch {
         }
         let at = response.header().map_or(0, |header| header.revision());
         if response.created() {
-            // A watch from now on has begun behind this revision.
+            // A watch from the current revision starts just after `at`.
             self.next = if self.next == 0 { at + 1 } else { self.next };
             return Ok(());
         }
         let last = response.events().iter().filter_map(Event::kv).next_back();
         match last {
             Some(last) => self.next = last.mod_revision() + 1,
-            // A notice of progress: nothing is to come of revisions before it.
+            // A progress notification: no more events will arrive for earlier revisions.
             None => self.next = self.next.max(at + 1),
         }
         self.arrived.extend(response.events().iter().cloned());
@@ -109,7 +109,7 @@ async fn open(
     etcd.call(EtcdCallKind::Read, deadline, open).await
 }
 
-/// Whether an event is a key's deletion, by whomever or by its lease's end.
+/// Returns true if the event is a deletion, whether explicit or by lease expiry.
 pub fn is_deletion(event: &Event) -> bool {
     event.event_type() == EventType::Delete
 }

@@ -1,4 +1,4 @@
-//! The client against members that fail as they are told to.
+//! Tests the client against a fake etcd with scripted failures.
 
 #![allow(clippy::unwrap_used)]
 
@@ -15,8 +15,8 @@ use squall_etcd_client::{
 use squall_host::Host;
 use squall_resilient::Deadline;
 
-/// The longest that anything here may take on a busy machine.
-fn patience() -> Deadline {
+/// Returns a deadline that is generous enough for a busy machine.
+fn long_deadline() -> Deadline {
     Deadline::after(Duration::from_secs(60))
 }
 
@@ -26,13 +26,13 @@ fn client(host: &Host, members: &[SocketAddr], limits: EtcdLimits) -> EtcdClient
     EtcdClient::new(host.net.clone(), &endpoints, limits)
 }
 
-/// A member is silent soon.
-fn hasty() -> EtcdLimits {
+/// Limits under which an attempt times out quickly.
+fn short_limits() -> EtcdLimits {
     EtcdLimits { try_timeout: Duration::from_millis(150), ..EtcdLimits::default() }
 }
 
-/// A member is never silent.
-fn calm() -> EtcdLimits {
+/// Limits under which an attempt never times out.
+fn long_limits() -> EtcdLimits {
     EtcdLimits {
         connect_timeout: Duration::from_secs(30),
         try_timeout: Duration::from_secs(30),
@@ -44,7 +44,7 @@ async fn three(host: &Host, etcd: &Scripted) -> [SocketAddr; 3] {
     [etcd.member(host, 0).await.0, etcd.member(host, 1).await.0, etcd.member(host, 2).await.0]
 }
 
-/// Only the first member fails like this.
+/// Returns a script that applies `fault` only to the first member.
 fn first(fault: Fault) -> impl FnMut(&Call) -> Fault {
     move |call| match call.member {
         0 => fault.clone(),
@@ -53,7 +53,7 @@ fn first(fault: Fault) -> impl FnMut(&Call) -> Fault {
 }
 
 #[tokio::test]
-async fn a_write_is_repeated_only_if_it_certainly_was_not_done() {
+async fn write_is_retried_only_if_definitely_not_applied() {
     let host = Host::real();
     for (fault, is_repeated) in [
         (Fault::Before(no_leader()), true),
@@ -63,68 +63,68 @@ async fn a_write_is_repeated_only_if_it_certainly_was_not_done() {
     ] {
         let etcd = Scripted::new(first(fault.clone()));
         let limits = match fault {
-            Fault::Silent => hasty(),
-            _ => calm(),
+            Fault::Silent => short_limits(),
+            _ => long_limits(),
         };
         let client = client(&host, &three(&host, &etcd).await, limits);
-        let put = client.put("key", "1", None, patience()).await;
+        let put = client.put("key", "1", None, long_deadline()).await;
         assert_eq!(put.is_ok(), is_repeated, "{fault:?}: {put:?}");
         if !is_repeated {
             assert!(matches!(put, Err(Error::Unknown(_))), "{fault:?}: {put:?}");
         }
         assert_eq!(etcd.seen("put"), 1 + usize::from(is_repeated), "{fault:?}");
-        // Either way the next member is preferred now.
-        client.put("key", "2", None, patience()).await.unwrap();
+        // In both cases the client has moved to the next member.
+        client.put("key", "2", None, long_deadline()).await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_read_is_repeated_whatever_happened() {
+async fn read_is_retried_after_any_failure() {
     let host = Host::real();
     for fault in [Fault::Before(no_leader()), Fault::After(timed_out()), Fault::Silent] {
         let etcd = Scripted::new(first(fault.clone()));
-        let client = client(&host, &three(&host, &etcd).await, hasty());
-        let read = client.get("key", None, patience()).await;
+        let client = client(&host, &three(&host, &etcd).await, short_limits());
+        let read = client.get("key", None, long_deadline()).await;
         assert!(read.is_ok(), "{fault:?}: {read:?}");
     }
 }
 
 #[tokio::test]
-async fn a_refusal_is_final() {
+async fn rejected_request_is_not_retried() {
     let host = Host::real();
     let etcd = Scripted::new(|_| Fault::None);
-    let client = client(&host, &three(&host, &etcd).await, calm());
+    let client = client(&host, &three(&host, &etcd).await, long_limits());
     let lease = squall_etcd_client::client::PutOptions::new().with_lease(7);
     let put = TxnOp::put("key", "1", Some(lease));
     let txn = Txn::new().and_then([put]);
-    let refused = client.txn(&txn, EtcdCallKind::Write, patience()).await.unwrap_err();
+    let refused = client.txn(&txn, EtcdCallKind::Write, long_deadline()).await.unwrap_err();
     assert_eq!(refused.refusal(), Some(squall_etcd_client::lease::NOT_FOUND));
     assert_eq!(etcd.seen("txn"), 1);
 }
 
 #[tokio::test]
-async fn members_that_do_not_listen_are_passed_over_and_used_when_they_do() {
+async fn down_member_is_skipped_and_used_after_recovery() {
     let host = Host::real();
     let any = "127.0.0.1:0".parse().unwrap();
     let closed = host.net.listen(any).unwrap().local_addr().unwrap();
     let etcd = Scripted::new(|_| Fault::None);
     let (open, dies) = etcd.member(&host, 1).await;
-    let client = client(&host, &[closed, open], calm());
-    client.put("key", "1", None, patience()).await.unwrap();
+    let client = client(&host, &[closed, open], long_limits());
+    client.put("key", "1", None, long_deadline()).await.unwrap();
     dies.abort();
     etcd.serve(host.net.listen(closed).unwrap(), 0);
-    // On its old connection that may be unknown; after that the other member is asked.
-    let _ = client.put("key", "2", None, patience()).await;
-    client.put("key", "3", None, patience()).await.unwrap();
+    // This write may be indeterminate on the old connection. The next one goes to the other member.
+    let _ = client.put("key", "2", None, long_deadline()).await;
+    client.put("key", "3", None, long_deadline()).await.unwrap();
     assert_eq!(etcd.value("key").as_deref(), Some("3"));
 }
 
 #[tokio::test]
-async fn without_members_a_call_ends_with_its_deadline_and_is_not_done() {
+async fn call_without_reachable_member_fails_definitely_at_deadline() {
     let host = Host::real();
     let any = "127.0.0.1:0".parse().unwrap();
     let closed = host.net.listen(any).unwrap().local_addr().unwrap();
-    let client = client(&host, &[closed], calm());
+    let client = client(&host, &[closed], long_limits());
     let soon = Deadline::after(Duration::from_millis(100));
     let put = client.put("key", "1", None, soon).await;
     assert!(matches!(put, Err(Error::NotDone(_))), "{put:?}");
@@ -132,12 +132,12 @@ async fn without_members_a_call_ends_with_its_deadline_and_is_not_done() {
 }
 
 #[tokio::test]
-async fn a_watch_goes_on_elsewhere_with_nothing_twice_and_nothing_left_out() {
+async fn watch_resumes_on_other_member_without_duplicates_or_gaps() {
     let host = Host::real();
     let etcd = Scripted::new(|_| Fault::None);
     let (one, dies) = etcd.member(&host, 0).await;
     let (other, _) = etcd.member(&host, 1).await;
-    let client = client(&host, &[one, other], calm());
+    let client = client(&host, &[one, other], long_limits());
     let put = |n: i64| {
         etcd.data(|data| {
             data.revision += 1;
@@ -154,39 +154,39 @@ async fn a_watch_goes_on_elsewhere_with_nothing_twice_and_nothing_left_out() {
         if n > 0 {
             put(n);
         }
-        let event = watch.next(patience()).await.unwrap();
+        let event = watch.next(long_deadline()).await.unwrap();
         seen.push(String::from_utf8(event.kv().unwrap().value().to_vec()).unwrap());
     }
     assert_eq!(seen, ["0", "1", "2", "3", "4", "5"]);
     let soon = Deadline::after(Duration::from_millis(20));
     assert!(matches!(watch.next(soon).await, Err(Error::NotDone(_))));
     put(6);
-    watch.next(patience()).await.unwrap();
+    watch.next(long_deadline()).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_lease_is_renewed_until_it_is_lost() {
+async fn lease_is_renewed_until_it_expires_or_is_revoked() {
     let host = Host::real();
     let etcd = Scripted::new(|_| Fault::None);
-    let client = client(&host, &three(&host, &etcd).await, calm());
-    let lease = RenewedLease::grant(&client, 1, patience()).await.unwrap();
+    let client = client(&host, &three(&host, &etcd).await, long_limits());
+    let lease = RenewedLease::grant(&client, 1, long_deadline()).await.unwrap();
     until(|| etcd.seen("keep") > 1).await;
     assert!(!lease.is_lost());
     etcd.data(|data| data.revoke(lease.id()));
     until(|| lease.is_lost()).await;
-    lease.revoke(patience()).await.unwrap(); // what is gone is revoked
+    lease.revoke(long_deadline()).await.unwrap(); // revoking an expired lease succeeds
 }
 
 #[tokio::test]
-async fn a_transaction_tells_whether_its_compares_held() {
+async fn transaction_reports_comparison_result() {
     let host = Host::real();
     let etcd = Scripted::new(|_| Fault::None);
-    let client = client(&host, &three(&host, &etcd).await, calm());
+    let client = client(&host, &three(&host, &etcd).await, long_limits());
     let txn = Txn::new()
         .when([Compare::mod_revision("key", CompareOp::Equal, 0)])
         .and_then([TxnOp::put("key", "1", None)]);
     for holds in [true, false] {
-        let answer = client.txn(&txn, EtcdCallKind::Write, patience()).await.unwrap();
+        let answer = client.txn(&txn, EtcdCallKind::Write, long_deadline()).await.unwrap();
         assert_eq!(answer.succeeded(), holds);
     }
 }
@@ -197,5 +197,5 @@ async fn until(is_so: impl Fn() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    patience().bound(waited).await.unwrap();
+    long_deadline().bound(waited).await.unwrap();
 }

@@ -1,9 +1,9 @@
-//! What a `Host` costs on real sockets, beside bare tokio in the same run.
+//! Measures the overhead of `Host` on real sockets, compared with plain tokio.
 //!
 //!     cargo bench -p squall-host
 //!
-//! A round trip of 64 bytes, a transfer of 16 MiB, and a connection made and closed, all on
-//! loopback, on one thread.
+//! Benchmarks a 64-byte round trip, a 16 MiB transfer, and connect plus close, on loopback with one
+//! thread.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, clippy::unwrap_used)]
 
 use std::net::SocketAddr;
@@ -93,7 +93,7 @@ async fn tokio_connect(address: SocketAddr) -> tokio::net::TcpStream {
     stream
 }
 
-/// The same work over a host's sockets and over tokio's.
+/// Defines the same benchmark for a host's sockets and for tokio's.
 macro_rules! both {
     ($host:ident, $tokio:ident: $count:expr, $connect:ident => $work:expr) => {
         #[divan::bench(sample_count = 30)]

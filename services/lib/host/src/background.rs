@@ -1,8 +1,8 @@
-//! Processes that a double's command leaves behind, as `pg_ctl start` leaves a server: they live as long as
-//! the machine's main process, which is a container's init.
+//! Background processes started by emulated commands, such as the server that `pg_ctl start`
+//! launches. They run until the host's main process (the container's init) exits.
 //!
-//! Only doubles use this; in production commands leave real processes behind. Deliberately absent:
-//! restarting, users, process groups.
+//! Only emulators use this; in production, commands start real processes. Out of scope: restarts,
+//! users, process groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,23 +13,23 @@ use tokio::task::AbortHandle;
 use crate::Mutex;
 use crate::shutdown::{Shutdown, Trigger};
 
-/// The first number that is given.
+/// The first pid to assign.
 const FIRST: i32 = 100;
 
-/// A signal to a process in the background.
+/// A signal for a background process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundSignal {
-    /// SIGHUP: read the configuration again.
+    /// SIGHUP: reload the configuration.
     Hangup,
-    /// SIGUSR1: look for what files ask for.
+    /// SIGUSR1: check for signal files.
     User,
-    /// SIGINT or SIGTERM: end gracefully.
+    /// SIGINT or SIGTERM: shut down gracefully.
     Terminate,
-    /// SIGQUIT or SIGKILL: end now. Nothing is said and nothing is written.
+    /// SIGQUIT or SIGKILL: exit immediately, without logging or writing anything.
     Kill,
 }
 
-/// The processes of a machine that are in the background. Clones share them.
+/// A host's table of background processes. Clones share it.
 #[derive(Clone, Default)]
 pub struct BackgroundProcesses(Arc<Mutex<State>>);
 
@@ -46,21 +46,25 @@ struct Process {
     ended: watch::Receiver<bool>,
 }
 
-/// What a process in the background gets beside its machine.
+/// The pid and signal receivers passed to a background process.
 #[derive(Clone)]
 pub struct SignalReceivers {
-    /// Its number.
+    /// The process id.
     pub pid: i32,
-    /// The request to stop.
+    /// Triggered by SIGINT or SIGTERM.
     pub shutdown: Shutdown,
-    /// Told at each SIGHUP.
+    /// Notified on each SIGHUP.
     pub hangup: Arc<Notify>,
-    /// Told at each SIGUSR1.
+    /// Notified on each SIGUSR1.
     pub user: Arc<Notify>,
 }
 
 impl BackgroundProcesses {
-    /// Starts a process; its number. To be called on the machine.
+    /// Spawns a background process and returns its pid. Must be called from a task on the host.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a tokio runtime.
     pub fn start<F, Fut>(&self, run: F) -> i32
     where
         F: FnOnce(SignalReceivers) -> Fut,
@@ -76,7 +80,7 @@ impl BackgroundProcesses {
         let (end, ended) = watch::channel(false);
         let running = run(signals.clone());
         let task = tokio::spawn(async move {
-            // Told also when the process is killed: the sender is dropped with the task.
+            // The sender is dropped with the task, so waiters also wake when the process is killed.
             let _end = end;
             running.await;
         });
@@ -85,14 +89,14 @@ impl BackgroundProcesses {
         pid
     }
 
-    /// Whether there is such a process.
+    /// Returns true if the process `pid` is running.
     pub fn is_running(&self, pid: i32) -> bool {
         let state = self.0.lock();
         let process = state.processes.get(&pid);
         process.is_some_and(|process| !process.task.is_finished())
     }
 
-    /// Signals a process; whether there is one.
+    /// Sends a signal to a process. Returns false if it is not running.
     pub fn signal(&self, pid: i32, signal: BackgroundSignal) -> bool {
         let state = self.0.lock();
         let process = state.processes.get(&pid);
@@ -108,11 +112,11 @@ impl BackgroundProcesses {
         true
     }
 
-    /// Returns once there is no such process any more. Cancel safe.
+    /// Waits until the process has exited. Cancel safe.
     pub async fn wait(&self, pid: i32) {
         let ended = self.0.lock().processes.get(&pid).map(|p| p.ended.clone());
         if let Some(mut ended) = ended {
-            // Nobody ever sends: the end of the sender is the end of the process.
+            // No value is ever sent; the channel closes when the process exits.
             while ended.changed().await.is_ok() {}
         }
     }
@@ -123,7 +127,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_process_ends_at_the_request_or_at_once() {
+    async fn process_exits_on_terminate_or_kill() {
         let background = BackgroundProcesses::default();
         let graceful =
             background.start(|signals| async move { signals.shutdown.requested().await });

@@ -1,9 +1,9 @@
-//! Other programs of the machine: run to their end, with what they print.
+//! Runs other programs on the host to completion and captures their output.
 //!
-//! A service that drives another one (an agent, its PostgreSQL) runs that one's own commands, `pg_ctl`,
-//! `pg_basebackup`; under simulation doubles of them answer, so that the agent's code is the same in both
-//! worlds. Deliberately absent: pipes, terminals, input; a child that outlives its command (`pg_ctl start`
-//! leaves one behind, which is the operating system's business and, for doubles, [`crate::background`]'s).
+//! A service that manages another, such as an agent for PostgreSQL, runs commands like `pg_ctl` and
+//! `pg_basebackup`. In simulation these are emulated, so the agent's code is the same as in
+//! production. Out of scope: pipes, terminals, standard input, and children that outlive their
+//! command (for emulators, see [`crate::background`]).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,47 +15,47 @@ use futures::future::BoxFuture;
 /// A command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandLine {
-    /// The program, as a path or a name that is searched for, and its arguments.
+    /// The program (a path, or a name to search for in `PATH`) followed by its arguments.
     pub args: Vec<String>,
-    /// Variables beside those that the caller has itself.
+    /// Environment variables to set in addition to the caller's.
     pub env: BTreeMap<String, String>,
 }
 
-/// How a command ended.
+/// The exit status and output of a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandOutput {
-    /// Its exit status, or minus the signal that ended it.
+    /// The exit status, or the negated signal number if a signal killed the command.
     pub status: i32,
-    /// What it printed to standard output.
+    /// Captured standard output.
     pub stdout: String,
-    /// What it printed to standard error.
+    /// Captured standard error.
     pub stderr: String,
 }
 
 impl CommandOutput {
-    /// Nothing printed.
+    /// Creates a result with the given exit status and no output.
     pub fn status(status: i32) -> Self {
         Self { status, ..Self::default() }
     }
 
-    /// This on standard output.
-    pub fn printed(status: i32, stdout: String) -> Self {
+    /// Creates a result with the given exit status and standard output.
+    pub fn with_stdout(status: i32, stdout: String) -> Self {
         Self { stdout, ..Self::status(status) }
     }
 
-    /// 0 for yes and 1 for no, as test(1) and its like answer.
-    pub fn truth(truth: bool) -> Self {
+    /// Creates a result with status 0 for true and 1 for false, like test(1).
+    pub fn from_bool(truth: bool) -> Self {
         Self::status(i32::from(!truth))
     }
 }
 
 impl CommandLine {
-    /// A program and its arguments.
+    /// Creates a command line from a program and its arguments.
     pub fn new<S: Into<String>>(args: impl IntoIterator<Item = S>) -> Self {
         Self { args: args.into_iter().map(Into::into).collect(), env: BTreeMap::new() }
     }
 
-    /// With a variable more.
+    /// Adds an environment variable.
     #[must_use]
     pub fn with_env(mut self, name: &str, value: impl Into<String>) -> Self {
         self.env.insert(name.to_owned(), value.into());
@@ -63,26 +63,32 @@ impl CommandLine {
     }
 }
 
-/// Runs commands; the world's part.
+/// Executes commands. Implemented by [`crate::real`] and by the simulator.
 pub trait CommandDriver: Send + Sync + 'static {
-    /// Runs one to its end. Dropping the future kills it.
+    /// Runs a command to completion. Dropping the future kills it.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `NotFound` if the program does not exist.
     fn run(&self, command: CommandLine) -> BoxFuture<'static, io::Result<CommandOutput>>;
 }
 
-/// The programs of a machine. Clones share it.
+/// A handle for running commands on a host. Clones share the driver.
 #[derive(Clone, Default)]
-pub struct MachineCommands(Option<Arc<dyn CommandDriver>>);
+pub struct HostCommands(Option<Arc<dyn CommandDriver>>);
 
-impl MachineCommands {
-    /// Commands that `driver` runs.
+impl HostCommands {
+    /// Creates a handle that uses `driver`.
     pub fn new(driver: impl CommandDriver) -> Self {
         Self(Some(Arc::new(driver)))
     }
 
-    /// Runs a command to its end, and kills it after `deadline`.
+    /// Runs a command to completion, killing it after `deadline`.
     ///
     /// # Errors
-    /// [`io::ErrorKind::NotFound`]: there is no such program. [`io::ErrorKind::TimedOut`]: it was killed.
+    ///
+    /// Returns [`io::ErrorKind::NotFound`] if the program does not exist, and
+    /// [`io::ErrorKind::TimedOut`] if it was killed.
     pub async fn run(&self, command: CommandLine, deadline: Duration) -> io::Result<CommandOutput> {
         let Some(driver) = &self.0 else {
             let name = command.args.first().map_or("", String::as_str);

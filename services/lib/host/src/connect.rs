@@ -20,7 +20,7 @@ pub struct Connector {
 }
 
 impl Connector {
-    /// `timeout` covers the look-up of the name and the handshake together.
+    /// Creates a connector. `timeout` covers both name resolution and the TCP handshake.
     pub fn new(net: Net, timeout: Duration) -> Self {
         Self { net, timeout }
     }

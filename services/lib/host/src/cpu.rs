@@ -1,11 +1,11 @@
-//! A machine's processor, as far as it must be told what is computed: a real program beside the simulation computes where
-//! nobody else sees it.
+//! CPU time accounting. Guests compute outside the simulator, so their CPU time must be charged
+//! explicitly.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The processor of one machine; clones share it. A real one knows by itself what it does.
+/// Accumulates CPU time for one host. Clones share it. Has no effect on a real host.
 #[derive(Clone, Debug, Default)]
 pub struct CpuMeter(Arc<Readings>);
 
@@ -16,23 +16,23 @@ struct Readings {
 }
 
 impl CpuMeter {
-    /// This process has computed for so long: what it does after its next `yield_now` comes after that, and later still
-    /// where others use the processor, too.
+    /// Charges CPU time to this process. The process's next `yield_now` then takes that much
+    /// virtual time, or longer under CPU contention.
     pub fn charge(&self, time: Duration) {
         self.0.charged_ns.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
     }
 
-    /// What was charged since the last look, in ns, for whoever plays the processor.
+    /// Returns and resets the charged time, in nanoseconds. For the simulator.
     pub fn take_ns(&self) -> u64 {
         self.0.charged_ns.swap(0, Ordering::Relaxed)
     }
 
-    /// Whether busy loops compete for the processor, so that threads often lose it.
+    /// Returns true if busy loops are competing for the CPU, so that threads are preempted often.
     pub fn is_contended(&self) -> bool {
         self.0.is_contended.load(Ordering::Relaxed)
     }
 
-    /// For whoever plays the processor.
+    /// Sets whether the CPU is contended. For the simulator.
     pub fn set_contended(&self, is_contended: bool) {
         self.0.is_contended.store(is_contended, Ordering::Relaxed);
     }

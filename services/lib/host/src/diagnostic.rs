@@ -1,23 +1,21 @@
-//! A complaint about a user's input: what is wrong, in which file and line, and what to do; and the known word that a
-//! misspelt one is meant for.
+//! Errors in user input, with file, line and help text, and spelling suggestions.
 //!
-//! Every reader of a configuration file answers with these, so that one printer serves all and no
-//! message lacks its place.
+//! All configuration parsers return these types, so errors have a uniform format and a location.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A place in a user's file.
+/// A location in a user's file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
-    /// The file, as the user would open it.
+    /// The file's path as shown to the user.
     pub file: Arc<str>,
-    /// The line, from 1; 0 stands for the file as a whole.
+    /// The 1-based line number, or 0 for the whole file.
     pub line: u32,
 }
 
 impl Origin {
-    /// A line of a file.
+    /// Creates a location from a file and a line number.
     pub fn new(file: impl Into<Arc<str>>, line: u32) -> Self {
         Self { file: file.into(), line }
     }
@@ -32,53 +30,53 @@ impl fmt::Display for Origin {
     }
 }
 
-/// One complaint.
+/// An error or warning about user input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Where; `None` for the command line and the environment.
+    /// The location; `None` for the command line and the environment.
     pub origin: Option<Origin>,
-    /// What is wrong, naming the directive, field or value.
+    /// What is wrong, including the name of the directive, field or value.
     pub message: String,
-    /// What to do about it.
+    /// How to fix the problem.
     pub help: Option<String>,
-    /// Whether the real program takes it, and Squall's double of that program does not.
-    pub is_unplayed: bool,
+    /// True if the real program accepts the input but Squall's emulator does not support it.
+    pub is_unsupported: bool,
 }
 
 impl Diagnostic {
-    /// A complaint about a place in a file.
+    /// Creates a diagnostic with a location.
     pub fn at(origin: Origin, message: impl Into<String>) -> Self {
         Self { origin: Some(origin), ..Self::new(message) }
     }
 
-    /// A complaint about no file in particular.
+    /// Creates a diagnostic without a location.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { origin: None, message: message.into(), help: None, is_unplayed: false }
+        Self { origin: None, message: message.into(), help: None, is_unsupported: false }
     }
 
-    /// Says that nothing is wrong with the input: the real program takes it, and its double does not.
+    /// Marks the input as valid for the real program but unsupported by its emulator.
     #[must_use]
-    pub fn unplayed(mut self) -> Self {
-        self.is_unplayed = true;
+    pub fn unsupported(mut self) -> Self {
+        self.is_unsupported = true;
         self
     }
 
-    /// Adds what to do about it.
+    /// Sets the help text.
     #[must_use]
     pub fn help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());
         self
     }
 
-    /// Adds another thing that can be done about it.
+    /// Appends another suggestion to the help text.
     pub fn add_help(&mut self, more: &str) {
         let help = self.help.take().map(|help| help + "; ");
         self.help = Some(help.unwrap_or_default() + more);
     }
 
-    /// Asks whether a known word was meant, instead of other help, if one is near to the wrong one.
+    /// Replaces the help text with "did you mean …?" if a word in `known` is similar to `wrong`.
     #[must_use]
-    pub fn meant<'k, K: AsRef<str> + ?Sized + 'k>(
+    pub fn suggest<'k, K: AsRef<str> + ?Sized + 'k>(
         self,
         wrong: &str,
         known: impl IntoIterator<Item = &'k K>,
@@ -90,10 +88,11 @@ impl Diagnostic {
     }
 }
 
-/// Longer words are not slips of the finger; comparing costs the product of two lengths.
+/// Maximum length of a word that gets spelling suggestions. Computing the edit distance takes
+/// quadratic time.
 const WORD_BYTES_MAX: usize = 128;
 
-/// The known word that a wrong one is most likely meant for.
+/// Returns the word in `known` that is closest to `wrong`, if it is close enough to be a typo.
 pub fn nearest<'k, K: AsRef<str> + ?Sized + 'k>(
     wrong: &str,
     known: impl IntoIterator<Item = &'k K>,
@@ -110,9 +109,9 @@ pub fn nearest<'k, K: AsRef<str> + ?Sized + 'k>(
     (slips <= 1 + word.len() / 4).then_some(word)
 }
 
-/// Whether a word is one slip of the finger away from another one: a letter too many, missing, wrong or in the wrong place.
+/// Returns true if the words differ by one insertion, deletion, substitution or transposition.
 #[must_use]
-pub fn is_slip(wrong: &str, word: &str) -> bool {
+pub fn is_typo(wrong: &str, word: &str) -> bool {
     wrong.len() <= WORD_BYTES_MAX && strsim::osa_distance(wrong, word) == 1
 }
 
@@ -131,7 +130,7 @@ impl fmt::Display for Diagnostic {
 
 impl std::error::Error for Diagnostic {}
 
-/// All that is wrong with an input; never empty.
+/// A non-empty list of diagnostics.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct Diagnostics(pub Vec<Diagnostic>);
@@ -143,14 +142,19 @@ impl From<Diagnostic> for Diagnostics {
 }
 
 impl Diagnostics {
-    /// `Ok` when nothing is wrong.
+    /// Converts a list of diagnostics to a result.
+    ///
+    /// # Errors
+    ///
+    /// Returns the diagnostics unless the list is empty.
     pub fn check(list: Vec<Diagnostic>) -> Result<(), Self> {
         if list.is_empty() { Ok(()) } else { Err(Self(list)) }
     }
 
-    /// Whether the real program takes all of it, so that it can play what its double does not.
-    pub fn are_unplayed(&self) -> bool {
-        self.0.iter().all(|one| one.is_unplayed)
+    /// Returns true if all diagnostics are about unsupported features, so the real program could
+    /// run instead of the emulator.
+    pub fn all_unsupported(&self) -> bool {
+        self.0.iter().all(|one| one.is_unsupported)
     }
 }
 
@@ -159,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_of_the_finger_finds_its_word() {
+    fn closest_known_word_is_suggested_for_typo() {
         let known = ["image", "ports", "environment"];
         assert_eq!(nearest("imgae", &known), Some("image"));
         assert_eq!(nearest("port", &known), Some("ports"));

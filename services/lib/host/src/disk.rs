@@ -1,9 +1,12 @@
-//! A disk as a log-keeping service needs it: append, sync, read, truncate, rename, list, remove.
+//! The disk operations that a log-structured service needs: append, sync, read, truncate, rename,
+//! list, remove.
 //!
-//! Paths are absolute. Deliberately absent: random writes, permissions, links, memory maps.
-//! What was done and not synced may be undone by a power loss, wholly or in part; what was synced
-//! may not. After a sync that failed, it is unknown what of the file is durable, and a second sync
-//! does not make it so (fsync(2), PostgreSQL's wiki "Fsync Errors"): whoever must know writes anew.
+//! Paths are absolute. A power loss may undo unsynced changes, wholly or in part, but not synced
+//! ones. After a failed sync, the file's durable contents are unknown and another sync does not
+//! help (fsync(2), "Fsync Errors" in the PostgreSQL wiki): write the data again.
+//!
+//! Operations fail with the operating system's error, or with an injected one in simulation. Out of
+//! scope: random writes, permissions, links, memory maps.
 
 use std::any::Any;
 use std::fmt;
@@ -14,65 +17,78 @@ use std::time::SystemTime;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-/// What is asked of a disk, by the paths of files and folders. The methods of [`Disk`] say what each does.
+/// An operation for a [`DiskDriver`]. The methods of [`Disk`] document the semantics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskRequest {
-    /// See [`Disk::append`]. The folders are durable at once.
+    /// See [`Disk::append`]. Created directories are durable immediately.
     Append(String, Bytes),
-    /// `fdatasync` of a file or a folder, so many times, and of the folder that it is in: what was created, renamed and
-    /// removed there is durable, too.
+    /// Calls `fdatasync` the given number of times on a file or directory and on its parent, which
+    /// makes creations, renames and removals there durable.
     Sync(String, u32),
     /// See [`Disk::read`].
     Read(String),
     /// See [`Disk::truncate`].
     Truncate(String, u64),
-    /// `rename` of a file, atomic.
+    /// Atomically renames a file.
     Rename(String, String),
     /// See [`Disk::remove`].
     Remove(String),
     /// See [`Disk::list`].
     List(String),
-    /// See [`Disk::pass`].
-    Pass(AnnexAccess, String, Bytes),
+    /// See [`Disk::simulate_access`].
+    SimulateAccess(ExternalAccess, String, Bytes),
 }
 
-/// What a disk answers.
+/// The result of a [`DiskRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskReply {
-    /// It is done.
+    /// The operation completed and returns no data.
     Done,
-    /// What was read.
+    /// The bytes that were read.
     Data(Bytes),
-    /// What is in a folder.
+    /// The entries of a directory.
     Names(Vec<String>),
 }
 
-/// What an operating system's disk does; implemented by [`crate::real`] and by the simulator.
+/// The backend of a [`Disk`]. Implemented by [`crate::real`] and by the simulator.
 pub trait DiskDriver: Send + Sync + 'static {
-    /// Does what is asked, and answers it as [`DiskReply`] says.
-    fn ask(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>>;
-    /// See [`Disk::append_to_log`]. Unless it is said otherwise, an append and a sync.
+    /// Executes a request. Reads return [`DiskReply::Data`] and listings [`DiskReply::Names`].
+    ///
+    /// # Errors
+    ///
+    /// Fails like the corresponding [`Disk`] method.
+    fn execute(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>>;
+    /// See [`Disk::append_to_log`]. The default implementation appends and then syncs.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the append or the sync fails.
     fn append_to_log<'a>(&'a self, path: &'a str, data: Bytes) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
-            self.ask(DiskRequest::Append(path.to_owned(), data)).await?;
-            self.ask(DiskRequest::Sync(path.to_owned(), 1)).await?;
+            self.execute(DiskRequest::Append(path.to_owned(), data)).await?;
+            self.execute(DiskRequest::Sync(path.to_owned(), 1)).await?;
             Ok(())
         })
     }
-    /// When a file was last written. Disks that keep no times say 1970, as reproducible images do.
+    /// Returns a file's modification time. The default is the Unix epoch, as in reproducible
+    /// images.
+    ///
+    /// # Errors
+    ///
+    /// See [`Disk::modified`].
     fn modified(&self, _path: &str) -> BoxFuture<'static, io::Result<SystemTime>> {
         Box::pin(std::future::ready(Ok(SystemTime::UNIX_EPOCH)))
     }
-    /// See [`Disk::annex`].
-    fn annex(&self, new: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Arc<dyn DiskAnnex> {
+    /// See [`Disk::external_store`].
+    fn external_store(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Arc<dyn ExternalStore> {
         new()
     }
     /// See [`Disk::volumes`].
-    fn volumes(&self, _: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Vec<SharedVolume> {
+    fn volumes(&self, _: &dyn Fn() -> Arc<dyn ExternalStore>) -> Vec<SharedVolume> {
         Vec::new()
     }
-    /// See [`Disk::is_disturbed`].
-    fn is_disturbed(&self) -> bool {
+    /// See [`Disk::has_fault`].
+    fn has_fault(&self) -> bool {
         false
     }
     /// See [`Disk::may_lose_power`].
@@ -81,156 +97,214 @@ pub trait DiskDriver: Send + Sync + 'static {
     }
 }
 
-/// A folder that other machines have, too.
+/// A volume that is shared with other hosts.
 pub struct SharedVolume {
-    /// Where it is here.
-    pub folder: String,
-    /// The folder of the volume that it is.
-    pub inside: String,
-    /// The annex of the volume.
-    pub annex: Arc<dyn DiskAnnex>,
+    /// The mount point on this host.
+    pub directory: String,
+    /// The subdirectory of the volume that is mounted.
+    pub subdirectory: String,
+    /// The volume's files.
+    pub store: Arc<dyn ExternalStore>,
 }
 
-/// What is done to a file of an [`DiskAnnex`].
+/// The kind of access to a file in an [`ExternalStore`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AnnexAccess {
-    /// Bytes are written.
+pub enum ExternalAccess {
+    /// A write.
     Append,
-    /// It is made durable.
+    /// A sync.
     Sync,
-    /// Bytes are read.
+    /// A read.
     Read,
-    /// It gets another name.
+    /// A rename.
     Rename,
-    /// It is removed.
+    /// A removal.
     Remove,
-    /// The names in a folder are read.
+    /// A directory listing.
     List,
-    /// Its end is cut off.
+    /// A truncation.
     Truncate,
 }
 
-/// Files that a program keeps elsewhere, and that share the fate of a disk: those of a real program in the simulation.
-pub trait DiskAnnex: Any + Send + Sync {
-    /// What was not synced is lost.
+/// Files that are stored outside the simulated disk but are subject to its faults, such as a
+/// guest's files.
+pub trait ExternalStore: Any + Send + Sync {
+    /// Discards unsynced data.
     fn lose_power(&self);
-    /// Everything outside these folders is gone.
-    fn keep(&self, folders: &[String]);
-    /// Nothing more fits, or it does again.
+    /// Deletes everything outside `directories`.
+    fn keep(&self, directories: &[String]);
+    /// Sets whether writes fail because the disk is full.
     fn set_full(&self, is_full: bool);
 }
 
-impl fmt::Debug for dyn DiskAnnex {
+impl fmt::Debug for dyn ExternalStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Annex")
+        f.write_str("ExternalStore")
     }
 }
 
-/// The disk of one machine.
+/// A handle to a host's disk.
 #[derive(Clone)]
 pub struct Disk(Arc<dyn DiskDriver>);
 
 impl Disk {
-    /// A disk played by `driver`.
+    /// Creates a disk backed by `driver`.
     pub fn new(driver: impl DiskDriver) -> Self {
         Self(Arc::new(driver))
     }
 
-    /// Appends to a file, creating it and its folders when absent. Not durable before [`Disk::sync`].
-    /// An error (ENOSPC) may leave the beginning of `data` appended.
+    /// Appends to a file, creating it and its parent directories if needed. Not durable until
+    /// [`Disk::sync`].
+    ///
+    /// # Errors
+    ///
+    /// After an error such as ENOSPC, a prefix of `data` may have been appended.
     pub async fn append(&self, path: &str, data: Bytes) -> io::Result<()> {
         self.done(DiskRequest::Append(path.to_owned(), data)).await
     }
 
-    /// Makes all that was done to the file `path` durable, and what was created, renamed and removed
-    /// in its folder. `path` may be a folder itself.
+    /// Makes all changes to `path` durable, along with creations, renames and removals in its
+    /// parent directory. `path` may be a directory.
+    ///
+    /// # Errors
+    ///
+    /// After an error, it is unknown which changes are durable.
     pub async fn sync(&self, path: &str) -> io::Result<()> {
-        self.sync_often(path, 1).await
+        self.sync_repeatedly(path, 1).await
     }
 
-    /// Syncs a file so many times: for a program that holds in one file what the one that it plays has in many.
-    pub async fn sync_often(&self, path: &str, times: u32) -> io::Result<()> {
+    /// Syncs a file `times` times. This lets an emulator with a single data file model the cost of
+    /// syncing the real program's many files.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Disk::sync`].
+    pub async fn sync_repeatedly(&self, path: &str, times: u32) -> io::Result<()> {
         self.done(DiskRequest::Sync(path.to_owned(), times)).await
     }
 
-    /// [`Disk::append`] and [`Disk::sync`] in one step, to a file that nothing else appends to. After
-    /// an error anything of `data` may be appended, and be durable or not.
+    /// Combines [`Disk::append`] and [`Disk::sync`], for a file with no other writers.
     ///
-    /// The file may have any number of zeros at its end, which are nothing: that is how a sync is
-    /// spared the change of its size. `data` does not end in a zero.
+    /// The file may be padded with trailing zeros, which readers must ignore. This avoids a size
+    /// change on each sync. `data` must not end in a zero byte.
+    ///
+    /// # Errors
+    ///
+    /// After an error, any part of `data` may have been appended, and may or may not be durable.
     pub async fn append_to_log(&self, path: &str, data: Bytes) -> io::Result<()> {
         self.0.append_to_log(path, data).await
     }
 
-    /// The annex of this disk, which is there for as long as the disk; `new` makes it when it is asked for the first
-    /// time.
-    pub fn annex(&self, new: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Arc<dyn DiskAnnex> {
-        self.0.annex(new)
+    /// Returns the [`ExternalStore`] attached to this disk, creating it with `new` on first use. It
+    /// lives as long as the disk.
+    pub fn external_store(
+        &self,
+        new: &dyn Fn() -> Arc<dyn ExternalStore>,
+    ) -> Arc<dyn ExternalStore> {
+        self.0.external_store(new)
     }
 
-    /// The volumes that this machine shares with others, with an annex each, as in [`Disk::annex`].
-    pub fn volumes(&self, new: &dyn Fn() -> Arc<dyn DiskAnnex>) -> Vec<SharedVolume> {
+    /// Returns the volumes that this host shares with others. Each has an [`ExternalStore`],
+    /// created with `new` on first use.
+    pub fn volumes(&self, new: &dyn Fn() -> Arc<dyn ExternalStore>) -> Vec<SharedVolume> {
         self.0.volumes(new)
     }
 
-    /// Something is done to a file of the annex: returns when the disk has done it, with the bytes that were read or must
-    /// be written, as the disk has them. Without a fault only a sync takes time, since the kernel keeps the rest in memory.
-    pub async fn pass(&self, access: AnnexAccess, path: &str, data: Bytes) -> io::Result<Bytes> {
-        self.data(DiskRequest::Pass(access, path.to_owned(), data)).await
+    /// Applies the disk's latency and faults to an access to an [`ExternalStore`] file. Returns
+    /// `data`, which a fault may have corrupted. Without a fault only a sync takes time, since
+    /// other accesses hit the page cache.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error that an active disk fault injects.
+    pub async fn simulate_access(
+        &self,
+        access: ExternalAccess,
+        path: &str,
+        data: Bytes,
+    ) -> io::Result<Bytes> {
+        self.data(DiskRequest::SimulateAccess(access, path.to_owned(), data)).await
     }
 
-    /// Whether [`Disk::pass`] may be slow, fail or change bytes now, also where nothing is synced.
-    pub fn is_disturbed(&self) -> bool {
-        self.0.is_disturbed()
+    /// Returns true if a fault is active, so that any [`Disk::simulate_access`] may be slow, fail
+    /// or corrupt data.
+    pub fn has_fault(&self) -> bool {
+        self.0.has_fault()
     }
 
-    /// Whether [`DiskAnnex::lose_power`] may be called. If not, nobody needs to know what was synced.
+    /// Returns true if [`ExternalStore::lose_power`] may be called. If not, there is no need to
+    /// track what was synced.
     pub fn may_lose_power(&self) -> bool {
         self.0.may_lose_power()
     }
 
-    /// The whole of a file.
+    /// Reads a whole file.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `NotFound` if the file does not exist, or with an I/O error.
     pub async fn read(&self, path: &str) -> io::Result<Bytes> {
         self.data(DiskRequest::Read(path.to_owned())).await
     }
 
-    /// When a file was last written; 1970 where the disk keeps no times.
+    /// Returns a file's modification time, or the Unix epoch if the disk does not track times.
+    ///
+    /// # Errors
+    ///
+    /// If the disk tracks times, fails with `NotFound` if the file does not exist.
     pub async fn modified(&self, path: &str) -> io::Result<SystemTime> {
         self.0.modified(path).await
     }
 
-    /// Cuts a file off at a length that is not beyond its end (otherwise EINVAL), as one does with a
-    /// torn record. Not durable before [`Disk::sync`].
+    /// Truncates a file to `length` bytes, for example to remove a torn record. Not durable until
+    /// [`Disk::sync`].
+    ///
+    /// # Errors
+    ///
+    /// Fails with EINVAL if `length` exceeds the file's size.
     pub async fn truncate(&self, path: &str, length: u64) -> io::Result<()> {
         self.done(DiskRequest::Truncate(path.to_owned(), length)).await
     }
 
-    /// Renames a file, replacing `to` in one step. Not durable before [`Disk::sync`] of `to`.
+    /// Renames a file, atomically replacing `to`. Not durable until [`Disk::sync`] of `to`.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `NotFound` if `from` does not exist, or with an I/O error.
     pub async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.done(DiskRequest::Rename(from.to_owned(), to.to_owned())).await
     }
 
-    /// Removes a file, or a folder with nothing in it (remove(3)). Not durable before [`Disk::sync`] of its folder.
+    /// Removes a file or an empty directory, like remove(3). Not durable until [`Disk::sync`] of
+    /// its parent.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `path` does not exist or is a non-empty directory, or with an I/O error.
     pub async fn remove(&self, path: &str) -> io::Result<()> {
         self.done(DiskRequest::Remove(path.to_owned())).await
     }
 
-    /// The names in a folder, sorted; a folder that is absent is empty.
-    pub async fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        match self.0.ask(DiskRequest::List(folder.to_owned())).await? {
+    /// Returns the sorted names in a directory. A missing directory is treated as empty.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the directory cannot be read.
+    pub async fn list(&self, directory: &str) -> io::Result<Vec<String>> {
+        match self.0.execute(DiskRequest::List(directory.to_owned())).await? {
             DiskReply::Names(names) => Ok(names),
-            DiskReply::Done | DiskReply::Data(_) => unreachable!("a list is answered with names"),
+            DiskReply::Done | DiskReply::Data(_) => unreachable!("a list request returns names"),
         }
     }
 
     async fn done(&self, request: DiskRequest) -> io::Result<()> {
-        self.0.ask(request).await.map(drop)
+        self.0.execute(request).await.map(drop)
     }
 
     async fn data(&self, request: DiskRequest) -> io::Result<Bytes> {
-        match self.0.ask(request).await? {
+        match self.0.execute(request).await? {
             DiskReply::Data(data) => Ok(data),
-            DiskReply::Done | DiskReply::Names(_) => unreachable!("a read is answered with data"),
+            DiskReply::Done | DiskReply::Names(_) => unreachable!("a read request returns data"),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! One question to one name server over UDP, for programs that resolve by themselves
-//! (nginx's `resolver`, HAProxy's `resolvers`, and the simulator's `getaddrinfo`).
+//! Sends a single DNS query over UDP (RFC 1035), for programs with their own resolver: nginx's
+//! `resolver`, HAProxy's `resolvers` and the simulator's `getaddrinfo`.
 //!
-//! Deliberately absent: caching, retries, search lists and TCP fallback; each caller has its own
-//! rules for those. Messages are RFC 1035's.
+//! Out of scope: caching, retries, search lists and TCP fallback, for which each caller has its own
+//! rules.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -13,28 +13,30 @@ use simple_dns::{CLASS, Name, Packet, PacketFlag, QCLASS, QTYPE, Question, RCODE
 
 use crate::net::Net;
 
-/// What a name server said.
+/// A name server's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DnsAnswer {
-    /// Addresses with the shortest time to live among them, in the server's order.
+    /// The name's addresses, in the server's order.
     Addresses {
-        /// Never empty.
+        /// The addresses; never empty.
         addresses: Vec<IpAddr>,
-        /// Seconds.
+        /// The smallest TTL among the records, in seconds.
         ttl_s: u32,
     },
-    /// The name exists and has no address of this kind, or does not exist (NXDOMAIN).
+    /// The name does not exist (NXDOMAIN) or has no A records.
     NoSuchName,
-    /// The server failed (SERVFAIL) or refused.
+    /// The server returned an error such as SERVFAIL or REFUSED.
     Failed(String),
 }
 
-/// The biggest answer that is read; RFC 6891 recommends 1232 for UDP without fragments.
+/// Maximum response size. RFC 6891 recommends 1232 bytes to avoid UDP fragmentation.
 const MESSAGE_MAX: usize = 1232;
 
-/// Asks `server` for the A records of `name`. An answer that does not fit the question is not
-/// taken for one. Errors: `TimedOut` after `timeout`, `InvalidInput` for what is not a name, and what
-/// the socket says.
+/// Queries `server` for the A records of `name`. Responses that do not match the query are ignored.
+///
+/// # Errors
+///
+/// Returns `TimedOut` after `timeout`, `InvalidInput` for an invalid name, or a socket error.
 pub async fn query(
     net: &Net,
     server: SocketAddr,
@@ -46,7 +48,7 @@ pub async fn query(
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     };
     let socket = net.udp(SocketAddr::new(any, 0))?;
-    // The port is fresh for each question, as with glibc, so the id need not be random as well.
+    // As in glibc, each query uses a new port, so the id need not be random as well.
     let id = socket.local_addr()?.port();
     let question = encode_question(id, name)?;
     let exchange = async {

@@ -1,8 +1,8 @@
-//! Durations as Go writes them (`time.ParseDuration`): `1h30m`, `1.5s`, `500ms`.
+//! Parses durations in Go's format (`time.ParseDuration`): `1h30m`, `1.5s`, `500ms`.
 
 use std::time::Duration;
 
-/// The long ones first, so that `ms` is not taken for `m`.
+/// Units in nanoseconds. Longer names come first so that `ms` does not match as `m`.
 const UNITS_NS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
@@ -14,10 +14,11 @@ const UNITS_NS: [(&str, f64); 8] = [
     ("h", 3600e9),
 ];
 
-/// Reads numbers with units, without a sign; `0` needs no unit.
+/// Parses an unsigned duration. `0` needs no unit.
 ///
 /// # Errors
-/// What is wrong with it.
+///
+/// Returns a description of the problem if `text` is malformed or the duration overflows.
 pub fn parse(text: &str) -> Result<Duration, &'static str> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -39,7 +40,7 @@ pub fn parse(text: &str) -> Result<Duration, &'static str> {
     if total_ns < u64::MAX as f64 {
         Ok(Duration::from_nanos(total_ns.round() as u64))
     } else {
-        Err("it is too long")
+        Err("the duration is too long")
     }
 }
 
@@ -48,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn units_follow_their_numbers() {
+    fn parses_go_durations() {
         for (text, ns) in [
             ("0", 0),
             ("300ms", 300_000_000),

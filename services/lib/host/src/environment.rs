@@ -1,10 +1,8 @@
-//! A process's environment variables, read into values, with a complaint about each that makes no sense.
+//! Parses a process's environment variables and collects errors.
 //!
-//! A service's `config.rs` asks for one variable after the other and gets a default for what it complains
-//! about, so that all mistakes are told at once, by [`Environment::check`] at the end.
-//!
-//! Deliberately absent: what the variables are called, which is the service's business; variables that nobody asks
-//! for, as a container's environment has many.
+//! Each getter records an error for an invalid value and continues with the default, so that
+//! [`Environment::check`] can report all errors at once. Unknown variables are ignored, since a
+//! container has many.
 
 use std::fmt::Display;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,34 +10,36 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use crate::diagnostic::{Diagnostic, Diagnostics};
-use crate::launch::Launch;
+use crate::launch::ProcessSpec;
 
-/// The environment of one launch, and what is wrong with what was read so far.
+/// A process's environment variables and the errors found in them so far.
 #[derive(Debug)]
 pub struct Environment<'a> {
-    launch: &'a Launch,
+    launch: &'a ProcessSpec,
     problems: Vec<Diagnostic>,
 }
 
 impl<'a> Environment<'a> {
-    /// Nothing of it is read yet.
-    pub fn new(launch: &'a Launch) -> Self {
+    /// Creates a parser for the process's environment.
+    pub fn new(launch: &'a ProcessSpec) -> Self {
         Self { launch, problems: Vec::new() }
     }
 
-    /// That of a program that takes no arguments; one that is there is a complaint.
-    pub fn alone(launch: &'a Launch, program: &str) -> Self {
+    /// Like [`Environment::new`], for a program without arguments. Records an error if there are
+    /// any.
+    pub fn without_args(launch: &'a ProcessSpec, program: &str) -> Self {
         let mut environment = Self::new(launch);
         if let Some(extra) = launch.args.first() {
-            let complaint = Diagnostic::new(format!("unexpected argument `{extra}`"));
-            let help = format!("{program} is configured by its environment alone");
-            environment.problem(complaint.help(help));
+            let problem = Diagnostic::new(format!("unexpected argument `{extra}`"));
+            let help =
+                format!("{program} takes no arguments; configure it with environment variables");
+            environment.report(problem.help(help));
         }
         environment
     }
 
-    /// The flags as Go's package `flag` takes them: one dash or two, the value behind `=` or as the next argument.
-    /// `help` says which are known.
+    /// Parses flags like Go's `flag` package: one or two dashes, with the value after `=` or in the
+    /// next argument. `help` is shown for unknown flags.
     pub fn flags(&mut self, known: &[&'static str], help: &str) -> Vec<(&'static str, &'a str)> {
         let mut flags = Vec::new();
         let mut args = self.launch.args.iter();
@@ -50,93 +50,95 @@ impl<'a> Environment<'a> {
                 None => (bare.unwrap_or_default(), None),
             };
             let Some(name) = known.iter().find(|known| **known == name) else {
-                let complaint = Diagnostic::new(format!("unexpected argument `{arg}`"));
-                self.problem(complaint.help(help));
+                let problem = Diagnostic::new(format!("unexpected argument `{arg}`"));
+                self.report(problem.help(help));
                 continue;
             };
             match value.or_else(|| args.next().map(String::as_str)) {
                 Some(value) => flags.push((*name, value)),
                 None => {
-                    let complaint = Diagnostic::new(format!("`{arg}` lacks its value"));
-                    self.problem(complaint.help(format!("write `-{name}=VALUE`")));
+                    let problem = Diagnostic::new(format!("`{arg}` requires a value"));
+                    self.report(problem.help(format!("write `-{name}=VALUE`")));
                 }
             }
         }
         flags
     }
 
-    /// A variable as it is, if it is set.
+    /// Returns a variable's value, if it is set.
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.launch.env.get(name).map(String::as_str)
     }
 
-    /// The first of these variables that is set.
+    /// Returns the value of the first variable in `names` that is set, or `default`.
     pub fn text(&self, names: &[&str], default: &str) -> String {
         let set = names.iter().find_map(|name| self.get(name));
         set.unwrap_or(default).to_owned()
     }
 
-    /// A variable that can be parsed.
+    /// Parses a variable with [`FromStr`]. Returns `default` if it is unset or invalid.
     pub fn parsed<T: FromStr<Err: Display>>(&mut self, name: &str, default: T) -> T {
         let Some(text) = self.get(name) else {
             return default;
         };
         text.parse().unwrap_or_else(|error: T::Err| {
-            self.complain(name, text, &error.to_string());
+            self.report_invalid(name, text, &error.to_string());
             default
         })
     }
 
-    /// A number that is not 0.
+    /// Like [`Environment::parsed`], but also records an error for 0.
     pub fn positive<T>(&mut self, name: &str, default: T) -> T
     where
         T: FromStr<Err: Display> + From<u8> + PartialEq,
     {
         let value = self.parsed(name, default);
         if value == T::from(0) {
-            self.complain(name, "0", "at least 1 is needed");
+            self.report_invalid(name, "0", "must be at least 1");
         }
         value
     }
 
-    /// A number of milliseconds.
+    /// Parses a variable as a duration in milliseconds.
     pub fn milliseconds(&mut self, name: &str, default: u64) -> Duration {
         Duration::from_millis(self.parsed(name, default))
     }
 
-    /// One of two ways, by its name; the first is the default.
+    /// Selects one of two named options. The first is the default.
     pub fn choice<T>(&mut self, name: &str, [first, second]: [(&str, T); 2]) -> T {
         match self.get(name) {
             Some(text) if text == second.0 => return second.1,
             Some(text) if text != first.0 => {
-                let expected = format!("it is `{}` or `{}`", first.0, second.0);
-                self.complain(name, text, &expected);
+                let expected = format!("expected `{}` or `{}`", first.0, second.0);
+                self.report_invalid(name, text, &expected);
             }
             _ => {}
         }
         first.1
     }
 
-    /// Notes that a variable's value makes no sense, and why.
-    pub fn complain(&mut self, name: &str, value: &str, why: &str) {
-        let complaint = Diagnostic::new(format!("{name}=`{value}`: {why}"));
-        self.problem(
-            complaint.help(format!("set the environment variable {name}, or leave it out")),
-        );
+    /// Records that a variable has an invalid value.
+    pub fn report_invalid(&mut self, name: &str, value: &str, why: &str) {
+        let problem = Diagnostic::new(format!("{name}=`{value}`: {why}"));
+        self.report(problem.help(format!("correct or unset the environment variable {name}")));
     }
 
-    /// Notes a complaint about something else that the process is launched with.
-    pub fn problem(&mut self, problem: Diagnostic) {
+    /// Records any other error, such as an invalid argument.
+    pub fn report(&mut self, problem: Diagnostic) {
         self.problems.push(problem);
     }
 
-    /// All complaints, if there is one.
+    /// Finishes parsing.
+    ///
+    /// # Errors
+    ///
+    /// Returns all recorded errors, if there are any.
     pub fn check(self) -> Result<(), Diagnostics> {
         Diagnostics::check(self.problems)
     }
 }
 
-/// An address to listen on as Go writes it: without a host it is every address.
+/// Parses a Go-style listen address. An empty host (`:8080`) means all interfaces.
 pub fn listen_address(text: &str) -> Option<SocketAddr> {
     match text.strip_prefix(':') {
         Some(port) => Some((Ipv4Addr::UNSPECIFIED, port.parse().ok()?).into()),
@@ -144,8 +146,9 @@ pub fn listen_address(text: &str) -> Option<SocketAddr> {
     }
 }
 
-/// A text with `$NAME` and `${NAME}` replaced as envsubst(1) does it; those for which there is no `value` stay as they are.
-pub fn substituted<'v>(text: &str, mut value: impl FnMut(&str) -> Option<&'v str>) -> String {
+/// Expands `$NAME` and `${NAME}` like envsubst(1). Variables for which `value` returns `None` are
+/// left unchanged.
+pub fn expand_variables<'v>(text: &str, mut value: impl FnMut(&str) -> Option<&'v str>) -> String {
     let is_part = |c: char| c == '_' || c.is_ascii_alphanumeric();
     let is_name =
         |name: &str| name.chars().all(is_part) && !name.starts_with(|c: char| c.is_ascii_digit());
@@ -171,13 +174,13 @@ mod tests {
 
     use super::*;
 
-    fn launch(env: &[(&str, &str)]) -> Launch {
+    fn launch(env: &[(&str, &str)]) -> ProcessSpec {
         let pair = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        Launch { env: env.iter().map(pair).collect(), ..Launch::default() }
+        ProcessSpec { env: env.iter().map(pair).collect(), ..ProcessSpec::default() }
     }
 
     #[test]
-    fn what_is_not_set_is_the_default() {
+    fn unset_variables_use_defaults() {
         let launch = launch(&[]);
         let mut environment = Environment::new(&launch);
         assert_eq!(environment.get("A"), None);
@@ -190,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_goes_before_it() {
+    fn set_variables_override_defaults() {
         let launch = launch(&[("B", "7"), ("C", "8"), ("way", "yes"), ("usual", "no")]);
         let mut environment = Environment::new(&launch);
         assert_eq!(environment.get("B"), Some("7"));
@@ -204,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_in_a_text_are_replaced_where_there_is_a_value() {
+    fn expansion_replaces_only_known_variables() {
         let value = |name: &str| match name {
             "PORT" => Some("81"),
             "PORT_B" => Some("82"),
@@ -213,11 +216,11 @@ mod tests {
         };
         let text = "listen $PORT; listen ${PORT_B}; return 200 $host$; # ${OTHER} $1 ${PORT-80} ${";
         let filled = "listen 81; listen 82; return 200 $host$; # ${OTHER} $1 ${PORT-80} ${";
-        assert_eq!(substituted(text, value), filled);
+        assert_eq!(expand_variables(text, value), filled);
     }
 
     #[test]
-    fn every_complaint_is_told_and_the_default_taken() {
+    fn invalid_values_are_all_reported_and_use_defaults() {
         let env = [("PORT", "70000"), ("MOST", "0"), ("WAIT_MS", "1s"), ("WAY", "maybe")];
         let launch = launch(&env);
         let mut environment = Environment::new(&launch);
@@ -225,14 +228,14 @@ mod tests {
         environment.positive("MOST", 5_usize);
         assert_eq!(environment.milliseconds("WAIT_MS", 5).as_millis(), 5);
         assert!(!environment.choice("WAY", [("no", false), ("yes", true)]));
-        environment.problem(Diagnostic::new("unexpected argument `x`"));
+        environment.report(Diagnostic::new("unexpected argument `x`"));
         let text = environment.check().unwrap_err().to_string();
         for (name, value) in env {
-            let help = format!("set the environment variable {name}, or leave it out");
-            let complaint = format!("{name}=`{value}`: ");
-            assert!(text.contains(&complaint) && text.contains(&help), "{text}");
+            let help = format!("correct or unset the environment variable {name}");
+            let problem = format!("{name}=`{value}`: ");
+            assert!(text.contains(&problem) && text.contains(&help), "{text}");
         }
-        for why in ["at least 1", "it is `no` or `yes`", "unexpected argument"] {
+        for why in ["at least 1", "expected `no` or `yes`", "unexpected argument"] {
             assert!(text.contains(why), "{text}");
         }
     }

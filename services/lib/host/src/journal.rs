@@ -1,47 +1,46 @@
-//! The lines of a log on a [`Disk`](crate::disk::Disk) that check themselves, `CRC32C-hex SPACE text NEWLINE`, and what
-//! may be made of a bad one.
+//! Checksummed log lines (`CRC32C-hex SPACE text NEWLINE`) for files on a
+//! [`Disk`](crate::disk::Disk), and detection of torn writes.
 //!
-//! A line is text, so that neither the zeros that a disk may put behind a log nor those of a power loss look like a
-//! part of it. The text has no line end and no other control character, and may be of any length. Deliberately
-//! unknown here: what it means.
+//! Lines are text, so zeros from padding or a power loss cannot be confused with content. The text
+//! may have any length but must not contain control characters.
 
 use crc::{CRC_32_ISCSI, Crc, Table};
 
 const CRC: Crc<u32, Table<16>> = Crc::<u32, Table<16>>::new(&CRC_32_ISCSI);
 
-/// The sum and the space.
+/// Length of the checksum and the following space.
 const HEAD_BYTES: usize = 9;
 
-/// What begins at a place in a file.
+/// The result of reading a line at an offset.
 #[derive(Debug, PartialEq, Eq)]
 pub enum JournalLine<'a> {
-    /// Nothing: it is the file's end.
+    /// End of file.
     End,
-    /// A line that fits its checksum.
+    /// A line with a valid checksum.
     Good {
-        /// Without checksum and line end.
+        /// The line without its checksum and newline.
         text: &'a [u8],
-        /// Where the next line begins.
+        /// Byte offset of the next line.
         next: usize,
     },
-    /// Something else.
+    /// An invalid line.
     Bad(BadJournalLine),
 }
 
-/// A line that does not fit its checksum, or has none.
+/// A line with a wrong or missing checksum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BadJournalLine {
-    /// Where it begins.
+    /// Byte offset of this line.
     pub at: usize,
-    /// Where the next line begins.
+    /// Byte offset of the next line.
     pub next: usize,
-    /// Whether it has a line end.
+    /// True if the line ends with a newline.
     pub ended: bool,
-    /// What is wrong with it.
+    /// Why the line is invalid.
     pub why: &'static str,
 }
 
-/// Appends a line with the text that `write` appends.
+/// Appends a checksummed line to `file`. `write` appends the line's text.
 pub fn push(file: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     let start = file.len();
     file.extend_from_slice(b"00000000 ");
@@ -51,19 +50,20 @@ pub fn push(file: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     file.push(b'\n');
 }
 
-/// The sum of a line, for files that have others.
+/// Returns the CRC32C of `bytes`, for use in other file formats.
 pub fn checksum(bytes: &[u8]) -> u32 {
     CRC.checksum(bytes)
 }
 
-/// A file without the zeros at its end, which are nothing: the disk may put them behind a log
-/// ([`append_to_log`](crate::disk::Disk::append_to_log)), and a power loss in the place of a line under way.
+/// Strips trailing zeros, which are padding from
+/// [`append_to_log`](crate::disk::Disk::append_to_log) or the result of a power loss during a
+/// write.
 pub fn content(file: &[u8]) -> &[u8] {
     let last = file.iter().rposition(|byte| *byte != 0);
     &file[..last.map_or(0, |last| last + 1)]
 }
 
-/// The line that begins at `at`.
+/// Reads the line at byte offset `at`.
 pub fn read(file: &[u8], at: usize) -> JournalLine<'_> {
     let rest = file.get(at..).unwrap_or_default();
     if rest.is_empty() {
@@ -78,7 +78,7 @@ pub fn read(file: &[u8], at: usize) -> JournalLine<'_> {
         Ok(text) => return JournalLine::Good { text, next },
         Err(why) => why,
     };
-    // All of it is there, and only the line end is something else.
+    // The line is complete and only its newline is corrupt.
     if end.is_none()
         && let Some((_, whole)) = line.split_last()
         && let Ok(text) = check(whole)
@@ -91,22 +91,23 @@ pub fn read(file: &[u8], at: usize) -> JournalLine<'_> {
 fn check(line: &[u8]) -> Result<&[u8], &'static str> {
     let (Some(sum), Some(b' '), Some(text)) = (line.get(..8), line.get(8), line.get(HEAD_BYTES..))
     else {
-        return Err("a line without a checksum");
+        return Err("journal line has no checksum");
     };
     if format!("{:08x}", checksum(text)).as_bytes() == sum {
         Ok(text)
     } else {
-        Err("a line whose checksum does not fit it")
+        Err("journal line checksum mismatch")
     }
 }
 
-/// Whether a bad line, and all after it, can be the last line, whose write a power loss cut off: then nobody was told
-/// that it is durable. It holds for a log in which a line is written only once the one before it is durable.
+/// Returns true if `bad` and the rest of the file could be an unacknowledged final write that a
+/// power loss interrupted. Assumes that each line is written only after the previous one is
+/// durable.
 ///
-/// `start` is what each line has behind its checksum, the space included, and no line has elsewhere. So the start of a
-/// second line says that the first was whole once. And a torn write lacks its end, or blocks of it are zeros or
-/// something that is not text: a line that has its end and at most one byte that no line has was whole once, and one
-/// byte of it is wrong.
+/// `start` is the text that follows every checksum, including the space, and must not occur
+/// elsewhere. If another line starts after `bad`, then `bad` was written completely and corrupted
+/// later. The same is assumed if `bad` ends with a newline and has at most one control character,
+/// because a torn write lacks its newline or contains blocks of zeros or garbage.
 pub fn is_torn(file: &[u8], bad: BadJournalLine, start: &[u8]) -> bool {
     let tail = file[bad.at..].windows(start.len()).enumerate();
     let mut starts = tail.filter(|(_, window)| *window == start);

@@ -1,8 +1,8 @@
-//! What a process is started with, and what a program makes of it before it runs.
+//! Process startup parameters, and programs loaded from them.
 //!
-//! Loading is apart from running, so that bad input is found before anything starts: a program's
-//! `load` reads arguments, environment and configuration files into a [`Loaded`], which can then be
-//! started any number of times (a restart is a second start of the same).
+//! Loading is separate from running so that invalid input is reported before anything starts. A
+//! program's `load` function parses its arguments, environment and configuration files into a
+//! [`Program`], which can be started repeatedly, for example on restart.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,70 +18,77 @@ use crate::Host;
 use crate::diagnostic::{Diagnostic, Diagnostics, Origin};
 use crate::shutdown::Shutdown;
 
-/// What the operating system hands to a new process.
+/// The arguments, environment, files and container settings of a process.
 #[derive(Clone, Debug, Default)]
-pub struct Launch {
-    /// The arguments after the program's name.
+pub struct ProcessSpec {
+    /// The arguments, excluding the program name.
     pub args: Vec<String>,
-    /// The environment.
+    /// The environment variables.
     pub env: BTreeMap<String, String>,
-    /// The configuration files that it can read.
+    /// The configuration files that the process can read.
     pub files: Files,
-    /// What a scenario says of the program beside its name: YAML in which every line has the number that it has in the
-    /// scenario's own file.
+    /// The program's settings from the scenario, as YAML with the same line numbers as the scenario
+    /// file.
     pub settings: Option<SourceFile>,
-    /// Folders that are there, whatever is in them: where volumes are mounted.
-    pub folders: Vec<String>,
-    /// The folder on this machine that its image is built from.
-    pub built_in: Option<String>,
-    /// The folder in which its container starts it, where that is not the one that its image is built from.
+    /// Directories that must exist, even if empty: the volume mount points.
+    pub directories: Vec<String>,
+    /// The image's build context directory on the local machine.
+    pub build_context: Option<String>,
+    /// The container's working directory, if it differs from the build context.
     pub working_dir: Option<String>,
-    /// What asks it to stop, where that is not what its image has: `SIGQUIT`.
+    /// The stop signal, such as `SIGQUIT`, if it overrides the image's.
     pub stop_signal: Option<String>,
-    /// How much memory its container may have. Only real programs can have too much.
+    /// The container's memory limit in bytes. Enforced only for guests.
     pub memory_limit_bytes: Option<u64>,
-    /// Folders in memory, empty at each start of a real program.
-    pub in_memory: Vec<String>,
-    /// Mounted files and folders that a real program cannot write to.
-    pub protected: Vec<String>,
-    /// The image whose files a real program has, in place of those of this machine.
+    /// tmpfs mount points, which are empty each time a guest starts.
+    pub tmpfs_mounts: Vec<String>,
+    /// Mounted files and directories that are read-only for a guest.
+    pub read_only_mounts: Vec<String>,
+    /// The image that provides a guest's root filesystem. If `None`, the local machine's is used.
     pub image: Option<Arc<ImageFiles>>,
-    /// What the files of its system say about it; nothing on a real machine.
-    pub around: Arc<ServiceSurroundings>,
-    /// Whether only the facts are wanted. What the real program alone plays is left out then, not refused.
+    /// The service's place in its system, from the Compose or Kubernetes files. Empty in
+    /// production.
+    pub topology: Arc<ServiceTopology>,
+    /// If true, the program is loaded only to obtain its [`ProgramInfo`], so settings that the
+    /// emulator does not support are ignored instead of rejected.
     pub is_outline: bool,
 }
 
-impl Launch {
-    /// What a reader of its input ends with: `Ok` if nothing is wrong.
+impl ProcessSpec {
+    /// Converts the problems found while loading into a result.
+    ///
+    /// # Errors
+    ///
+    /// Returns the problems, if any. Unsupported settings are dropped first if
+    /// [`ProcessSpec::is_outline`] is set.
     pub fn check(&self, mut problems: Vec<Diagnostic>) -> Result<(), Diagnostics> {
-        problems.retain(|problem| !(self.is_outline && problem.is_unplayed));
+        problems.retain(|problem| !(self.is_outline && problem.is_unsupported));
         Diagnostics::check(problems)
     }
 }
 
-/// The files of a container whose image is unpacked on this machine.
+/// A container image that is unpacked on the local machine, with the container's mounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImageFiles {
-    /// The folder that is `/` in its containers. It is only read.
+    /// The directory that is the container's `/`. Never modified.
     pub root: PathBuf,
-    /// Who runs its program, by the accounts of the image: a name or a number, perhaps with `:` and a group.
+    /// The user to run as: a name from the image's accounts or a uid, optionally followed by
+    /// `:GROUP`.
     pub user: Option<String>,
-    /// Files and folders of this machine, by the path at which the container has them. What is written there stays in the
-    /// container.
+    /// Bind mounts, from container path to local path. Writes do not reach the local files.
     pub binds: BTreeMap<String, PathBuf>,
-    /// Whether nothing but its mounts may be written to.
+    /// True if the root filesystem is read-only.
     pub is_read_only: bool,
 }
 
-/// Names by which a machine reaches itself.
+/// Host names for the loopback interface.
 pub const LOOPBACK: [&str; 2] = ["localhost", "127.0.0.1"];
 
-/// An image's name without registry, `library/`, tag and digest.
+/// Returns an image name without its Docker Hub registry, `library/`, tag and digest.
 pub fn plain_image(image: &str) -> &str {
     let image = image.split('@').next().unwrap_or(image);
     let image = match image.rsplit_once(':') {
-        // A colon before the last slash is a registry's port.
+        // A colon before the last slash introduces a registry port, not a tag.
         Some((name, tag)) if !tag.contains('/') => name,
         _ => image,
     };
@@ -95,73 +102,79 @@ pub fn plain_image(image: &str) -> &str {
     image
 }
 
-/// What the files of a system say about one process, for a program that finds out by itself what it stands for.
+/// How a service is connected to the rest of its system. The stub infers its behaviour from this.
 #[derive(Clone, Debug, Default)]
-pub struct ServiceSurroundings {
-    /// The name of its service.
+pub struct ServiceTopology {
+    /// The service name.
     pub name: String,
-    /// The image that its own is built on, or its own.
+    /// The base image, or the service's own image if it is not built.
     pub base: String,
-    /// Ports to which others connect: the servers of a proxy, and addresses in the environment of neighbours.
-    pub called: Vec<(u16, Origin)>,
-    /// Ports that its own health check asks.
-    pub checked: Vec<(u16, Origin)>,
-    /// Its ports that are published, or that a Kubernetes service leads to.
+    /// Ports that other services connect to, from proxy configurations and environment variables.
+    pub client_ports: Vec<(u16, Origin)>,
+    /// Ports used by the service's health check.
+    pub health_check_ports: Vec<(u16, Origin)>,
+    /// Ports that are published or targeted by a Kubernetes Service.
     pub published: Vec<(u16, Origin)>,
-    /// Ports that its image or its manifest only mentions.
+    /// Ports that are only declared in the image or manifest.
     pub exposed: Vec<(u16, Origin)>,
-    /// The other services that it can reach.
+    /// The other services that this service can reach.
     pub neighbours: Vec<NeighbourService>,
-    /// Names that lead somewhere for others of its system, and not for it: of services in other networks, and of itself.
+    /// Host names in the system other than those in `neighbours`: services on other networks, and
+    /// this service itself.
     pub unreached: Vec<String>,
-    /// What the files have the containers of its system run, itself among them, with the text of scripts.
+    /// The commands of all containers in the system, including the contents of their scripts.
     pub commands: Vec<String>,
-    /// For a database: the SQL files that other containers send to it.
-    pub sent: Vec<SourceFile>,
+    /// For a database, the SQL files that other containers run against it.
+    pub sql_files: Vec<SourceFile>,
 }
 
-/// Another service of the same system.
+/// Another service in the same system.
 #[derive(Clone, Debug)]
 pub struct NeighbourService {
-    /// The names that lead to it.
+    /// The DNS names of the service.
     pub names: Vec<String>,
-    /// The program that plays it.
+    /// The name of the program that implements the service.
     pub program: String,
-    /// Its environment.
+    /// The service's environment variables.
     pub env: BTreeMap<String, String>,
-    /// Whether it connects to the process, as a proxy in front of it does.
+    /// True if the service is a client of this process, such as a reverse proxy.
     pub is_in_front: bool,
-    /// Where it listens, as far as its files and its image say.
+    /// The service's listen ports, as far as its files and image declare them.
     pub ports: Vec<u16>,
-    /// Why the process cannot do without it, if a file or the want of any other user says so.
+    /// The reason why this process depends on the service, if it does: a manifest declares the
+    /// dependency, or no other service uses it.
     pub needed: Option<String>,
 }
 
-/// Configuration files, read once, when a program is loaded: those that are mounted, by their path, or else those of the
-/// real machine.
+/// Configuration files that a program reads when it is loaded: either a container's mounted files
+/// or the real filesystem.
 #[derive(Clone, Debug, Default)]
 pub struct Files(Option<Arc<ContainerFiles>>);
 
 #[derive(Clone, Debug, Default)]
 struct ContainerFiles {
     files: BTreeMap<String, MountedFile>,
-    /// Folders in which an image's own files cannot be seen.
+    /// Mount points that hide the image's own files.
     covered: Vec<String>,
 }
 
-/// A file's text and the name by which the user knows it.
+/// A file's contents and its user-facing path.
 #[derive(Clone, Debug)]
 pub struct SourceFile {
-    /// The file as the user would open it, for messages.
+    /// The path shown in messages.
     pub shown_as: Arc<str>,
-    /// What it contains.
+    /// The file's contents.
     pub content: Arc<str>,
 }
 
 /// A file that is mounted into a container.
 pub type MountedFile = SourceFile;
 
-/// The text that a file's bytes are; the error names the first line that is none, and what to do.
+/// Decodes a file as UTF-8.
+///
+/// # Errors
+///
+/// Returns `InvalidData`, naming the first invalid line and how to convert the file.
 pub fn text(bytes: Vec<u8>) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
@@ -174,81 +187,86 @@ pub fn text(bytes: Vec<u8>) -> io::Result<String> {
 }
 
 impl Files {
-    /// The files of the real machine.
+    /// Returns a view of the real filesystem.
     pub fn real() -> Self {
         Self(None)
     }
 
-    /// No files.
+    /// Returns an empty set of files.
     pub fn none() -> Self {
         Self::mounted(BTreeMap::new())
     }
 
-    /// Only these files, by their path inside the container.
+    /// Returns a set of mounted files, keyed by container path.
     pub fn mounted(files: BTreeMap<String, MountedFile>) -> Self {
         Self(Some(Arc::new(ContainerFiles { files, covered: Vec::new() })))
     }
 
-    /// The same with folders mounted over those of the image: of its files there, only the mounted ones are left.
+    /// Sets the mount points that hide the image's files. Only mounted files remain visible there.
     #[must_use]
-    pub fn covering(mut self, folders: Vec<String>) -> Self {
+    pub fn covering(mut self, directories: Vec<String>) -> Self {
         if let Some(mounted) = &mut self.0 {
-            Arc::make_mut(mounted).covered = folders;
+            Arc::make_mut(mounted).covered = directories;
         }
         self
     }
 
-    /// The folders that hide what the image has in them.
+    /// Returns the mount points that hide the image's files.
     pub fn covered(&self) -> &[String] {
         self.0.as_ref().map_or(&[], |mounted| &mounted.covered)
     }
 
-    /// Whether an image's own file could not be seen at this path.
+    /// Returns true if a mount hides the image's file at `path`.
     pub fn covers(&self, path: &str) -> bool {
-        self.covered().iter().any(|folder| Path::new(path).starts_with(folder))
+        self.covered().iter().any(|directory| Path::new(path).starts_with(directory))
     }
 
-    /// Adds a file, or puts it in the place of another; on the real machine, whoever makes it writes it.
+    /// Adds or replaces a mounted file. Does nothing on the real filesystem.
     pub fn add(&mut self, path: &str, file: MountedFile) {
         if let Some(mounted) = &mut self.0 {
             Arc::make_mut(mounted).files.insert(path.to_owned(), file);
         }
     }
 
-    /// Every file that is mounted, by its path: none for those of the real machine.
+    /// Returns the path and contents of every mounted file. Empty for the real filesystem.
     pub fn all(&self) -> impl Iterator<Item = (String, Bytes)> {
         let content = |file: &MountedFile| Bytes::copy_from_slice(file.content.as_bytes());
         let files = self.0.iter().flat_map(|mounted| &mounted.files);
         files.map(move |(path, file)| (path.clone(), content(file)))
     }
 
-    /// Whether the user knows one of the mounted files by this name.
+    /// Returns true if a mounted file has the user-facing path `name`.
     pub fn is_shown(&self, name: &str) -> bool {
         let mut files = self.0.iter().flat_map(|mounted| mounted.files.values());
         files.any(|file| &*file.shown_as == name)
     }
 
-    /// Reads a file; the complaint names it as the user knows it.
+    /// Reads a file.
+    ///
+    /// # Errors
+    ///
+    /// Returns a diagnostic if the file is missing, unreadable or not UTF-8.
     pub fn read(&self, path: &str) -> Result<SourceFile, Diagnostic> {
-        let complain = |message: String| Diagnostic::at(Origin::new(path, 0), message);
+        let report_error = |message: String| Diagnostic::at(Origin::new(path, 0), message);
         match &self.0 {
             None => match std::fs::read(path).and_then(text) {
                 Ok(content) => Ok(SourceFile { shown_as: path.into(), content: content.into() }),
-                Err(error) => Err(complain(format!("cannot read: {error}"))),
+                Err(error) => Err(report_error(format!("cannot read: {error}"))),
             },
             Some(mounted) => mounted.files.get(path).cloned().ok_or_else(|| {
-                complain("no such file in the container".to_owned())
+                report_error("no such file in the container".to_owned())
                     .help(format!("mount one there: `volumes: [\"./FILE:{path}:ro\"]`"))
             }),
         }
     }
 
-    /// The paths in a folder, sorted, not descending; for `include` with a pattern and `*.d` folders.
-    pub fn list(&self, folder: &str) -> Vec<String> {
-        let folder = folder.trim_end_matches('/');
+    /// Returns the sorted paths in a directory, non-recursively. Used for `include` patterns and
+    /// `*.d` directories.
+    pub fn list(&self, directory: &str) -> Vec<String> {
+        let directory = directory.trim_end_matches('/');
         match &self.0 {
             None => {
-                let mut paths: Vec<String> = std::fs::read_dir(folder)
+                let mut paths: Vec<String> = std::fs::read_dir(directory)
                     .into_iter()
                     .flatten()
                     .filter_map(|entry| Some(entry.ok()?.path().to_str()?.to_owned()))
@@ -259,81 +277,83 @@ impl Files {
             Some(mounted) => mounted
                 .files
                 .keys()
-                .filter(|path| path.rsplit_once('/').is_some_and(|(parent, _)| parent == folder))
+                .filter(|path| path.rsplit_once('/').is_some_and(|(parent, _)| parent == directory))
                 .cloned()
                 .collect(),
         }
     }
 }
 
-/// A program whose input is read and found good: ready to start, again and again.
+/// A program with validated configuration, which can be started any number of times.
 #[derive(Clone)]
-pub struct Loaded {
+pub struct Program {
     start: Arc<Start>,
-    /// What is known about it without running it.
-    pub facts: Facts,
+    /// What is known about the program without running it.
+    pub info: ProgramInfo,
 }
 
 type Start = dyn Fn(Host, Shutdown) -> BoxFuture<'static, Result<(), BoxError>> + Send + Sync;
 
-/// Why a service ended; the source chain has the rest.
+/// The error with which a program exits.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// The error of a program that ends with a status of its own.
+/// An error that makes a program exit with a specific status.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{said}")]
+#[error("{}", self.message)]
 pub struct ExitError {
-    /// Not 0.
+    /// The non-zero exit status.
     pub status: i32,
-    /// Why, where it said so.
-    pub said: String,
+    /// The program's error message, if any.
+    pub message: String,
 }
 
-/// The status with which a process ends that has this error: 1, unless it says another.
+/// Returns the exit status for an error: that of an [`ExitError`] in its source chain, or 1.
 pub fn status(error: &(dyn std::error::Error + 'static)) -> i32 {
     let mut causes = std::iter::successors(Some(error), |error| error.source());
     let own = causes.find_map(|cause| cause.downcast_ref::<ExitError>());
     own.map_or(1, |ended| ended.status)
 }
 
-/// An error with all its causes, as one line.
+/// Formats an error and all its sources on one line.
 pub fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
-        let said = cause.to_string();
-        // Some errors repeat their cause in their own text.
-        if !text.ends_with(&said) {
-            text = format!("{text}: {said}");
+        let output = cause.to_string();
+        // Some errors already include their source in their message.
+        if !text.ends_with(&output) {
+            text = format!("{text}: {output}");
         }
         source = cause.source();
     }
     text
 }
 
-/// What a program's input says, for checks across a whole system before it starts.
+/// Information from a program's configuration, used to validate the whole system before it starts.
 #[derive(Clone, Debug, Default)]
-pub struct Facts {
-    /// Addresses that it listens on.
+pub struct ProgramInfo {
+    /// Addresses that the program listens on.
     pub listens: Vec<(SocketAddr, Option<Origin>)>,
-    /// Names that must resolve for it to start, as an `upstream`'s servers must in nginx.
+    /// Names that must resolve at startup, such as the servers in an nginx `upstream`.
     pub names_required: Vec<(String, Option<Origin>)>,
-    /// Directives that are accepted and have no effect here, as `worker_processes`; for `squall check`.
+    /// Directives that are accepted but ignored, such as `worker_processes`. Listed by `squall
+    /// validate`.
     pub without_effect: Vec<(String, Origin)>,
-    /// Commands of the user's that it runs when something happens, as Patroni's callbacks.
+    /// User commands that the program runs on events, such as Patroni's callbacks.
     pub runs: Vec<(Vec<String>, Origin)>,
-    /// What is accepted and probably not meant; the real program warns of it, too.
+    /// Settings that are accepted but probably unintended. The real program also warns about them.
     pub warnings: Vec<Diagnostic>,
-    /// Where it connects to, by name or address and port.
+    /// Hosts and ports that the program connects to.
     pub connects: Vec<(String, u16, Option<Origin>)>,
-    /// What it took itself for, where nobody said it, each with its reason; for the first lines of a run.
-    pub taken_for: Vec<String>,
-    /// The program that it starts, if the settings say so and not the container.
+    /// Inferred settings, each with its reason. Printed at the start of a run.
+    pub assumptions: Vec<String>,
+    /// The executable to start, if the scenario's settings specify one instead of the container's
+    /// command.
     pub program: Option<String>,
 }
 
-impl Facts {
-    /// Adds what is known of another program that runs in the same place.
+impl ProgramInfo {
+    /// Merges in the information of another program that runs in the same container.
     pub fn extend(&mut self, other: &Self) {
         let Self {
             listens,
@@ -342,7 +362,7 @@ impl Facts {
             runs,
             warnings,
             connects,
-            taken_for,
+            assumptions: taken_for,
             program,
         } = other.clone();
         self.listens.extend(listens);
@@ -351,14 +371,14 @@ impl Facts {
         self.runs.extend(runs);
         self.warnings.extend(warnings);
         self.connects.extend(connects);
-        self.taken_for.extend(taken_for);
+        self.assumptions.extend(taken_for);
         self.program = self.program.take().or(program);
     }
 }
 
-impl Loaded {
-    /// A program that `start` runs; `Ok(())` is exit status 0.
-    pub fn new<F, Fut, E>(facts: Facts, start: F) -> Self
+impl Program {
+    /// Creates a program that runs `start`. Returning `Ok(())` means exit status 0.
+    pub fn new<F, Fut, E>(facts: ProgramInfo, start: F) -> Self
     where
         F: Fn(Host, Shutdown) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = Result<(), E>> + Send + 'static,
@@ -368,10 +388,11 @@ impl Loaded {
             let run = start(host, shutdown);
             Box::pin(async move { run.await.map_err(Into::into) })
         };
-        Self { start: Arc::new(start), facts }
+        Self { start: Arc::new(start), info: facts }
     }
 
-    /// A program that listens on one address; `run` runs it with what was read.
+    /// Creates a program that listens on one address. Each start calls `run` with a clone of
+    /// `config`.
     pub fn server<C, F, Fut, E>(listen: SocketAddr, config: C, run: F) -> Self
     where
         C: Clone + Send + Sync + 'static,
@@ -379,25 +400,29 @@ impl Loaded {
         Fut: Future<Output = Result<(), E>> + Send + 'static,
         E: Into<BoxError>,
     {
-        let facts = Facts { listens: vec![(listen, None)], ..Facts::default() };
+        let facts = ProgramInfo { listens: vec![(listen, None)], ..ProgramInfo::default() };
         Self::new(facts, move |host, shutdown| run(config.clone(), host, shutdown))
     }
 
-    /// Notes what of its input is accepted and changes nothing here.
+    /// Records directives that are accepted but ignored.
     #[must_use]
     pub fn without_effect(mut self, more: Vec<(String, Origin)>) -> Self {
-        self.facts.without_effect.extend(more);
+        self.info.without_effect.extend(more);
         self
     }
 
-    /// The program below a shell that keeps a request to stop to itself.
+    /// Makes the program ignore shutdown requests, as if its parent shell did not forward signals.
     #[must_use]
-    pub fn deaf(self) -> Self {
-        let (start, facts) = (self.start, self.facts);
-        Self { start: Arc::new(move |host, _| start(host, Shutdown::never())), facts }
+    pub fn ignoring_shutdown(self) -> Self {
+        let (start, facts) = (self.start, self.info);
+        Self { start: Arc::new(move |host, _| start(host, Shutdown::never())), info: facts }
     }
 
-    /// Runs the program until it ends by itself or by the request to stop.
+    /// Runs the program until it exits, by itself or in response to `shutdown`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the error that the program exits with.
     pub fn start(
         &self,
         host: Host,
@@ -407,48 +432,52 @@ impl Loaded {
     }
 }
 
-impl fmt::Debug for Loaded {
+impl fmt::Debug for Program {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Loaded").field("facts", &self.facts).finish_non_exhaustive()
+        f.debug_struct("Program").field("info", &self.info).finish_non_exhaustive()
     }
 }
 
-/// A program's reader of its input, as a table of programs has it.
-pub type EntryPoint = fn(&Launch) -> Result<Loaded, Diagnostics>;
+/// A function that loads a program, as stored in program tables.
+pub type LoadFn = fn(&ProcessSpec) -> Result<Program, Diagnostics>;
 
-/// A program's reader of its input, which may be a closure that remembers something.
+/// A function or closure that loads a program.
 #[derive(Clone)]
-pub struct ProgramLoader(Arc<LoadFn>);
+pub struct ProgramLoader(Arc<DynLoadFn>);
 
-type LoadFn = dyn Fn(&Launch) -> Result<Loaded, Diagnostics> + Send + Sync;
+type DynLoadFn = dyn Fn(&ProcessSpec) -> Result<Program, Diagnostics> + Send + Sync;
 
 impl ProgramLoader {
-    /// See [`Loaded::deaf`].
+    /// See [`Program::ignoring_shutdown`].
     #[must_use]
-    pub fn deaf(self) -> Self {
-        Self::from(move |launch: &Launch| Ok(self.load(launch)?.deaf()))
+    pub fn ignoring_shutdown(self) -> Self {
+        Self::from(move |launch: &ProcessSpec| Ok(self.load(launch)?.ignoring_shutdown()))
     }
 
-    /// The same program, of which people must know this, too.
+    /// Adds an entry to the loaded program's [`ProgramInfo::assumptions`].
     #[must_use]
     pub fn assuming(self, what: &str) -> Self {
         let what = what.to_owned();
-        Self::from(move |launch: &Launch| {
+        Self::from(move |launch: &ProcessSpec| {
             let mut loaded = self.load(launch)?;
-            loaded.facts.taken_for.push(what.clone());
+            loaded.info.assumptions.push(what.clone());
             Ok(loaded)
         })
     }
 
-    /// Reads what a process is started with.
-    pub fn load(&self, launch: &Launch) -> Result<Loaded, Diagnostics> {
+    /// Loads the program.
+    ///
+    /// # Errors
+    ///
+    /// Returns diagnostics if the arguments, environment or configuration files are invalid.
+    pub fn load(&self, launch: &ProcessSpec) -> Result<Program, Diagnostics> {
         (self.0)(launch)
     }
 }
 
 impl<F> From<F> for ProgramLoader
 where
-    F: Fn(&Launch) -> Result<Loaded, Diagnostics> + Send + Sync + 'static,
+    F: Fn(&ProcessSpec) -> Result<Program, Diagnostics> + Send + Sync + 'static,
 {
     fn from(load: F) -> Self {
         Self(Arc::new(load))
@@ -466,9 +495,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_in_another_encoding_is_told_by_its_line() {
-        let said = text(b"a\n# caf\xe9\n".to_vec()).unwrap_err().to_string();
-        assert!(said.starts_with("line 2 is not in UTF-8"), "{said}");
+    fn non_utf8_file_error_names_the_line() {
+        let output = text(b"a\n# caf\xe9\n".to_vec()).unwrap_err().to_string();
+        assert!(output.starts_with("line 2 is not in UTF-8"), "{output}");
         assert_eq!(text("é".into()).unwrap(), "é");
     }
 }

@@ -1,35 +1,36 @@
-//! What an operating system gives a service, and nothing more.
+//! The operating system interface for services that run both in production and in simulation.
 //!
-//! A service is a library with one entry point, `run(config, host, shutdown)`. It gets everything that it needs
-//! from the machine through [`Host`]. The simulator gives it another `Host`, and the service cannot tell the
-//! difference. Time needs no handle, because `tokio::time` is virtual in the simulation.
+//! A service is a library with one entry point, `run(config, host, shutdown)`, and does all its I/O
+//! through [`Host`]. In production the `Host` is backed by the real operating system; the simulator
+//! supplies a simulated one. Time needs no handle, because `tokio::time` is virtual in simulation.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`net`] | TCP, UDP and name look-up: concrete types over a driver |
-//! | [`disk`] | what a log needs: append, sync, read, rename, list |
-//! | [`journal`] | log lines with a checksum |
-//! | [`cpu`] | what a real program computes beside the simulation |
-//! | [`command`] | other programs of the machine, run to their end |
-//! | [`background`] | processes that the double of a command leaves behind |
-//! | [`output`] | lines to standard output, a container's log |
-//! | [`pattern`] | wildcards, for paths and for text |
-//! | [`launch`] | what a process starts with (arguments, environment, files), and the program that results |
-//! | [`environment`] | environment variables, read into values |
-//! | [`duration`] | durations as Go writes them |
-//! | [`diagnostic`] | a mistake in a user's file, with file and line |
-//! | [`shutdown`] | the request to stop gracefully |
-//! | [`dns`] | one question to one name server, for programs that resolve names themselves |
-//! | [`metrics`] | what a service counts, as Prometheus reads it |
-//! | [`serve`], [`connect`] | the glue for axum and hyper-util |
-//! | [`usage`] | what arguments a line of a configuration takes |
-//! | [`planted`] | defects on purpose, for the tests that show that they are found |
-//! | [`lock`] | a mutex that outlives a panic |
-//! | [`real`] | for production: tokio's network and the real disk |
+//! | [`net`] | TCP, UDP and name resolution |
+//! | [`disk`] | append, sync, read, rename, list |
+//! | [`journal`] | checksummed log lines |
+//! | [`cpu`] | CPU time accounting |
+//! | [`preemption`] | numbering of a run's thread preemptions |
+//! | [`command`] | running other programs |
+//! | [`background`] | background processes of emulated commands |
+//! | [`output`] | standard output |
+//! | [`pattern`] | wildcard matching for paths and text |
+//! | [`launch`] | arguments, environment and files; loading a program |
+//! | [`environment`] | environment variable parsing |
+//! | [`duration`] | Go-style durations |
+//! | [`diagnostic`] | input errors with file and line |
+//! | [`shutdown`] | graceful shutdown |
+//! | [`dns`] | single DNS queries, for programs with their own resolver |
+//! | [`metrics`] | Prometheus metrics |
+//! | [`serve`], [`connect`] | axum and hyper-util integration |
+//! | [`usage`] | argument syntax of configuration directives |
+//! | [`injected_bugs`] | deliberate bugs, for testing that Squall finds them |
+//! | [`lock`] | a mutex without poisoning |
+//! | [`real`] | the production backend |
 //!
-//! Deliberately absent: anything that knows the simulator; a clock; entropy; a way to spawn tasks (`tokio::spawn`
-//! is right in both worlds); configuration formats.
-// Others write their code against this crate.
+//! Out of scope: any dependency on the simulator, clocks, entropy, task spawning (`tokio::spawn`
+//! works everywhere) and configuration formats.
+// This crate is public API.
 #![warn(missing_docs)]
 
 pub mod background;
@@ -42,6 +43,7 @@ pub mod disk;
 pub mod dns;
 pub mod duration;
 pub mod environment;
+pub mod injected_bugs;
 pub mod journal;
 pub mod launch;
 pub mod lock;
@@ -50,7 +52,7 @@ pub mod metrics;
 pub mod net;
 pub mod output;
 pub mod pattern;
-pub mod planted;
+pub mod preemption;
 pub mod real;
 #[cfg(feature = "http")]
 pub mod serve;
@@ -61,39 +63,41 @@ use std::sync::Arc;
 
 pub use diagnostic::{Diagnostic, Diagnostics, Origin};
 pub use environment::Environment;
-pub use launch::{Facts, Files, Launch, Loaded};
+pub use launch::{Files, ProcessSpec, Program, ProgramInfo};
 pub use lock::Mutex;
 pub use shutdown::{Shutdown, Trigger};
 
-/// A cheap handle on one machine, as a process on it sees it. Clones share the machine.
+/// A process's handle to the host that it runs on. Cheap to clone; clones share the host.
 #[derive(Clone)]
 pub struct Host {
     name: Arc<str>,
-    /// The network of this machine.
+    /// The host's network.
     pub net: net::Net,
-    /// The disk of this machine.
+    /// The host's disk.
     pub disk: disk::Disk,
-    /// Standard output of this process.
+    /// The process's standard output.
     pub out: output::StandardOutput,
-    /// The processor of this machine.
+    /// The host's CPU time meter.
     pub cpu: cpu::CpuMeter,
-    /// The defects of this process: none in production.
-    pub planted: planted::PlantedDefects,
-    /// The other programs of this machine.
-    pub commands: command::MachineCommands,
-    /// Processes that doubles of commands left behind.
+    /// The thread preemption counts that all hosts of a simulation run share. Unused in production.
+    pub preemptions: preemption::PreemptionLedger,
+    /// The injected bugs that are enabled for this process. Empty in production.
+    pub injected_bugs: injected_bugs::InjectedBugs,
+    /// Runs other programs on the host.
+    pub commands: command::HostCommands,
+    /// Background processes started by emulated commands.
     pub background: background::BackgroundProcesses,
     /// The configuration files that this process can read.
     pub files: Files,
 }
 
 impl Host {
-    /// The machine that this process really runs on.
+    /// Returns a host backed by the real operating system.
     pub fn real() -> Self {
         real::host()
     }
 
-    /// A machine made of the given parts; for the simulator and for tests.
+    /// Creates a host from its parts. For the simulator and tests.
     pub fn new(name: &str, net: net::Net, disk: disk::Disk, out: output::StandardOutput) -> Self {
         Self {
             name: name.into(),
@@ -101,30 +105,31 @@ impl Host {
             disk,
             out,
             cpu: cpu::CpuMeter::default(),
-            planted: planted::PlantedDefects::default(),
-            commands: command::MachineCommands::default(),
+            preemptions: preemption::PreemptionLedger::default(),
+            injected_bugs: injected_bugs::InjectedBugs::default(),
+            commands: command::HostCommands::default(),
             background: background::BackgroundProcesses::default(),
             files: Files::none(),
         }
     }
 
-    /// The machine as a process sees it that was launched like this: with its files, and with the defects
-    /// that its environment names, in a build that has them. For the simulator.
+    /// Applies a process's configuration files and, in debug builds, the injected bugs named in its
+    /// environment. For the simulator.
     #[must_use]
-    pub fn launched(mut self, launch: &Launch) -> Self {
-        self.planted = planted::PlantedDefects::of(launch);
+    pub fn with_spec(mut self, launch: &ProcessSpec) -> Self {
+        self.injected_bugs = injected_bugs::InjectedBugs::from_spec(launch);
         self.files = launch.files.clone();
         self
     }
 
-    /// The machine with programs that `driver` runs.
+    /// Sets the driver that runs commands.
     #[must_use]
     pub fn with_commands(mut self, driver: impl command::CommandDriver) -> Self {
-        self.commands = command::MachineCommands::new(driver);
+        self.commands = command::HostCommands::new(driver);
         self
     }
 
-    /// The host name, as `gethostname(2)` gives it.
+    /// Returns the host name, like `gethostname(2)`.
     pub fn name(&self) -> &str {
         &self.name
     }

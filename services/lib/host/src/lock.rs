@@ -1,21 +1,22 @@
-//! A lock for data that are whole whenever nobody holds it.
+//! A mutex without poisoning.
 
 use std::sync::{self, MutexGuard, PoisonError};
 
-/// The standard library's mutex without its poison. A service goes on after a panic in one of its tasks, and a panic
-/// in the simulator ends the run: so every change under such a lock is complete before anything could panic.
+/// A standard mutex that ignores poisoning. A service continues after a task panics, so code that
+/// holds this lock must leave the data consistent before anything that can panic. In simulation, a
+/// panic ends the run.
 #[derive(Debug, Default)]
 pub struct Mutex<T: ?Sized>(sync::Mutex<T>);
 
 impl<T> Mutex<T> {
-    /// A lock that nobody holds.
+    /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
         Self(sync::Mutex::new(value))
     }
 }
 
 impl<T: ?Sized> Mutex<T> {
-    /// Waits until nobody else holds it.
+    /// Blocks until the lock is acquired.
     pub fn lock(&self) -> MutexGuard<'_, T> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,4 +1,4 @@
-//! What a service counts, and the text in which Prometheus reads it (text format 0.0.4).
+//! Counters and the Prometheus text exposition format (version 0.0.4).
 
 use std::fmt::{Display, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,51 +6,52 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
 
-/// A number that only grows.
+/// A monotonically increasing counter.
 #[derive(Debug, Default)]
 pub struct MetricCounter(AtomicU64);
 
 impl MetricCounter {
-    /// One more.
+    /// Increments the counter by one.
     pub fn add(&self) {
         self.add_many(1);
     }
 
-    /// So many more.
+    /// Increments the counter by `count`.
     pub fn add_many(&self, count: u64) {
         self.0.fetch_add(count, Ordering::Relaxed);
     }
 
-    /// How many there are now.
+    /// Returns the current value.
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-/// Metrics, written one after the other; the answer to `GET /metrics`.
+/// A builder for the response to `GET /metrics`.
 #[derive(Default)]
 pub struct MetricsPage(String);
 
 impl MetricsPage {
-    /// A number that only grows.
+    /// Writes a counter without labels.
     pub fn counter(&mut self, name: &str, help: &str, value: impl Display) {
         self.family(name, "counter", help).sample(&[], value);
     }
 
-    /// A number that goes up and down.
+    /// Writes a gauge without labels.
     pub fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
         self.family(name, "gauge", help).sample(&[], value);
     }
 
-    /// A metric whose samples differ in their labels; `kind` is `counter`, `gauge`, `histogram` or `untyped`.
+    /// Starts a metric family with labelled samples. `kind` is `counter`, `gauge`, `histogram` or
+    /// `untyped`.
     pub fn family<'a>(&'a mut self, name: &'a str, kind: &str, help: &str) -> Family<'a> {
         let help = help.replace('\\', "\\\\").replace('\n', "\\n");
-        // Writing to a string does not fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
         Family { page: self, name }
     }
 
-    /// All that was written.
+    /// Returns the rendered page.
     pub fn text(self) -> String {
         self.0
     }
@@ -63,19 +64,19 @@ impl IntoResponse for MetricsPage {
     }
 }
 
-/// The samples of one metric.
+/// A writer for the samples of one metric family.
 pub struct Family<'a> {
     page: &'a mut MetricsPage,
     name: &'a str,
 }
 
 impl Family<'_> {
-    /// One sample.
+    /// Writes one sample.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) {
         self.part("", labels, value);
     }
 
-    /// One sample of a part of a histogram: `_bucket`, `_sum` or `_count`.
+    /// Writes one histogram sample with the suffix `part`: `_bucket`, `_sum` or `_count`.
     pub fn part(&mut self, part: &str, labels: &[(&str, &str)], value: impl Display) {
         let text = &mut self.page.0;
         text.push_str(self.name);

@@ -1,8 +1,9 @@
-//! TCP, UDP and name look-up: concrete types over a driver.
+//! TCP, UDP and name resolution, as concrete types backed by a driver.
 //!
-//! The concrete types keep service code free of type parameters. The real arm is an enum variant
-//! and not a boxed trait object, so production pays one predictable branch for a read or a write.
-#![allow(clippy::disallowed_types)] // this is what the bans point to
+//! Concrete types keep service code free of generics. Real sockets are an enum variant instead of a
+//! boxed trait object, so a read or write in production costs only one predictable branch. Errors
+//! are the operating system's, or their simulated equivalents.
+#![allow(clippy::disallowed_types)] // this module wraps the disallowed types
 
 mod endpoint;
 
@@ -19,50 +20,72 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 pub use endpoint::HostPort;
 
-/// What an operating system's network does; implemented by [`crate::real`] and by the simulator.
+/// The backend of a [`Net`]. Implemented by [`crate::real`] and by the simulator.
 pub trait NetDriver: Send + Sync + 'static {
-    /// `socket`, `bind`, `listen` with room for `backlog` connections not yet accepted.
+    /// Creates a TCP listener that queues up to `backlog` unaccepted connections.
+    ///
+    /// # Errors
+    ///
+    /// See [`Net::listen`].
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener>;
-    /// `socket`, `bind`: the address is taken. The simulation refuses whoever connects to it; others listen already.
+    /// Binds a TCP address without listening. The simulator refuses connections to it; the default
+    /// implementation already listens.
+    ///
+    /// # Errors
+    ///
+    /// See [`Net::listen`].
     fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
         self.listen(address, 1)
     }
-    /// `connect`; the error is the operating system's (refused, unreachable, timed out).
+    /// Opens a TCP connection.
+    ///
+    /// # Errors
+    ///
+    /// Returns the operating system's error: refused, unreachable or timed out.
     fn connect(&self, address: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>>;
-    /// `socket`, `bind` for UDP.
+    /// Binds a UDP socket.
+    ///
+    /// # Errors
+    ///
+    /// See [`Net::udp`].
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket>;
-    /// `getaddrinfo` for one name: addresses in the order in which they should be tried.
+    /// Resolves a name like `getaddrinfo`. Returns addresses in the order in which to try them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name cannot be resolved.
     fn resolve(&self, name: &str) -> BoxFuture<'static, io::Result<Vec<IpAddr>>>;
-    /// The name servers of `/etc/resolv.conf`.
+    /// Returns the name servers from `/etc/resolv.conf`.
     fn nameservers(&self) -> Vec<SocketAddr>;
     /// See [`Net::search`].
     fn search(&self) -> (Vec<String>, u8) {
         (Vec::new(), 1)
     }
-    /// See [`Net::listed`]. On a real machine, `ss` knows.
-    fn listed(&self) -> Vec<ListedSocket> {
+    /// See [`Net::tcp_sockets`]. Empty by default; on a real host, use `ss`.
+    fn tcp_sockets(&self) -> Vec<ListedSocket> {
         Vec::new()
     }
 }
 
-/// A TCP socket as tools list it.
+/// A TCP socket as listed by tools such as `ss`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListedSocket {
-    /// Its own address.
+    /// The local address.
     pub local: SocketAddr,
-    /// The address of the other end; none of a listener.
+    /// The peer address; `None` for a listener.
     pub remote: Option<SocketAddr>,
-    /// Its state by the kernel's number: 1 for an open connection, 10 for a listener.
+    /// The kernel's TCP state number: 1 for ESTABLISHED, 10 for LISTEN.
     pub state: u8,
 }
 
-/// An address cannot be listened on: its port is taken, or it is not this machine's.
+/// Failure to listen on an address, for example because the port is in use or the address is not
+/// local.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address}")]
 pub struct ListenError {
-    /// The address that was asked for.
+    /// The requested address.
     pub address: SocketAddr,
-    /// What the operating system said.
+    /// The operating system's error.
     pub source: io::Error,
 }
 
@@ -72,42 +95,53 @@ impl From<ListenError> for io::Error {
     }
 }
 
-/// The network of one machine.
+/// A handle to a host's network.
 #[derive(Clone)]
 pub struct Net(Arc<dyn NetDriver>);
 
-/// Room for connections that are not yet accepted, unless said otherwise (Linux `SOMAXCONN`).
+/// The default listen backlog (Linux's `SOMAXCONN`).
 pub const BACKLOG: u32 = 4096;
 
 impl Net {
-    /// A network played by `driver`.
+    /// Creates a network backed by `driver`.
     pub fn new(driver: impl NetDriver) -> Self {
         Self(Arc::new(driver))
     }
 
-    /// The domains that are tried behind a name, and how many dots a name needs to be tried alone first: `search` and
-    /// `ndots` of resolv.conf(5).
+    /// Returns the `search` domains and the `ndots` option of resolv.conf(5).
     pub fn search(&self) -> (Vec<String>, u8) {
         self.0.search()
     }
 
-    /// The TCP sockets of all processes, for programs that list them.
-    pub fn listed(&self) -> Vec<ListedSocket> {
-        self.0.listed()
+    /// Returns the TCP sockets of all processes on the host.
+    pub fn tcp_sockets(&self) -> Vec<ListedSocket> {
+        self.0.tcp_sockets()
     }
 
-    /// Listens for TCP connections; port 0 takes a free one.
+    /// Listens for TCP connections. Port 0 selects a free port.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the port is in use or the address is not local.
     pub fn listen(&self, address: SocketAddr) -> Result<TcpListener, ListenError> {
         self.listen_with_backlog(address, BACKLOG)
     }
 
-    /// Takes an address, at which nobody listens yet.
+    /// Binds an address without listening on it yet.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Net::listen`].
     pub fn bind(&self, address: SocketAddr) -> Result<TcpListener, ListenError> {
         let bound = self.0.bind(address);
         bound.map_err(|source| ListenError { address, source })
     }
 
-    /// Like [`Net::listen`] with a stated backlog.
+    /// Like [`Net::listen`], with an explicit backlog.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Net::listen`].
     pub fn listen_with_backlog(
         &self,
         address: SocketAddr,
@@ -117,17 +151,30 @@ impl Net {
         listener.map_err(|source| ListenError { address, source })
     }
 
-    /// Connects to an address. Has no deadline of its own but the kernel's; give it one.
+    /// Opens a TCP connection. Only the kernel's connect timeout applies, so callers should add
+    /// their own.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the connection is refused, the address is unreachable or the kernel times out.
     pub async fn connect(&self, address: SocketAddr) -> io::Result<TcpStream> {
         self.0.connect(address).await
     }
 
-    /// Resolves `name` and connects to its addresses in order until one answers.
+    /// Resolves `name` and tries its addresses in order until one accepts.
+    ///
+    /// # Errors
+    ///
+    /// Returns the resolution error, or the last address's connection error.
     pub async fn connect_name(&self, name: &str, port: u16) -> io::Result<TcpStream> {
         self.connect_any(&self.resolve(name).await?, port).await
     }
 
-    /// Connects to the first of these addresses that answers, in order.
+    /// Tries `addresses` in order until one accepts.
+    ///
+    /// # Errors
+    ///
+    /// Returns the last connection error, or `NotFound` if `addresses` is empty.
     pub async fn connect_any(&self, addresses: &[IpAddr], port: u16) -> io::Result<TcpStream> {
         let mut last = io::Error::new(io::ErrorKind::NotFound, "no address to connect to");
         for ip in addresses {
@@ -139,12 +186,21 @@ impl Net {
         Err(last)
     }
 
-    /// Binds a UDP socket; port 0 takes a free one.
+    /// Binds a UDP socket. Port 0 selects a free port.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the port is in use or the address is not local.
     pub fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
         self.0.udp(address)
     }
 
-    /// `getaddrinfo`: every address of `name`; an IP literal is itself. Never an empty list.
+    /// Resolves `name` to a non-empty list of addresses, like `getaddrinfo`. An IP literal resolves
+    /// to itself.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name has no address or the lookup fails.
     pub async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>> {
         match name.parse() {
             Ok(ip) => Ok(vec![ip]),
@@ -152,19 +208,19 @@ impl Net {
         }
     }
 
-    /// The name servers that this machine is configured with.
+    /// Returns the host's configured name servers.
     pub fn nameservers(&self) -> Vec<SocketAddr> {
         self.0.nameservers()
     }
 }
 
-/// A socket of tokio's, or one that another driver brings.
+/// Either a tokio socket or one provided by another driver.
 enum Kind<T, D: ?Sized> {
     Tokio(T),
     Driver(Box<D>),
 }
 
-/// The same call on either kind of socket.
+/// Evaluates the same call on either kind of socket.
 macro_rules! on {
     ($kind:expr, $socket:ident => $call:expr) => {
         match $kind {
@@ -174,60 +230,89 @@ macro_rules! on {
     };
 }
 
-/// A stream that a driver other than tokio's brings.
+/// A TCP stream implemented by a driver other than tokio.
 pub trait DriverStream: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static {
-    /// `getsockname`.
+    /// Returns the local address (`getsockname`).
+    ///
+    /// # Errors
+    ///
+    /// See [`TcpStream::local_addr`].
     fn local_addr(&self) -> io::Result<SocketAddr>;
-    /// `getpeername`.
+    /// Returns the peer address (`getpeername`).
+    ///
+    /// # Errors
+    ///
+    /// See [`TcpStream::peer_addr`].
     fn peer_addr(&self) -> io::Result<SocketAddr>;
-    /// Makes the coming drop an abortive close (RST), as `SO_LINGER` with zero does.
+    /// Makes drop send RST, like `SO_LINGER` with a zero timeout.
     fn set_reset_on_drop(&mut self);
     /// See [`TcpStream::set_keepalive`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if the option cannot be set.
     fn set_keepalive(&self, keepalive: KeepaliveSettings) -> io::Result<()>;
     /// See [`TcpStream::set_user_timeout`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if the option cannot be set.
     fn set_user_timeout(&self, timeout: Duration) -> io::Result<()>;
 }
 
-/// When and how a quiet connection is asked whether its peer is still there. What is asked for in
-/// seconds on Linux is rounded down to them, and is one at least.
+/// TCP keepalive parameters. As on Linux, durations are rounded down to whole seconds, with a
+/// minimum of 1s.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeepaliveSettings {
-    /// Quiet for so long, it is asked for the first time.
+    /// Idle time before the first probe (`TCP_KEEPIDLE`).
     pub idle: Duration,
-    /// Asked without an answer, it is asked again after this.
+    /// Time between unanswered probes (`TCP_KEEPINTVL`).
     pub interval: Duration,
-    /// After so many questions without an answer the connection has timed out.
+    /// Number of unanswered probes after which the connection times out (`TCP_KEEPCNT`).
     pub count: u32,
 }
 
 impl Default for KeepaliveSettings {
-    /// Linux's: `tcp_keepalive_time`, `tcp_keepalive_intvl`, `tcp_keepalive_probes`.
+    /// Returns Linux's defaults for `tcp_keepalive_time`, `tcp_keepalive_intvl` and
+    /// `tcp_keepalive_probes`.
     fn default() -> Self {
         Self { idle: Duration::from_secs(7_200), interval: Duration::from_secs(75), count: 9 }
     }
 }
 
-/// One TCP connection.
+/// A TCP connection.
 pub struct TcpStream(Kind<tokio::net::TcpStream, dyn DriverStream>);
 
 impl TcpStream {
-    /// A connection brought by a driver.
+    /// Wraps a driver's stream.
     pub fn from_driver(stream: impl DriverStream) -> Self {
         Self(Kind::Driver(Box::new(stream)))
     }
 
-    /// This side's address.
+    /// Returns the local address.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `getsockname` fails.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         on!(&self.0, stream => stream.local_addr())
     }
 
-    /// The other side's address.
+    /// Returns the peer address.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the socket is no longer connected.
     pub fn peer_addr(&self) -> io::Result<SocketAddr> {
         on!(&self.0, stream => stream.peer_addr())
     }
 
-    /// Asks a quiet peer whether it is still there (`SO_KEEPALIVE`, `TCP_KEEPIDLE`, `TCP_KEEPINTVL`,
-    /// `TCP_KEEPCNT`). Without it a connection that is only read from never finds out.
+    /// Enables TCP keepalive (`SO_KEEPALIVE`). Without it, a connection that is only read from
+    /// never detects a dead peer.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `setsockopt` fails.
     pub fn set_keepalive(&self, keepalive: KeepaliveSettings) -> io::Result<()> {
         match &self.0 {
             Kind::Tokio(stream) => crate::real::set_keepalive(stream, keepalive),
@@ -235,8 +320,12 @@ impl TcpStream {
         }
     }
 
-    /// Bounds how long sent data may stay unacknowledged (`TCP_USER_TIMEOUT`); nought for the
-    /// kernel's own bound, about 15 minutes.
+    /// Limits how long sent data may remain unacknowledged (`TCP_USER_TIMEOUT`). Zero selects the
+    /// kernel's default of about 15 minutes.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `setsockopt` fails.
     pub fn set_user_timeout(&self, timeout: Duration) -> io::Result<()> {
         match &self.0 {
             Kind::Tokio(stream) => crate::real::set_user_timeout(stream, timeout),
@@ -244,15 +333,15 @@ impl TcpStream {
         }
     }
 
-    /// Drops the connection with RST instead of FIN; what is unsent is lost.
+    /// Closes the connection with RST instead of FIN, discarding unsent data.
     pub fn reset(mut self) {
         self.set_reset_on_drop();
     }
 
-    /// Makes the coming drop a [`TcpStream::reset`].
+    /// Makes drop behave like [`TcpStream::reset`].
     pub fn set_reset_on_drop(&mut self) {
         match &mut self.0 {
-            // A stream that is already dead has nothing left to reset.
+            // An error means that the connection is already closed.
             Kind::Tokio(stream) => drop(stream.set_zero_linger()),
             Kind::Driver(stream) => stream.set_reset_on_drop(),
         }
@@ -312,11 +401,19 @@ impl AsyncWrite for TcpStream {
     }
 }
 
-/// A listener that a driver other than tokio's brings.
+/// A TCP listener implemented by a driver other than tokio.
 pub trait DriverListener: Send + Sync + 'static {
-    /// The next connection from the backlog.
+    /// Polls for the next connection in the backlog.
+    ///
+    /// # Errors
+    ///
+    /// See [`TcpListener::accept`].
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>>;
-    /// `getsockname`.
+    /// Returns the local address (`getsockname`).
+    ///
+    /// # Errors
+    ///
+    /// See [`TcpListener::local_addr`].
     fn local_addr(&self) -> io::Result<SocketAddr>;
 }
 
@@ -324,24 +421,34 @@ pub trait DriverListener: Send + Sync + 'static {
 pub struct TcpListener(Kind<tokio::net::TcpListener, dyn DriverListener>);
 
 impl TcpListener {
-    /// A listener brought by a driver.
+    /// Wraps a driver's listener.
     pub fn from_driver(listener: impl DriverListener) -> Self {
         Self(Kind::Driver(Box::new(listener)))
     }
 
-    /// The next connection and its peer. Cancel safe. Real sockets come with `TCP_NODELAY` set.
+    /// Accepts a connection and returns it with the peer address. Real sockets have `TCP_NODELAY`
+    /// set. Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `accept` fails, for example with EMFILE. The listener remains usable.
     pub async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
         std::future::poll_fn(|cx| self.poll_accept(cx)).await
     }
 
     /// See [`TcpListener::accept`].
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`TcpListener::accept`].
     pub fn poll_accept(
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
         match &mut self.0 {
             Kind::Tokio(listener) => listener.poll_accept(cx).map_ok(|(stream, peer)| {
-                // A peer that is gone already cannot be set up; its first read says so.
+                // This fails if the peer has already disconnected, which the first read will
+                // report.
                 let _ = stream.set_nodelay(true);
                 (stream.into(), peer)
             }),
@@ -349,7 +456,11 @@ impl TcpListener {
         }
     }
 
-    /// The address that it listens on.
+    /// Returns the listen address.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `getsockname` fails.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         on!(&self.0, listener => listener.local_addr())
     }
@@ -367,22 +478,34 @@ impl fmt::Debug for TcpListener {
     }
 }
 
-/// A UDP socket that a driver other than tokio's brings.
+/// A UDP socket implemented by a driver other than tokio.
 pub trait DriverUdp: Send + Sync + 'static {
-    /// `sendto`. Like a real one it reports no loss.
+    /// Sends a datagram (`sendto`). As with a real socket, loss is not reported.
+    ///
+    /// # Errors
+    ///
+    /// See [`UdpSocket::send_to`].
     fn poll_send_to(
         &self,
         cx: &mut Context<'_>,
         data: &[u8],
         to: SocketAddr,
     ) -> Poll<io::Result<usize>>;
-    /// `recvfrom`; what does not fit is cut off.
+    /// Receives a datagram (`recvfrom`), truncating it to fit `buf`.
+    ///
+    /// # Errors
+    ///
+    /// See [`UdpSocket::recv_from`].
     fn poll_recv_from(
         &self,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<SocketAddr>>;
-    /// `getsockname`.
+    /// Returns the local address (`getsockname`).
+    ///
+    /// # Errors
+    ///
+    /// See [`UdpSocket::local_addr`].
     fn local_addr(&self) -> io::Result<SocketAddr>;
 }
 
@@ -390,17 +513,25 @@ pub trait DriverUdp: Send + Sync + 'static {
 pub struct UdpSocket(Kind<tokio::net::UdpSocket, dyn DriverUdp>);
 
 impl UdpSocket {
-    /// A socket brought by a driver.
+    /// Wraps a driver's socket.
     pub fn from_driver(socket: impl DriverUdp) -> Self {
         Self(Kind::Driver(Box::new(socket)))
     }
 
     /// Sends one datagram.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `sendto` fails. Packet loss is not an error.
     pub async fn send_to(&self, data: &[u8], to: SocketAddr) -> io::Result<usize> {
         std::future::poll_fn(|cx| on!(&self.0, socket => socket.poll_send_to(cx, data, to))).await
     }
 
-    /// Receives one datagram into `buf`: its length and its sender. Cancel safe.
+    /// Receives one datagram into `buf` and returns its length and sender. Cancel safe.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `recvfrom` fails.
     pub async fn recv_from(&self, buf: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
         let mut buf = ReadBuf::new(buf);
         let from =
@@ -409,7 +540,11 @@ impl UdpSocket {
         Ok((buf.filled().len(), from))
     }
 
-    /// The address that it is bound to.
+    /// Returns the bound address.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `getsockname` fails.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         on!(&self.0, socket => socket.local_addr())
     }

@@ -1,43 +1,45 @@
-//! Standard output of a process: what `docker logs` shows.
+//! A process's standard output, as shown by `docker logs`.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Where lines go.
+/// The backend of a [`StandardOutput`].
 pub trait OutputDriver: Send + Sync + 'static {
-    /// One line, without its line end.
+    /// Writes one line. `line` has no trailing newline.
     fn line(&self, line: &str);
-    /// See [`StandardOutput::note`].
-    fn note(&self, _what: &dyn fmt::Display) {}
-    /// See [`StandardOutput::remark`].
-    fn remark(&self, what: &str) {
+    /// See [`StandardOutput::trace`].
+    fn trace(&self, _what: &dyn fmt::Display) {}
+    /// See [`StandardOutput::report_note`].
+    fn report_note(&self, what: &str) {
         self.line(what);
     }
 }
 
-/// A handle on standard output.
+/// A handle to a process's standard output.
 #[derive(Clone)]
 pub struct StandardOutput(Arc<dyn OutputDriver>);
 
 impl StandardOutput {
-    /// An output played by `driver`.
+    /// Creates an output backed by `driver`.
     pub fn new(driver: impl OutputDriver) -> Self {
         Self(Arc::new(driver))
     }
 
-    /// Writes one line; `line` has no line end. Never fails: a closed output loses it.
+    /// Writes one line. `line` must have no trailing newline. If the output is closed, the line is
+    /// dropped.
     pub fn line(&self, line: &str) {
         self.0.line(line);
     }
 
-    /// Something that the reader of a run's report must know, such as a request that only the real program understands;
-    /// a line on a real machine.
-    pub fn remark(&self, what: &str) {
-        self.0.remark(what);
+    /// Adds a note to the run's report, for example about a request that the emulator does not
+    /// support. On a real host, prints it as a line.
+    pub fn report_note(&self, what: &str) {
+        self.0.report_note(what);
     }
 
-    /// Something that nobody reads but who looks for the first difference between two runs; nothing on a real machine.
-    pub fn note(&self, what: &dyn fmt::Display) {
-        self.0.note(what);
+    /// Records an entry in the trace that is used to find where two runs diverge. Does nothing on a
+    /// real host.
+    pub fn trace(&self, what: &dyn fmt::Display) {
+        self.0.trace(what);
     }
 }

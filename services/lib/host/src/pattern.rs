@@ -1,37 +1,37 @@
-//! What patterns with `*` and `?` mean: for paths of files, and for text.
+//! Wildcard matching for file paths and text.
 //!
-//! `?` stands for one character, `*` for any number of them. In paths of files neither stands for
-//! `/`, and `**` stands for any number of folders (Chaos Mesh's toda matches with the crate `glob`
-//! and literal separators); in text nothing is special about `/` (its HTTP proxy matches with the
-//! crate `wildmatch`). Deliberately absent: sets (`[a-z]`), alternatives, escapes.
+//! `?` matches one character and `*` any number. In paths, neither matches `/`, and `**` matches
+//! any number of directories (like the `glob` crate with literal separators, as used by Chaos
+//! Mesh's toda). In text, `/` is not special (like the `wildmatch` crate, as used by Chaos Mesh's
+//! HTTP proxy). Out of scope: character classes (`[a-z]`), alternatives, escapes.
 
-/// Whether a file's path matches.
+/// Returns true if a file path matches `pattern`.
 pub fn path(pattern: &str, path: &str) -> bool {
     matches(pattern, path, true)
 }
 
-/// Whether text matches: a URL's path, a name.
+/// Returns true if text, such as a URL path or a name, matches `pattern`.
 pub fn text(pattern: &str, text: &str) -> bool {
     matches(pattern, text, false)
 }
 
-/// Goes through the pattern once, and notes at which places of the text what has gone before can end. So the time is the
-/// product of the lengths.
+/// Scans the pattern once, tracking the text positions at which the prefix so far can end. Takes
+/// O(pattern × text) time.
 fn matches(pattern: &str, text: &str, is_path: bool) -> bool {
     let text: Vec<char> = text.chars().collect();
     let mut ends = vec![false; text.len() + 1];
     ends[0] = true;
     let mut rest = pattern;
     while let Some(first) = rest.chars().next() {
-        let is_folders = is_path && rest.starts_with("**/");
+        let is_directories = is_path && rest.starts_with("**/");
         let is_any = is_path && rest.starts_with("**");
-        rest = &rest[match (is_folders, is_any) {
+        rest = &rest[match (is_directories, is_any) {
             (true, _) => 3,
             (_, true) => 2,
             _ => first.len_utf8(),
         }..];
         let before = ends.clone();
-        // Whether what a star stands for has begun.
+        // True while a `*` can extend to the current position.
         let mut is_open = false;
         for (at, end) in ends.iter_mut().enumerate() {
             let last = at.checked_sub(1).map(|last| text[last]);
@@ -39,8 +39,8 @@ fn matches(pattern: &str, text: &str, is_path: bool) -> bool {
             let follows = at > 0 && before[at - 1];
             is_open = before[at] || is_open && (is_any || may_pass);
             *end = match first {
-                // Whole folders, or none.
-                '*' if is_folders => is_open && last.is_none_or(|last| last == '/'),
+                // Matches zero or more whole directories.
+                '*' if is_directories => is_open && last.is_none_or(|last| last == '/'),
                 '*' => is_open,
                 '?' => follows && may_pass,
                 letter => follows && last == Some(letter),
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths() {
+    fn path_patterns_treat_slash_as_separator() {
         for (pattern, matching, other) in [
             ("/data/log", "/data/log", "/data/log2"),
             ("/data/*", "/data/log", "/data/a/log"),
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn texts() {
+    fn text_patterns_match_across_slashes() {
         for (pattern, matching, other) in [
             ("/api/*", "/api/a/b", "/ap"),
             ("*", "/anything/at/all", ""),
@@ -86,6 +86,6 @@ mod tests {
             assert!(pattern == "*" || !text(pattern, other), "{pattern} {other}");
         }
         let hostile = "*a".repeat(60) + "b";
-        assert!(!text(&hostile, &"a".repeat(5_000)), "and quickly");
+        assert!(!text(&hostile, &"a".repeat(5_000)), "must not backtrack exponentially");
     }
 }

@@ -1,6 +1,6 @@
-//! The arm for production: tokio's network, the real disk, the real standard output.
+//! The production backend: tokio's network, the real filesystem and the real standard output.
 //!
-//! The one place in `services/` that may name `tokio::net` and `tokio::fs`.
+//! This is the only module in `services/` that may use `tokio::net` and `tokio::fs`.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod command;
@@ -17,7 +17,7 @@ use crate::net::Net;
 use crate::output::{OutputDriver, StandardOutput};
 use crate::{Files, Host};
 
-/// The machine that this process really runs on.
+/// Returns a host backed by the real operating system.
 pub(crate) fn host() -> Host {
     let name = std::env::var("HOSTNAME")
         .ok()
@@ -39,7 +39,7 @@ struct RealOutput;
 impl OutputDriver for RealOutput {
     fn line(&self, line: &str) {
         let mut out = std::io::stdout().lock();
-        // A closed pipe must not take the service down.
+        // A closed pipe must not crash the service.
         let _ = writeln!(out, "{line}");
     }
 }

@@ -1,8 +1,8 @@
-//! HTTP servers over a [`TcpListener`]: axum's own loop, and one with bounds.
+//! HTTP servers on a [`TcpListener`].
 //!
-//! `axum::serve` works on a listener as it is, and waits for slow clients without end. [`Http`]
-//! bounds what a client may do; services use it. Who asks for it gets HTTP/2 on the same socket, from
-//! clients that know that it is there (gRPC); no TLS, so no negotiation.
+//! `axum::serve` accepts the listener directly, but waits for slow clients indefinitely. Services
+//! should use [`Http`], which adds limits and timeouts. It can also serve HTTP/2 with prior
+//! knowledge (as used by gRPC) on the same socket. There is no TLS, and so no ALPN.
 
 mod authority;
 mod preface;
@@ -24,8 +24,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 use crate::net::{TcpListener, TcpStream};
 use crate::{Environment, Shutdown};
 
-/// How long accepting rests after an error such as EMFILE, which would otherwise come back at once.
-const ACCEPT_REST: Duration = Duration::from_millis(100);
+/// Delay after an accept error such as EMFILE, which would otherwise recur immediately.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 impl axum::serve::Listener for TcpListener {
     type Io = TcpStream;
@@ -35,7 +35,7 @@ impl axum::serve::Listener for TcpListener {
         loop {
             match TcpListener::accept(self).await {
                 Ok(connection) => return connection,
-                Err(_) => tokio::time::sleep(ACCEPT_REST).await,
+                Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
             }
         }
     }
@@ -45,32 +45,32 @@ impl axum::serve::Listener for TcpListener {
     }
 }
 
-/// Bounds on what clients may do, and the loop that keeps to them.
+/// An HTTP server with connection limits, timeouts and graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Http {
-    /// Connections at a time; more are closed at once.
+    /// Maximum concurrent connections; further ones are closed immediately. Default: 4096.
     pub connections_max: usize,
-    /// Bytes of a request's head.
+    /// Maximum size of a request head in bytes. Default: 16 KiB.
     pub head_bytes_max: usize,
-    /// For a request's head, and between requests on one connection.
+    /// Timeout for reading a request head, and for idle connections. Default: 30s.
     pub head_timeout: Duration,
-    /// It goes on serving for so long after a stop is asked for: who was told of this instance goes on
-    /// sending until the news of its end has reached everybody.
+    /// How long to keep accepting connections after shutdown is requested, so that load balancers
+    /// have time to remove this instance. Default: 0s.
     pub delay: Duration,
-    /// After that, for requests in flight.
+    /// How long to wait for in-flight requests after `delay`. Default: 30s.
     pub grace: Duration,
-    /// HTTP/2 beside HTTP/1.1, if it is wanted.
+    /// If set, HTTP/2 is served in addition to HTTP/1.1.
     pub http2: Option<Http2Limits>,
 }
 
-/// Bounds on what clients may do that speak HTTP/2.
+/// Limits for HTTP/2 connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Http2Limits {
-    /// Requests at a time on one connection; more wait at the client.
+    /// Maximum concurrent streams per connection. Further requests queue at the client.
     pub streams_max: u32,
-    /// After such a silence the client is asked for a sign of life,
+    /// Idle time after which the server sends a keepalive ping.
     pub ping_after: Duration,
-    /// and without one within this time the connection is closed.
+    /// Time to wait for a ping response before closing the connection.
     pub ping_timeout: Duration,
 }
 
@@ -87,8 +87,9 @@ impl Default for Http {
     }
 }
 
-/// Drives a connection of either version to its end, gracefully once a stop is asked for. Errors are
-/// the client's: a cut connection, a malformed head (answered with 400), a timeout.
+/// Drives an HTTP/1 or HTTP/2 connection to completion, closing it gracefully on shutdown. Errors
+/// are ignored because the client causes them: a disconnect, a malformed head (which gets a 400) or
+/// a timeout.
 macro_rules! drive {
     ($connection:expr, $shutdown:expr) => {{
         let connection = $connection;
@@ -104,8 +105,7 @@ macro_rules! drive {
 }
 
 impl Http {
-    /// These bounds where the environment says nothing else: `CONNECTIONS_MAX`, `SHUTDOWN_DELAY_MS`,
-    /// `SHUTDOWN_GRACE_MS`.
+    /// Applies overrides from `CONNECTIONS_MAX`, `SHUTDOWN_DELAY_MS` and `SHUTDOWN_GRACE_MS`.
     #[must_use]
     pub fn configured(mut self, environment: &mut Environment<'_>) -> Self {
         self.connections_max = environment.positive("CONNECTIONS_MAX", self.connections_max);
@@ -117,10 +117,11 @@ impl Http {
         self
     }
 
-    /// Serves `app` until a stop is asked for, `delay` is over and the requests in flight are done, or `grace`
-    /// is over. Says when it is, for what else is in progress.
+    /// Serves `app` until `delay` after `shutdown`, then waits up to `grace` for in-flight
+    /// requests. Returns the end of the grace period, as a deadline for other cleanup.
     ///
-    /// The future is boxed, or every service would be compiled with hyper's loops of its own: 400 KB each.
+    /// The future is boxed so that hyper's connection code (400 KB) is not compiled again for every
+    /// service.
     pub fn serve(
         self,
         listener: TcpListener,
@@ -152,13 +153,13 @@ impl Http {
                 Ok((stream, _)) => {
                     connections.spawn(self.connection(stream, app.clone(), closed.clone()));
                 }
-                Err(_) => tokio::time::sleep(ACCEPT_REST).await,
+                Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
             }
         }
         drop(listener);
         close.request();
         let end = Instant::now() + self.grace;
-        // Whoever is not done by then is cut off with the set.
+        // Connections still open at the deadline are aborted when the set is dropped.
         let _ = timeout_at(end, async { while connections.join_next().await.is_some() {} }).await;
         end
     }
@@ -170,7 +171,7 @@ impl Http {
             return drive!(connection, shutdown);
         };
         let looked = tokio::select! {
-            looked = timeout(self.head_timeout, preface::look(stream)) => looked,
+            looked = timeout(self.head_timeout, preface::detect_http2(stream)) => looked,
             () = shutdown.requested() => return,
         };
         let Ok(Ok((is_http2, stream))) = looked else {
@@ -208,8 +209,8 @@ impl Http {
     }
 }
 
-/// Adds the `Date` header (RFC 9110, 6.6.1). hyper's own comes from a cache for each thread: in the
-/// simulation, where one thread runs every host, it would show one host's clock to all.
+/// Adds the `Date` header (RFC 9110, 6.6.1) from this host's clock. hyper's own header is cached
+/// per thread, so all simulated hosts, which share one thread, would report the same time.
 fn dated(app: Router) -> Router {
     app.layer(axum::middleware::map_response(async |mut response: Response| {
         let date = httpdate::fmt_http_date(SystemTime::now());

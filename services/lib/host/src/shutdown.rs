@@ -1,4 +1,4 @@
-//! The request to stop gracefully (SIGTERM), as a value that a service waits on.
+//! Graceful shutdown requests (SIGTERM).
 
 use std::future::pending;
 use std::time::Duration;
@@ -6,45 +6,45 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// Waits for the request to stop. Clones see the same request.
+/// Receives a shutdown request. Clones observe the same request.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdown(CancellationToken);
 
-/// Makes the request.
+/// Sends a shutdown request to the associated [`Shutdown`].
 #[derive(Clone, Debug)]
 pub struct Trigger(CancellationToken);
 
 impl Shutdown {
-    /// A request not yet made, and the means to make it.
+    /// Creates a connected trigger and receiver.
     pub fn new() -> (Trigger, Self) {
         let token = CancellationToken::new();
         (Trigger(token.clone()), Self(token))
     }
 
-    /// One that is never asked for.
+    /// Creates a receiver that is never triggered.
     pub fn never() -> Self {
         Self::default()
     }
 
-    /// Returns once the request is made. Cancel safe.
+    /// Waits until shutdown is requested. Cancel safe.
     pub async fn requested(&self) {
         self.0.cancelled().await;
     }
 
-    /// Whether the request is made.
+    /// Returns true if shutdown has been requested.
     pub fn is_requested(&self) -> bool {
         self.0.is_cancelled()
     }
 }
 
 impl Trigger {
-    /// Asks for a graceful stop.
+    /// Requests a graceful shutdown.
     pub fn request(&self) {
         self.0.cancel();
     }
 
-    /// Asks for it when another one is asked for, or after this time if there is one. Returns once it is asked for,
-    /// by whomever.
+    /// Requests shutdown when `other` is triggered or `time` elapses. Also returns if another clone
+    /// of this trigger fires first.
     pub async fn request_with(&self, other: &Shutdown, time: Option<Duration>) {
         let over = async {
             match time {

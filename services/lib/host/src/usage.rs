@@ -1,39 +1,45 @@
-//! What arguments a line of a configuration takes, written as its manual does.
+//! Validates the arguments of a configuration directive against a manual-style usage string.
 //!
-//! `off or max=<number> [inactive=<time>]` is one word or two. `|` stands between alternatives, `[…]` around a word
-//! that may be left out, `…` behind one that may be repeated, ` or ` between whole lists. `<kind>` is a value: the
-//! program that is played says which words are one. Deliberately absent: what the arguments do, and words in any order.
+//! For example, `off or max=<number> [inactive=<time>]` accepts one or two arguments. `|` separates
+//! alternatives, `[…]` marks an optional argument, `…` a repeatable one, and ` or ` separates whole
+//! argument lists. `<kind>` is a value that the emulator validates. Out of scope: the arguments'
+//! meaning, and unordered arguments.
 
-/// How a program reads arguments.
+/// A program's rules for matching directive arguments.
 #[derive(Clone, Copy, Debug)]
 pub struct ArgumentUsage {
-    /// Whether `ON` means `on`.
+    /// True if keywords are case-insensitive.
     pub ignores_case: bool,
-    /// Whether a word is a value of this kind.
-    pub is: fn(kind: &str, word: &str) -> bool,
+    /// Returns true if `word` is a valid value of type `kind`.
+    pub is_valid: fn(kind: &str, word: &str) -> bool,
 }
 
-/// Why arguments do not fit.
+/// Why arguments do not match a usage string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ArgumentMisfit<'a> {
-    /// There are too many, or too few.
+pub enum ArgumentError<'a> {
+    /// There are too many or too few arguments.
     Count,
-    /// This one is something else.
+    /// This argument is invalid.
     Word(&'a str),
 }
 
 impl ArgumentUsage {
-    /// Whether `words` are what `usage` describes.
+    /// Checks `words` against `usage`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the invalid argument, or [`ArgumentError::Count`] if no alternative takes that
+    /// number of arguments.
     pub fn check<'a, W: AsRef<str>>(
         &self,
         usage: &str,
         words: &'a [W],
-    ) -> Result<(), ArgumentMisfit<'a>> {
-        let mut misfit = ArgumentMisfit::Count;
+    ) -> Result<(), ArgumentError<'a>> {
+        let mut misfit = ArgumentError::Count;
         for list in usage.split(" or ") {
             match self.check_list(list, words) {
                 Ok(()) => return Ok(()),
-                Err(ArgumentMisfit::Count) => {}
+                Err(ArgumentError::Count) => {}
                 Err(word) => misfit = word,
             }
         }
@@ -44,7 +50,7 @@ impl ArgumentUsage {
         &self,
         list: &str,
         words: &'a [W],
-    ) -> Result<(), ArgumentMisfit<'a>> {
+    ) -> Result<(), ArgumentError<'a>> {
         let mut terms: Vec<&str> = list.split_whitespace().collect();
         if let Some(at) = terms.iter().position(|term| term.contains('…')) {
             let more = words.len().saturating_sub(terms.len());
@@ -53,12 +59,12 @@ impl ArgumentUsage {
         }
         let least = terms.iter().filter(|term| !term.starts_with('['));
         if !(least.count()..=terms.len()).contains(&words.len()) {
-            return Err(ArgumentMisfit::Count);
+            return Err(ArgumentError::Count);
         }
         for (term, word) in terms.iter().zip(words.iter().map(AsRef::as_ref)) {
             let mut alternatives = term.trim_matches(['[', ']', '…']).split('|');
             if !alternatives.any(|alternative| self.fits(alternative, word)) {
-                return Err(ArgumentMisfit::Word(word));
+                return Err(ArgumentError::Word(word));
             }
         }
         Ok(())
@@ -74,7 +80,7 @@ impl ArgumentUsage {
         };
         let is_literal =
             if self.ignores_case { start.eq_ignore_ascii_case(literal) } else { start == literal };
-        is_literal && kind.map_or(rest.is_empty(), |kind| (self.is)(kind, rest))
+        is_literal && kind.map_or(rest.is_empty(), |kind| (self.is_valid)(kind, rest))
     }
 }
 
@@ -83,28 +89,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_are_as_many_and_as_good_as_the_usage_says() {
+    fn arguments_are_checked_against_usage_string() {
         let usage = ArgumentUsage {
             ignores_case: true,
-            is: |kind, word| kind == "word" || word.parse::<u32>().is_ok(),
+            is_valid: |kind, word| kind == "word" || word.parse::<u32>().is_ok(),
         };
-        let cases: [(&str, &str, Result<(), ArgumentMisfit<'_>>); 16] = [
+        let cases: [(&str, &str, Result<(), ArgumentError<'_>>); 16] = [
             ("", "", Ok(())),
-            ("", "x", Err(ArgumentMisfit::Count)),
+            ("", "x", Err(ArgumentError::Count)),
             ("on|off", "OFF", Ok(())),
-            ("on|off", "offer", Err(ArgumentMisfit::Word("offer"))),
-            ("on|off", "o", Err(ArgumentMisfit::Word("o"))),
+            ("on|off", "offer", Err(ArgumentError::Word("offer"))),
+            ("on|off", "o", Err(ArgumentError::Word("o"))),
             ("<word> [<n>]", "a", Ok(())),
             ("<word> [<n>]", "a 1", Ok(())),
-            ("<word> [<n>]", "a b", Err(ArgumentMisfit::Word("b"))),
-            ("<word> [<n>]", "a 1 2", Err(ArgumentMisfit::Count)),
+            ("<word> [<n>]", "a b", Err(ArgumentError::Word("b"))),
+            ("<word> [<n>]", "a 1 2", Err(ArgumentError::Count)),
             ("<n>… <word>", "1 2 a", Ok(())),
-            ("<n>… <word>", "1 a a", Err(ArgumentMisfit::Word("a"))),
-            ("<n>… <word>", "a", Err(ArgumentMisfit::Count)),
+            ("<n>… <word>", "1 a a", Err(ArgumentError::Word("a"))),
+            ("<n>… <word>", "a", Err(ArgumentError::Count)),
             ("off or max=<n> [min=<n>…]", "max=1 min=2 min=3", Ok(())),
             ("off or max=<n> [min=<n>…]", "off", Ok(())),
-            ("off or max=<n> [min=<n>…]", "max=x", Err(ArgumentMisfit::Word("max=x"))),
-            ("off or max=<n> [min=<n>…]", "é", Err(ArgumentMisfit::Word("é"))),
+            ("off or max=<n> [min=<n>…]", "max=x", Err(ArgumentError::Word("max=x"))),
+            ("off or max=<n> [min=<n>…]", "é", Err(ArgumentError::Word("é"))),
         ];
         for (text, words, expected) in cases {
             let words: Vec<&str> = words.split_whitespace().collect();

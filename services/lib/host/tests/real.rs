@@ -1,4 +1,4 @@
-//! The arm for production: an HTTP server within bounds, the hyper-util connector, UDP, the disk.
+//! Tests the production backend: HTTP server limits, the hyper-util connector, UDP and the disk.
 #![allow(clippy::unwrap_used)]
 
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ fn any() -> SocketAddr {
     "127.0.0.1:0".parse().unwrap()
 }
 
-/// A server that answers `hello`, with these bounds.
+/// Starts a server with these limits that responds with `hello`.
 fn serve(host: &Host, limits: Http) -> (SocketAddr, squall_host::Trigger) {
     let listener = host.net.listen(any()).unwrap();
     let address = listener.local_addr().unwrap();
@@ -30,7 +30,7 @@ fn serve(host: &Host, limits: Http) -> (SocketAddr, squall_host::Trigger) {
 }
 
 #[tokio::test]
-async fn a_hyper_util_client_gets_its_connections_from_the_host() {
+async fn hyper_util_client_connects_through_host() {
     let host = Host::real();
     let (address, _trigger) = serve(&host, Http::default());
     let connector = Connector::new(host.net.clone(), Duration::from_secs(10));
@@ -42,7 +42,7 @@ async fn a_hyper_util_client_gets_its_connections_from_the_host() {
 }
 
 #[tokio::test]
-async fn a_slow_client_and_one_too_many_are_shut_out() {
+async fn server_closes_slow_and_excess_connections() {
     let host = Host::real();
     let limits =
         Http { connections_max: 1, head_timeout: Duration::from_millis(300), ..Http::default() };
@@ -50,14 +50,14 @@ async fn a_slow_client_and_one_too_many_are_shut_out() {
     let mut slow = host.net.connect(address).await.unwrap();
     slow.write_all(b"GET / HT").await.unwrap();
     let mut second = host.net.connect(address).await.unwrap();
-    assert_eq!(second.read(&mut [0; 16]).await.unwrap(), 0, "there is room for one");
+    assert_eq!(second.read(&mut [0; 16]).await.unwrap(), 0, "only one connection is allowed");
     let mut rest = Vec::new();
     let ended = tokio::time::timeout(Duration::from_secs(20), slow.read_to_end(&mut rest)).await;
-    assert!(ended.is_ok(), "the head did not come in time");
+    assert!(ended.is_ok(), "the server must close the connection after the head timeout");
 }
 
 #[tokio::test]
-async fn a_datagram_arrives() {
+async fn udp_datagram_is_delivered() {
     let host = Host::real();
     let (one, other) = (host.net.udp(any()).unwrap(), host.net.udp(any()).unwrap());
     one.send_to(b"hello", other.local_addr().unwrap()).await.unwrap();
@@ -67,8 +67,8 @@ async fn a_datagram_arrives() {
 }
 
 #[tokio::test]
-async fn the_disk_does_what_every_disk_does() {
-    let folder = tempfile::tempdir().unwrap();
-    let absent = folder.path().join("disk");
+async fn real_disk_passes_conformance_suite() {
+    let directory = tempfile::tempdir().unwrap();
+    let absent = directory.path().join("disk");
     conformance::disk(&Host::real().disk, absent.to_str().unwrap()).await;
 }

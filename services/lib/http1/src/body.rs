@@ -1,4 +1,4 @@
-//! Where a body ends (RFC 9112, 6.3).
+//! Message body framing (RFC 9112, 6.3).
 
 use std::fmt::Write;
 
@@ -9,39 +9,39 @@ use http::{HeaderMap, Version};
 use crate::head::take_line;
 use crate::{MessageError, ResponseHead};
 
-/// A longer line between chunks is not HTTP.
+/// Maximum length of a chunk-size or trailer line.
 const CHUNK_LINE_BYTES_MAX: usize = 4 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemainingBody {
-    /// So many bytes.
+    /// A fixed number of remaining bytes.
     Length(u64),
     Chunked(ChunkPosition),
-    /// Everything until the connection ends.
+    /// The body extends until the connection closes.
     UntilClose,
 }
 
-/// What comes next in a body of chunks.
+/// The decoder's position in a chunked body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChunkPosition {
-    /// The line with the size of a chunk.
+    /// Before a chunk-size line.
     Size,
-    /// So many bytes of a chunk, then the end of their line.
+    /// Inside a chunk, with this number of bytes left before its CRLF.
     Data(u64),
-    /// Headers behind the last chunk, then an empty line.
+    /// In the trailer section, which ends with an empty line.
     Trailer,
 }
 
 impl RemainingBody {
-    /// No body, and the rest of every body that has come whole.
+    /// An empty or fully received body.
     pub const NONE: Self = Self::Length(0);
 
-    /// The body behind the head of a request.
-    pub fn of_request(version: Version, headers: &HeaderMap) -> Result<Self, MessageError> {
+    /// Determines the body framing of a request.
+    pub fn for_request(version: Version, headers: &HeaderMap) -> Result<Self, MessageError> {
         let length = length(headers)?;
         match coding(headers)? {
             None => Ok(Self::Length(length.unwrap_or(0))),
-            // Whoever is next might see another end of the request than we do.
+            // Ambiguous framing: the next hop might see a different end of the request.
             Some(_) if length.is_some() || version == Version::HTTP_10 => {
                 Err(MessageError::Malformed)
             }
@@ -49,8 +49,8 @@ impl RemainingBody {
         }
     }
 
-    /// The body behind the head of a response; there is none if the request was a `HEAD`.
-    pub fn of_response(head: &ResponseHead, to_head: bool) -> Result<Self, MessageError> {
+    /// Determines the body framing of a response. The response to a `HEAD` request has no body.
+    pub fn for_response(head: &ResponseHead, to_head: bool) -> Result<Self, MessageError> {
         if to_head || matches!(head.status, 100..=199 | 204 | 304) {
             return Ok(Self::NONE);
         }
@@ -63,7 +63,8 @@ impl RemainingBody {
         *self == Self::NONE
     }
 
-    /// Takes what has come of it; nothing at its end, and nothing while more must come first.
+    /// Takes the available body bytes from `received`. Returns an empty buffer at the end of the
+    /// body or if more input is needed.
     pub fn take(&mut self, received: &mut BytesMut) -> Result<BytesMut, MessageError> {
         loop {
             match self {
@@ -89,9 +90,9 @@ impl RemainingBody {
     }
 }
 
-/// Writes `data` as a chunk; without data it is the last one.
+/// Writes `data` as a chunk. Empty data writes the last chunk.
 pub fn put_chunk(data: &[u8], out: &mut BytesMut) {
-    write!(out, "{:x}\r\n", data.len()).expect("memory takes everything");
+    write!(out, "{:x}\r\n", data.len()).expect("writing to memory cannot fail");
     out.put_slice(data);
     out.put_slice(b"\r\n");
 }
@@ -114,7 +115,7 @@ fn next_chunk(line: &[u8]) -> Result<ChunkPosition, MessageError> {
 }
 
 fn length(headers: &HeaderMap) -> Result<Option<u64>, MessageError> {
-    let Some(value) = only(headers, CONTENT_LENGTH)? else {
+    let Some(value) = single_header(headers, CONTENT_LENGTH)? else {
         return Ok(None);
     };
     let digits = value.bytes().all(|b| b.is_ascii_digit());
@@ -123,7 +124,7 @@ fn length(headers: &HeaderMap) -> Result<Option<u64>, MessageError> {
 }
 
 fn coding(headers: &HeaderMap) -> Result<Option<RemainingBody>, MessageError> {
-    match only(headers, TRANSFER_ENCODING)? {
+    match single_header(headers, TRANSFER_ENCODING)? {
         None => Ok(None),
         Some(value) if value.eq_ignore_ascii_case("chunked") => {
             Ok(Some(RemainingBody::Chunked(ChunkPosition::Size)))
@@ -132,8 +133,11 @@ fn coding(headers: &HeaderMap) -> Result<Option<RemainingBody>, MessageError> {
     }
 }
 
-/// The value of a header that may stand once.
-fn only(headers: &HeaderMap, name: http::HeaderName) -> Result<Option<&str>, MessageError> {
+/// Returns the value of a header that must occur at most once.
+fn single_header(
+    headers: &HeaderMap,
+    name: http::HeaderName,
+) -> Result<Option<&str>, MessageError> {
     let mut values = headers.get_all(name).into_iter();
     match (values.next(), values.next()) {
         (None, _) => Ok(None),
@@ -154,11 +158,11 @@ mod tests {
         let limits = crate::HeadLimits { line_bytes: 99, head_bytes: 999 };
         let text = format!("POST / HTTP/1.1\r\n{headers}\r\n");
         assert!(head.take(&mut text.as_str().into(), limits).unwrap());
-        RemainingBody::of_request(head.version, &head.headers)
+        RemainingBody::for_request(head.version, &head.headers)
     }
 
     #[test]
-    fn a_body_has_one_end() {
+    fn request_framing_must_be_unambiguous() {
         assert_eq!(request("").unwrap(), RemainingBody::NONE);
         assert_eq!(request("Content-Length: 5\r\n").unwrap(), RemainingBody::Length(5));
         let chunked = "Transfer-Encoding: Chunked\r\n";
@@ -177,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_that_are_wrong() {
+    fn malformed_chunks_are_rejected() {
         for text in ["x\r\n", "\r\n", "-1\r\n", "3\r\nabcd\r\n", "ffffffffffffffffff\r\n"] {
             let (mut body, mut received) =
                 (RemainingBody::Chunked(ChunkPosition::Size), BytesMut::from(text));
@@ -188,7 +192,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn chunks_come_back_however_they_are_cut(
+        fn chunked_body_round_trips_for_any_read_size(
             chunks in prop::collection::vec("[a-z\r\n]{1,40}", 0..5),
             cut in 1..50_usize,
         ) {

@@ -1,4 +1,4 @@
-//! A request on its way from a client to a server, and the response on its way back.
+//! Forwards one request from a client to a server, and the response back.
 
 use std::future::poll_fn;
 use std::task::{Poll, ready};
@@ -9,28 +9,28 @@ use bytes::BytesMut;
 use crate::wire::AHEAD_BYTES_MAX;
 use crate::{BufferedStream, HeadLimits, MessageError, RemainingBody, ResponseHead, put_chunk};
 
-/// The connections of a client and of a server while the one is answered by the other.
+/// The client and server connections of one proxied request.
 #[derive(Debug)]
 pub struct ProxyExchange<'a> {
     pub client: &'a mut BufferedStream,
     pub client_timeouts: ExchangeTimeouts,
-    /// Whether a client that closes its side is taken to have left.
+    /// If true, a client half-close aborts the exchange.
     pub ends_with_client: bool,
-    /// What is still to come of the request's body.
+    /// The part of the request body that has not been received yet.
     pub upload: &'a mut RemainingBody,
     pub server: &'a mut BufferedStream,
     pub server_timeouts: ExchangeTimeouts,
 }
 
-/// How long a side may take for its next step, not for all of them.
+/// Timeouts for each individual read or write on one connection.
 #[derive(Clone, Copy, Debug)]
 pub struct ExchangeTimeouts {
-    /// To take in some of what is sent to it.
+    /// Maximum time for the peer to accept more data.
     pub write: Duration,
     pub read: Duration,
 }
 
-/// Whose connection ended an exchange, and how.
+/// The error that ended an exchange, and the side that caused it.
 #[derive(Debug)]
 pub enum ExchangeFault {
     Client(MessageError),
@@ -38,19 +38,22 @@ pub enum ExchangeFault {
 }
 
 impl ProxyExchange<'_> {
-    /// Sends the request, and waits for the head of the response. That may be one before the head
-    /// that counts: see [`ResponseHead::is_interim`].
-    pub async fn answer(&mut self, limits: HeadLimits) -> Result<ResponseHead, ExchangeFault> {
+    /// Sends the request and waits for a response head, which may be an interim one; see
+    /// [`ResponseHead::is_interim`].
+    pub async fn read_response_head(
+        &mut self,
+        limits: HeadLimits,
+    ) -> Result<ResponseHead, ExchangeFault> {
         let mut head = ResponseHead::default();
         while !(head.take(&mut self.server.received, limits)).map_err(ExchangeFault::Server)? {
-            self.turn().await?;
+            self.make_progress().await?;
         }
         Ok(head)
     }
 
-    /// Passes on the body of the response. At its end the last of it is with the client's wire, still
-    /// to be flushed, so that the server is free before a slow client has everything.
-    pub async fn respond(
+    /// Forwards the response body. The last part is left in the client's send buffer for the caller
+    /// to flush, so that a slow client does not hold the server connection.
+    pub async fn forward_response_body(
         &mut self,
         body: &mut RemainingBody,
         chunked: bool,
@@ -59,7 +62,7 @@ impl ProxyExchange<'_> {
             let (from, to) = (&mut self.server.received, &mut self.client.unsent);
             let step = match forward(body, chunked, from, to) {
                 Ok(()) if body.is_over() => return Ok(()),
-                Ok(()) => self.turn().await,
+                Ok(()) => self.make_progress().await,
                 Err(broken) => Err(ExchangeFault::Server(broken)),
             };
             match step {
@@ -73,7 +76,7 @@ impl ProxyExchange<'_> {
                     return Ok(());
                 }
                 Err(ExchangeFault::Server(broken)) => {
-                    // What has come still goes out.
+                    // Flush what was received before the failure.
                     let flushed = self.client.flush(self.client_timeouts.write).await;
                     flushed.map_err(ExchangeFault::Client)?;
                     return Err(ExchangeFault::Server(broken));
@@ -83,8 +86,8 @@ impl ProxyExchange<'_> {
         }
     }
 
-    /// What two connections become after `101 Switching Protocols`: bytes both ways until one side
-    /// ends, or takes too long.
+    /// Relays bytes in both directions after `101 Switching Protocols`, until one side closes or
+    /// times out.
     pub async fn tunnel(&mut self) -> ExchangeFault {
         loop {
             let (client, server) = (&mut *self.client, &mut *self.server);
@@ -106,8 +109,8 @@ impl ProxyExchange<'_> {
         }
     }
 
-    /// Moves the request on, then waits for the next step of either side.
-    async fn turn(&mut self) -> Result<(), ExchangeFault> {
+    /// Forwards buffered request data, then waits for I/O progress on either connection.
+    async fn make_progress(&mut self) -> Result<(), ExchangeFault> {
         let (client, server) = (&mut *self.client, &mut *self.server);
         let chunked = matches!(self.upload, RemainingBody::Chunked(_));
         forward(self.upload, chunked, &mut client.received, &mut server.unsent)
@@ -115,7 +118,7 @@ impl ProxyExchange<'_> {
         let is_uploading = !self.upload.is_over();
         let is_heard = is_uploading || self.ends_with_client;
 
-        // Who is to blame if nothing happens, and after how long.
+        // Select the timeout, and the side to which it is attributed.
         let of_server = if server.unsent.is_empty() {
             self.server_timeouts.read
         } else {
@@ -136,7 +139,7 @@ impl ProxyExchange<'_> {
             {
                 match written {
                     Ok(()) => return Poll::Ready(Ok(())),
-                    // It may have answered before it stopped listening: reading tells.
+                    // The server may have responded before closing, so continue reading.
                     Err(_) => server.unsent.clear(),
                 }
             }
@@ -152,7 +155,7 @@ impl ProxyExchange<'_> {
             }
             while is_heard && client.received.len() < AHEAD_BYTES_MAX {
                 let read = ready!(client.poll_read(cx)).map_err(ExchangeFault::Client);
-                // Without a body to come, this is the next request already.
+                // If the body is complete, this data belongs to the next request.
                 if is_uploading || read.is_err() {
                     return Poll::Ready(read);
                 }
@@ -164,7 +167,8 @@ impl ProxyExchange<'_> {
     }
 }
 
-/// Moves what has come of a body, in chunks of its own if `chunked`, while there is room.
+/// Moves available body bytes from `from` to `to`, up to the buffer limit. Re-encodes them as
+/// chunks if `chunked`.
 pub fn forward(
     body: &mut RemainingBody,
     chunked: bool,
@@ -194,7 +198,7 @@ mod tests {
     use crate::ChunkPosition;
 
     #[test]
-    fn a_body_is_forwarded_as_far_as_it_has_come() {
+    fn partial_body_is_forwarded_incrementally() {
         let mut body = RemainingBody::Chunked(ChunkPosition::Size);
         let (mut from, mut to) = (BytesMut::from("3\r\nab"), BytesMut::new());
         forward(&mut body, true, &mut from, &mut to).unwrap();
@@ -207,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_can_become_chunks_and_stays_whole_without() {
+    fn fixed_length_body_is_forwarded_chunked_or_unchanged() {
         for (chunked, expected) in [(true, "2\r\nab\r\n0\r\n\r\n"), (false, "ab")] {
             let mut body = RemainingBody::Length(2);
             let (mut from, mut to) = (BytesMut::from("abrest"), BytesMut::new());

@@ -1,4 +1,4 @@
-//! First lines and headers.
+//! Parses and writes request lines, status lines and headers.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use http::header::CONNECTION;
@@ -13,52 +13,52 @@ pub struct HeadLimits {
 }
 
 impl HeadLimits {
-    pub const fn of(bytes: usize) -> Self {
+    pub const fn uniform(bytes: usize) -> Self {
         Self { line_bytes: bytes, head_bytes: bytes }
     }
 }
 
-/// The head of a request. Each field is filled in as soon as its line has come.
+/// A request head. Each field is set as soon as its line has been received.
 #[derive(Clone, Debug, Default)]
 pub struct RequestHead {
     pub line: String,
     pub method: Method,
-    /// The host and port of a target such as `http://host:port/path`.
+    /// The host and port of an absolute-form target such as `http://host:port/path`.
     pub authority: Option<String>,
-    /// Path and query, as they came; empty while no good first line has come.
+    /// The raw path and query; empty until a valid request line has been received.
     pub target: String,
     /// HTTP/1.1 or HTTP/1.0.
     pub version: Version,
     pub headers: HeaderMap,
-    /// The length of what has been taken.
+    /// Number of bytes consumed so far.
     pub bytes: usize,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct ResponseHead {
-    /// 0 until it is known.
+    /// The status code; 0 until the status line has been received.
     pub status: u16,
     pub reason: String,
     /// HTTP/1.1 or HTTP/1.0.
     pub version: Version,
     pub headers: HeaderMap,
-    /// The length of what has been taken.
+    /// Number of bytes consumed so far.
     pub bytes: usize,
 }
 
 impl RequestHead {
-    /// Takes the lines that have come whole; true at the end of the head.
+    /// Consumes complete lines from `received`. Returns true at the end of the head.
     pub fn take(
         &mut self,
         received: &mut BytesMut,
         limits: HeadLimits,
     ) -> Result<bool, MessageError> {
         if self.line.is_empty() {
-            // Some clients send an empty line behind a body.
+            // Some clients send an empty line after a body.
             while received.first().is_some_and(|b| matches!(b, b'\r' | b'\n')) {
                 received.advance(1);
             }
-            // Other protocols are recognised by their first byte; no line may ever come.
+            // Reject other protocols by their first byte, since they may never send a newline.
             if received.first().is_some_and(|b| !is_method(*b)) {
                 return Err(MessageError::Malformed);
             }
@@ -71,11 +71,11 @@ impl RequestHead {
         take_headers(&mut self.headers, received, limits, &mut self.bytes)
     }
 
-    /// Whether the client allows another request on its connection.
+    /// Returns true if the client allows another request on the connection.
     pub fn keeps_alive(&self) -> bool {
         match self.version {
-            Version::HTTP_10 => has_word(&self.headers, CONNECTION, "keep-alive"),
-            _ => !has_word(&self.headers, CONNECTION, "close"),
+            Version::HTTP_10 => has_token(&self.headers, CONNECTION, "keep-alive"),
+            _ => !has_token(&self.headers, CONNECTION, "close"),
         }
     }
 
@@ -107,12 +107,12 @@ impl RequestHead {
 }
 
 impl ResponseHead {
-    /// Whether the response is still to come, as after `100 Continue`.
+    /// Returns true for an interim response such as `100 Continue`.
     pub fn is_interim(&self) -> bool {
         matches!(self.status, 100 | 102..=199)
     }
 
-    /// Takes the lines that have come whole; true at the end of the head.
+    /// Consumes complete lines from `received`. Returns true at the end of the head.
     pub fn take(
         &mut self,
         received: &mut BytesMut,
@@ -134,14 +134,14 @@ impl ResponseHead {
     }
 }
 
-/// The first line of what has come, whether it is whole or not.
+/// Returns the first line of `received`, even if it is incomplete.
 pub fn first_line(received: &[u8]) -> String {
     let line = received.split(|b| matches!(b, b'\r' | b'\n')).next();
     String::from_utf8_lossy(line.unwrap_or_default()).into_owned()
 }
 
-/// Whether a header that is a list, such as `Connection`, has `word` in it.
-pub fn has_word(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
+/// Returns true if a comma-separated header such as `Connection` contains the token `word`.
+pub fn has_token(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
     let values = headers.get_all(name).into_iter();
     values
         .filter_map(|value| value.to_str().ok())
@@ -149,22 +149,22 @@ pub fn has_word(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
         .any(|part| part.trim().eq_ignore_ascii_case(word))
 }
 
-/// How the names of headers are written.
+/// The capitalization of header names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeaderCase {
-    /// `Content-Type`
-    Usual,
-    /// `content-type`
+    /// Title case: `Content-Type`.
+    Title,
+    /// Lower case: `content-type`.
     None,
 }
 
-/// Writes headers and the end of the head.
+/// Writes the headers and the empty line that ends the head.
 pub fn put_headers(headers: &HeaderMap, capitals: HeaderCase, out: &mut BytesMut) {
     for (name, value) in headers {
-        let mut starts = capitals == HeaderCase::Usual;
+        let mut starts = capitals == HeaderCase::Title;
         for byte in name.as_str().bytes() {
             out.put_u8(if starts { byte.to_ascii_uppercase() } else { byte });
-            starts = byte == b'-' && capitals == HeaderCase::Usual;
+            starts = byte == b'-' && capitals == HeaderCase::Title;
         }
         out.put_slice(b": ");
         out.put_slice(value.as_bytes());
@@ -173,7 +173,7 @@ pub fn put_headers(headers: &HeaderMap, capitals: HeaderCase, out: &mut BytesMut
     out.put_slice(b"\r\n");
 }
 
-/// The next line without its end; `None` while it has not come whole.
+/// Takes the next line without its terminator, or returns `None` if it is incomplete.
 pub(crate) fn take_line(
     received: &mut BytesMut,
     bytes_max: usize,
@@ -216,13 +216,13 @@ fn take_headers(
 fn add_header(headers: &mut HeaderMap, line: &Bytes) -> Result<(), MessageError> {
     let end = line.iter().position(|b| *b == b':').unwrap_or(line.len());
     let (name, value) = line.split_at(end);
-    // A line that goes on with the header before it is wrong, too (RFC 9112, 5.2).
+    // Obsolete line folding is also rejected (RFC 9112, 5.2).
     if name.is_empty() || name.iter().any(|b| *b <= b' ' || *b == 0x7f) || value.contains(&0) {
         return Err(MessageError::Malformed);
     }
     let value = value.strip_prefix(b":").unwrap_or(value).trim_ascii();
     let value = HeaderValue::from_maybe_shared(line.slice_ref(value));
-    // What cannot be a header of anyone is left out.
+    // Headers with an invalid name or value are dropped.
     if let (Ok(name), Ok(value)) = (HeaderName::from_bytes(name), value) {
         let added = headers.try_append(name, value);
         added.map_err(|_| MessageError::TooLarge)?;
@@ -252,7 +252,7 @@ mod tests {
     const LIMITS: HeadLimits = HeadLimits { line_bytes: 40, head_bytes: 80 };
 
     #[test]
-    fn a_head_is_known_as_far_as_it_has_come() {
+    fn request_head_is_parsed_incrementally() {
         let mut head = RequestHead::default();
         let mut received =
             BytesMut::from("\r\nGET http://a:1?b HTTP/1.0\r\nHost:  b \nB@d: 1\r\nX");
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_head_is_told() {
+    fn invalid_request_head_returns_specific_error() {
         let long = format!("GET /{} HTTP/1.1\r\n", "a".repeat(40));
         let many = format!("GET / HTTP/1.1\r\n{}", "a: b\r\n".repeat(20));
         for (text, expected) in [
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn responses() {
+    fn status_line_is_parsed_and_validated() {
         let mut head = ResponseHead::default();
         let mut received = BytesMut::from("HTTP/1.1 503 Gone Fishing\r\nA: b\r\n\r\n");
         assert!(head.take(&mut received, LIMITS).unwrap());

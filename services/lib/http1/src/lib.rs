@@ -1,20 +1,20 @@
-//! HTTP/1 messages on a stream, and their way through a proxy.
+//! HTTP/1 parsing and forwarding for proxy emulators.
 //!
-//! Enter at [`BufferedStream`], which is one end of a connection, or at [`ProxyExchange`], which is a client's and a
-//! server's together. A head is taken from a wire line by line, so that what has come of a head is
-//! known even when the rest is wrong or never comes.
+//! [`BufferedStream`] is one end of a connection, and [`ProxyExchange`] forwards between a client's
+//! and a server's. Heads are parsed line by line, so the received part is available even if the
+//! rest is invalid or never arrives.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | `wire` | a stream with what has come over it and what must be sent |
-//! | `head` | first lines and headers |
-//! | `body` | where a body ends: a length, chunks, or the end of the connection |
-//! | `exchange` | a request from a client to a server, and the response back |
-//! | `link`, `pool` | a connection to a server; those that are idle, kept for the next request |
-//! | `network` | who a client is, for rules |
+//! | `wire` | a stream with receive and send buffers |
+//! | `head` | request lines, status lines and headers |
+//! | `body` | body framing: length, chunked or until close |
+//! | `exchange` | forwards a request and its response |
+//! | `link`, `pool` | upstream connections and their keep-alive pool |
+//! | `network` | CIDR ranges for access rules |
 //!
-//! Deliberately absent: what a proxy adds, whom it asks, and how it answers what is wrong. Every program
-//! that is played has its own timeouts, limits, headers and statuses.
+//! Out of scope: added headers, upstream selection and error responses. Each emulator has its own
+//! timeouts, limits, headers and status codes.
 
 mod body;
 mod exchange;
@@ -27,7 +27,7 @@ mod wire;
 pub use body::{ChunkPosition, RemainingBody, put_chunk};
 pub use exchange::{ExchangeFault, ExchangeTimeouts, ProxyExchange, forward};
 pub use head::{
-    HeadLimits, HeaderCase, RequestHead, ResponseHead, first_line, has_word, put_headers,
+    HeadLimits, HeaderCase, RequestHead, ResponseHead, first_line, has_token, put_headers,
 };
 pub use link::ServerLink;
 pub use network::IpNetwork;
@@ -36,24 +36,24 @@ pub use wire::BufferedStream;
 
 #[derive(Debug, thiserror::Error)]
 pub enum MessageError {
-    /// The other side has closed the connection.
+    /// The peer closed the connection.
     #[error("the connection is closed")]
     Closed,
     #[error("the connection has failed")]
     Failed(#[source] std::io::Error),
-    /// Nothing moved for as long as the caller allows.
+    /// No progress was made within the timeout.
     #[error("timed out")]
     TimedOut,
-    /// What came is not HTTP/1.
-    #[error("this is not HTTP/1")]
+    /// The data is not valid HTTP/1.
+    #[error("malformed HTTP/1 message")]
     Malformed,
-    /// A line or the whole head is longer than the caller allows.
-    #[error("the head is too large")]
+    /// A line or the whole head exceeds the size limit.
+    #[error("the HTTP message head is too large")]
     TooLarge,
-    /// A request of HTTP/2 or later.
-    #[error("this version of HTTP is unknown")]
+    /// The message's version is HTTP/2 or later.
+    #[error("unsupported HTTP version")]
     Version,
     /// A `Transfer-Encoding` other than `chunked`.
-    #[error("this transfer encoding is unknown")]
+    #[error("unsupported transfer encoding")]
     Coding,
 }

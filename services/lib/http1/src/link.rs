@@ -1,4 +1,4 @@
-//! A connection to a server, over which one request goes after the other.
+//! An upstream connection that carries one request at a time.
 
 use std::net::SocketAddr;
 
@@ -7,23 +7,23 @@ use http::header::CONNECTION;
 use squall_host::net::TcpStream;
 use tokio::time::Instant;
 
-use crate::{BufferedStream, MessageError, RemainingBody, ResponseHead, has_word};
+use crate::{BufferedStream, MessageError, RemainingBody, ResponseHead, has_token};
 
 #[derive(Debug)]
 pub struct ServerLink {
     pub wire: BufferedStream,
     pub address: SocketAddr,
-    /// Since when it is there.
+    /// When the connection was opened.
     pub opened: Instant,
     pub requests: u64,
-    /// Whether the server takes another request after this one.
+    /// True if the server accepts another request after the current one.
     keeps_alive: bool,
-    /// Bytes written and read when the present request began.
+    /// Total bytes written and read at the start of the current request.
     base: (u64, u64),
 }
 
 impl ServerLink {
-    /// A new connection to `address`.
+    /// Wraps a new connection to `address`.
     pub fn new(stream: TcpStream, address: SocketAddr) -> Self {
         Self {
             wire: BufferedStream::new(stream),
@@ -35,7 +35,7 @@ impl ServerLink {
         }
     }
 
-    /// Begins the next request with `message`: its head, and its body as far as it is there.
+    /// Starts a request. `message` is its head and any body bytes received so far.
     pub fn begin(&mut self, message: &[u8]) {
         self.requests += 1;
         self.keeps_alive = false;
@@ -43,27 +43,28 @@ impl ServerLink {
         self.wire.unsent.extend_from_slice(message);
     }
 
-    /// The body that follows the head of the response; `to_head` if the request was a `HEAD`.
+    /// Returns the response's body framing and records whether keep-alive applies. Set `to_head`
+    /// for a `HEAD` request.
     pub fn body(
         &mut self,
         head: &ResponseHead,
         to_head: bool,
     ) -> Result<RemainingBody, MessageError> {
-        let body = RemainingBody::of_response(head, to_head)?;
+        let body = RemainingBody::for_response(head, to_head)?;
         self.keeps_alive = body != RemainingBody::UntilClose
             && head.version == Version::HTTP_11
-            && !has_word(&head.headers, CONNECTION, "close");
+            && !has_token(&head.headers, CONNECTION, "close");
         Ok(body)
     }
 
-    /// Bytes sent and received for the present request.
+    /// Returns the bytes sent and received for the current request.
     pub fn traffic(&self) -> (u64, u64) {
         let (written, read) = self.base;
         let wire = &self.wire;
         (wire.bytes_written - written, wire.bytes_read - read)
     }
 
-    /// Whether another request can be sent over it once the response has come whole.
+    /// Returns true if the connection can be reused once the response is complete.
     pub fn is_reusable(&self) -> bool {
         self.keeps_alive && self.wire.unsent.is_empty() && self.wire.received.is_empty()
     }

@@ -1,8 +1,8 @@
-//! Who a client is, for rules that let some in and keep others out.
+//! CIDR ranges for client access rules.
 
 use std::net::IpAddr;
 
-/// One address, or all that begin with the same bits, such as `10.0.0.0/8`.
+/// A single IP address or a CIDR range such as `10.0.0.0/8`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IpNetwork {
     ip: IpAddr,
@@ -10,7 +10,7 @@ pub struct IpNetwork {
 }
 
 impl IpNetwork {
-    /// `ADDRESS` or `ADDRESS/BITS`.
+    /// Parses `ADDRESS` or `ADDRESS/BITS`.
     pub fn parse(text: &str) -> Option<Self> {
         let (ip, bits) = match text.split_once('/') {
             Some((ip, bits)) => (ip, Some(bits)),
@@ -23,7 +23,7 @@ impl IpNetwork {
         Some(Self { ip, bits })
     }
 
-    /// Whether `ip` is in it.
+    /// Returns true if the range contains `ip`.
     pub fn contains(&self, ip: IpAddr) -> bool {
         let (differing, width) = match (self.ip, ip) {
             (IpAddr::V4(own), IpAddr::V4(ip)) => ((own.to_bits() ^ ip.to_bits()).into(), 32),
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn networks_hold_their_addresses() {
+    fn cidr_range_contains_matching_addresses() {
         for (address, network, expected) in [
             ("10.1.2.3", "10.0.0.0/8", true),
             ("11.1.2.3", "10.0.0.0/8", false),

@@ -1,4 +1,4 @@
-//! Idle connections to servers that are kept for the next request.
+//! A keep-alive pool of idle upstream connections.
 
 use std::future::{Future, poll_fn};
 use std::net::SocketAddr;
@@ -12,15 +12,15 @@ use tokio::time::Instant;
 
 use crate::ServerLink;
 
-/// How many connections are kept, and for how long.
+/// Limits on the number and lifetime of pooled connections.
 #[derive(Clone, Debug)]
 pub struct PoolLimits {
     pub connections_max: usize,
-    /// Requests over one connection.
+    /// Maximum requests per connection.
     pub requests_max: u64,
-    /// How long a connection may be idle.
+    /// Maximum idle time of a connection.
     pub idle_timeout: Duration,
-    /// How old a connection may become.
+    /// Maximum age of a connection.
     pub age_max: Duration,
 }
 
@@ -30,8 +30,8 @@ pub struct LinkPool {
     limits: PoolLimits,
     idle: Mutex<Vec<Idle>>,
     changed: Notify,
-    /// A defect that tests plant: nobody looks whether a connection is still good.
-    is_careless: bool,
+    /// Injected bug: never check whether a pooled connection was closed.
+    skips_liveness_check: bool,
 }
 
 #[derive(Debug)]
@@ -41,27 +41,27 @@ struct Idle {
 }
 
 impl LinkPool {
-    /// An empty pool; `is_careless` is a defect that tests plant.
-    pub fn new(limits: PoolLimits, is_careless: bool) -> Self {
-        Self { limits, idle: Mutex::default(), changed: Notify::new(), is_careless }
+    /// Creates an empty pool. `skips_liveness_check` enables an injected bug.
+    pub fn new(limits: PoolLimits, skips_liveness_check: bool) -> Self {
+        Self { limits, idle: Mutex::default(), changed: Notify::new(), skips_liveness_check }
     }
 
-    /// How many connections to `address` are idle.
+    /// Returns the number of idle connections to `address`.
     pub fn count(&self, address: SocketAddr) -> usize {
         let idle = self.idle.lock();
         idle.iter().filter(|one| one.link.address == address).count()
     }
 
-    /// A connection to `address` that is still good, and has served `requests_min` requests.
+    /// Takes an open connection to `address` that has served at least `requests_min` requests.
     pub async fn take(&self, address: SocketAddr, requests_min: u64) -> Option<ServerLink> {
         poll_fn(|cx| {
             let mut idle = self.idle.lock();
-            let suits =
+            let is_eligible =
                 |one: &Idle| one.link.address == address && one.link.requests >= requests_min;
-            while let Some(at) = idle.iter().rposition(suits) {
+            while let Some(at) = idle.iter().rposition(is_eligible) {
                 let mut link = idle.remove(at).link;
-                // Something has arrived since, a FIN above all.
-                if self.is_careless || link.wire.poll_read(cx).is_pending() {
+                // Discard the connection if anything has arrived, typically a FIN.
+                if self.skips_liveness_check || link.wire.poll_read(cx).is_pending() {
                     return Poll::Ready(Some(link));
                 }
             }
@@ -70,7 +70,7 @@ impl LinkPool {
         .await
     }
 
-    /// Keeps a connection, closing the least recently used one for it if need be.
+    /// Adds a connection to the pool, evicting the least recently used one if the pool is full.
     pub fn put(&self, link: ServerLink) {
         let now = Instant::now();
         let worn = link.requests >= self.limits.requests_max
@@ -87,7 +87,8 @@ impl LinkPool {
         self.changed.notify_one();
     }
 
-    /// Closes what the other side has closed and what has been idle for too long. Never ends.
+    /// Removes connections that the server has closed or that exceed the idle timeout. Never
+    /// returns.
     pub async fn watch(self: Arc<Self>) {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
@@ -95,7 +96,7 @@ impl LinkPool {
             let far = || Instant::now() + self.limits.idle_timeout;
             let mut timer = std::pin::pin!(tokio::time::sleep_until(next.unwrap_or_else(far)));
             poll_fn(|cx| {
-                // Reading from an idle connection also asks to be woken when it is closed.
+                // Polling an idle connection also registers a wakeup for when it closes.
                 self.sweep(cx);
                 let news = changed.as_mut().poll(cx).is_ready();
                 let late = timer.as_mut().poll(cx).is_ready();
@@ -108,7 +109,8 @@ impl LinkPool {
     fn sweep(&self, cx: &mut Context<'_>) {
         let now = Instant::now();
         self.idle.lock().retain_mut(|idle| {
-            idle.until > now && (self.is_careless || idle.link.wire.poll_read(cx).is_pending())
+            idle.until > now
+                && (self.skips_liveness_check || idle.link.wire.poll_read(cx).is_pending())
         });
     }
 }

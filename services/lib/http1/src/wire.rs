@@ -1,4 +1,4 @@
-//! One end of a connection.
+//! A buffered TCP stream.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -11,19 +11,19 @@ use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::{HeadLimits, MessageError, RemainingBody, RequestHead};
 
-/// Room for one read, and how little of it is left when there is need of more.
+/// Number of buffer bytes to reserve for reads at a time.
 const READ_BYTES: usize = 32 << 10;
 const READ_BYTES_MIN: usize = 1 << 10;
-/// As much is kept of what comes while nobody asks for it.
+/// Maximum number of bytes to read ahead of the consumer.
 pub(crate) const AHEAD_BYTES_MAX: usize = 64 << 10;
 
-/// A stream with what has come over it and what must be sent.
+/// A TCP stream with receive and send buffers.
 #[derive(Debug)]
 pub struct BufferedStream {
     stream: TcpStream,
-    /// What has come and is not used yet.
+    /// Received bytes that have not been consumed.
     pub received: BytesMut,
-    /// What the next [`BufferedStream::flush`] sends.
+    /// Bytes for the next [`BufferedStream::flush`] to send.
     pub unsent: BytesMut,
     pub bytes_read: u64,
     pub bytes_written: u64,
@@ -40,7 +40,7 @@ impl BufferedStream {
         }
     }
 
-    /// The connection itself, for its addresses and options.
+    /// Returns the underlying stream, for its addresses and socket options.
     pub fn stream(&self) -> &TcpStream {
         &self.stream
     }
@@ -50,8 +50,8 @@ impl BufferedStream {
         within(timeout, poll_fn(|cx| self.poll_read(cx))).await
     }
 
-    /// Reads a request's head, as far as it comes; each step of it may take as long as `step`, and all of them
-    /// as long as `total`.
+    /// Reads a request head. `step` limits each read and `total` the whole head. After an error,
+    /// `head` holds the part that was received.
     pub async fn read_head(
         &mut self,
         head: &mut RequestHead,
@@ -79,12 +79,12 @@ impl BufferedStream {
         Poll::Ready(if count == 0 { Err(MessageError::Closed) } else { Ok(()) })
     }
 
-    /// Bytes that have come and are used.
+    /// Returns the number of bytes received and consumed.
     pub fn bytes_used(&self) -> u64 {
         self.bytes_read - self.received.len() as u64
     }
 
-    /// Sends all that is unsent; the timeout is for each step of it.
+    /// Sends all buffered bytes. `timeout` applies to each write.
     pub async fn flush(&mut self, timeout: Duration) -> Result<(), MessageError> {
         while !self.unsent.is_empty() {
             within(timeout, poll_fn(|cx| self.poll_write(cx))).await?;
@@ -100,8 +100,8 @@ impl BufferedStream {
         Poll::Ready(if count == 0 { Err(MessageError::Closed) } else { Ok(()) })
     }
 
-    /// The next piece of a body; `None` at its end.
-    pub async fn piece(
+    /// Reads the next part of a body. Returns `None` at its end.
+    pub async fn read_body_part(
         &mut self,
         body: &mut RemainingBody,
         timeout: Duration,
@@ -118,7 +118,7 @@ impl BufferedStream {
         }
     }
 
-    /// Returns once the other side has closed the connection. What it sends until then is kept.
+    /// Waits until the peer closes the connection, buffering any data that it sends.
     pub async fn closed(&mut self) {
         poll_fn(|cx| {
             while self.received.len() < AHEAD_BYTES_MAX {
@@ -131,8 +131,8 @@ impl BufferedStream {
         .await;
     }
 
-    /// Tells the other side that nothing more will come, then reads and forgets what it still sends:
-    /// the kernel would answer that with a reset, which takes the last reply with it.
+    /// Performs a lingering close: shuts down writing, then discards incoming data. Otherwise the
+    /// kernel would send RST, which can destroy the last response.
     pub async fn linger(&mut self, timeout: Duration) {
         let _ =
             within(timeout, async { self.stream.shutdown().await.map_err(MessageError::Failed) })

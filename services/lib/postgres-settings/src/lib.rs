@@ -1,6 +1,6 @@
-//! The run-time settings of PostgreSQL: which exist, what they may be, which have an effect here.
+//! PostgreSQL's configuration parameters: their names, valid values and effect in the emulator.
 //!
-//! Programs that write `postgresql.conf` know them, too.
+//! Also used by programs that write `postgresql.conf`.
 
 mod ranges;
 mod table;
@@ -12,16 +12,17 @@ use std::sync::LazyLock;
 use rustc_hash::FxHashMap;
 
 pub use value::{
-    bare, parse_bool, parse_int, same, shown_amount, size_of, time_of, unit, vartype, word_of,
+    format_amount, in_base_unit, parse_bool, parse_duration_ms, parse_enum, parse_int, parse_size,
+    unit, values_equal, vartype,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingKind {
     Bool,
     Int(i64, i64),
-    /// Bytes, in units of so many bytes.
+    /// A size. The field is the base unit in bytes.
     Size(i64),
-    /// A time, in units of so many milliseconds.
+    /// A duration. The field is the base unit in milliseconds.
     Time(i64),
     Real,
     Text,
@@ -31,8 +32,8 @@ pub enum SettingKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingEffect {
     Used,
-    Told,
-    /// Tunes the real server; of no effect here.
+    Reported,
+    /// A setting that tunes the real server's performance and has no effect in the emulator.
     Tuning,
 }
 
@@ -41,7 +42,7 @@ pub enum SettingEffect {
 pub enum SettingContext {
     Internal,
     Postmaster,
-    /// When the configuration is read again.
+    /// The setting can change when the configuration is reloaded.
     Sighup,
     Backend,
     Superuser,
@@ -49,7 +50,7 @@ pub enum SettingContext {
 }
 
 impl SettingContext {
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Internal => "internal",
             Self::Postmaster => "postmaster",
@@ -65,25 +66,26 @@ impl SettingContext {
 pub struct PostgresSetting {
     pub name: &'static str,
     pub kind: SettingKind,
-    /// What it is if nothing says otherwise.
+    /// The default value.
     pub default: &'static str,
     pub effect: SettingEffect,
     pub context: SettingContext,
 }
 
 impl PostgresSetting {
-    /// The least and the most that a number may be, in the setting's own unit (`pg_settings.min_val`, `max_val`).
+    /// Returns the minimum and maximum in the setting's base unit (`pg_settings.min_val`,
+    /// `max_val`).
     pub fn range(&self) -> (i64, i64) {
         match self.kind {
             SettingKind::Int(low, high) => (low, high),
-            _ => ranges::of(self),
+            _ => ranges::lookup(self),
         }
     }
 }
 
 type Named = FxHashMap<String, &'static PostgresSetting>;
 
-/// Settings by their names in lower case. They are asked for several times for each statement.
+/// Settings by lower-case name. Looked up several times per statement.
 static BY_NAME: LazyLock<Named> = LazyLock::new(by_name); // process-wide: constants
 
 fn by_name() -> Named {
@@ -91,12 +93,12 @@ fn by_name() -> Named {
     table::SETTINGS.iter().map(named).collect()
 }
 
-/// A setting by its name, in any case.
+/// Looks up a setting by case-insensitive name.
 pub fn find(name: &str) -> Option<&'static PostgresSetting> {
     BY_NAME.get(&*lower_case(name)).copied()
 }
 
-/// Most names come in lower case, and are asked for often.
+/// Converts a name to lower case, without allocating if it already is.
 pub fn lower_case(name: &str) -> Cow<'_, str> {
     if name.bytes().any(|byte| byte.is_ascii_uppercase()) {
         name.to_ascii_lowercase().into()
@@ -105,12 +107,13 @@ pub fn lower_case(name: &str) -> Cow<'_, str> {
     }
 }
 
-/// All settings, sorted by name, whatever its case.
+/// Returns all settings, sorted case-insensitively by name.
 pub fn all() -> impl Iterator<Item = &'static PostgresSetting> {
     table::SETTINGS.iter()
 }
 
-/// Whether the server takes a setting of this name. An extension's may be anything.
+/// Returns true if the server accepts this setting name. Any name with a dot is accepted as an
+/// extension's.
 pub fn is_known(name: &str) -> bool {
     name.contains('.') || find(name).is_some()
 }
@@ -120,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_setting_is_found_in_any_case() {
+    fn setting_lookup_is_case_insensitive() {
         for setting in all() {
             let found = find(&setting.name.to_ascii_uppercase());
             assert_eq!(found.map(|found| found.name), Some(setting.name));

@@ -1,7 +1,7 @@
-//! The least and the most that sizes and times may be, in their own units (`pg_settings.min_val`, `max_val`).
+//! Valid ranges of size and duration settings, in their base units (`pg_settings.min_val`,
+//! `max_val`).
 //!
-//! Those that are not here begin at 0, or at -1 if that is their default, which means none. They end where PostgreSQL's
-//! integers do.
+//! Unlisted settings range from 0, or from -1 (disabled) if that is their default, to `i32::MAX`.
 
 use crate::PostgresSetting;
 
@@ -40,7 +40,7 @@ const RANGES: &[(&str, i64, i64)] = &[
     ("work_mem", 64, MOST),
 ];
 
-pub(crate) fn of(setting: &PostgresSetting) -> (i64, i64) {
+pub(crate) fn lookup(setting: &PostgresSetting) -> (i64, i64) {
     let found = RANGES.iter().find(|(name, ..)| *name == setting.name);
     let least = if setting.default == "-1" { -1 } else { 0 };
     found.map_or((least, MOST), |(_, low, high)| (*low, *high))

@@ -1,10 +1,11 @@
-//! Values as they are written, and what they mean.
+//! Parses and formats setting values.
 
 use crate::SettingKind::{Bool, Enum, Int, Real, Size, Text, Time};
 use crate::{PostgresSetting, find};
 
-/// The word of a list that a value means; `1`, `true` and their kin mean `on` where there is one.
-pub fn word_of(words: &'static [&'static str], value: &str) -> Option<&'static str> {
+/// Returns the enum member that `value` denotes. Boolean spellings such as `1` and `true` map to
+/// `on` or `off`.
+pub fn parse_enum(words: &'static [&'static str], value: &str) -> Option<&'static str> {
     let find = |value: &str| words.iter().copied().find(|word| word.eq_ignore_ascii_case(value));
     find(value).or_else(|| find(if parse_bool(value)? { "on" } else { "off" }))
 }
@@ -23,12 +24,12 @@ impl PostgresSetting {
     }
 }
 
-/// A size or a time as SHOW tells it: `5s` for 5000 ms.
-pub fn shown_amount(setting: &PostgresSetting, value: &str) -> Option<String> {
+/// Formats a size or duration as SHOW does: `5s` for 5000 ms.
+pub fn format_amount(setting: &PostgresSetting, value: &str) -> Option<String> {
     amount(setting, value).map(|amount| in_units(amount, setting.units()))
 }
 
-/// An amount in the largest unit of which it is a whole number.
+/// Formats an amount in the largest unit that divides it evenly.
 fn in_units(amount: i64, units: &[(&str, i64)]) -> String {
     let mut units = units.iter();
     match units.find(|(_, size)| amount > 0 && amount % size == 0) {
@@ -37,14 +38,14 @@ fn in_units(amount: i64, units: &[(&str, i64)]) -> String {
     }
 }
 
-/// A whole number; a fraction is rounded, as PostgreSQL does.
+/// Parses an integer, rounding fractions as PostgreSQL does.
 pub fn parse_int(value: &str) -> Option<i64> {
     let value = value.trim();
     let number = value.parse::<f64>().ok().filter(|n| n.is_finite())?;
     Some(value.parse().unwrap_or(number.round_ties_even() as i64))
 }
 
-/// on, true, yes, 1 and their opposites, each also by its first letters.
+/// Parses on, true, yes, 1 and their opposites, including unique prefixes.
 pub fn parse_bool(value: &str) -> Option<bool> {
     let value = value.trim().to_ascii_lowercase();
     let short = |word: &str, least: usize| value.len() >= least && word.starts_with(&value);
@@ -55,18 +56,18 @@ pub fn parse_bool(value: &str) -> Option<bool> {
     }
 }
 
-/// A size setting in bytes, from a value in its units.
-pub fn size_of(name: &str, value: &str) -> Option<u64> {
+/// Parses the value of a size setting into bytes.
+pub fn parse_size(name: &str, value: &str) -> Option<u64> {
     amount(find(name)?, value)?.try_into().ok()
 }
 
-/// A time setting in milliseconds, from a value in its units.
-pub fn time_of(name: &str, value: &str) -> Option<i64> {
+/// Parses the value of a duration setting into milliseconds.
+pub fn parse_duration_ms(name: &str, value: &str) -> Option<i64> {
     amount(find(name)?, value)
 }
 
-/// Whether two texts are one value of a setting.
-pub fn same(setting: &PostgresSetting, left: &str, right: &str) -> bool {
+/// Returns true if two strings denote the same value of a setting.
+pub fn values_equal(setting: &PostgresSetting, left: &str, right: &str) -> bool {
     match setting.kind {
         Bool => parse_bool(left) == parse_bool(right),
         Int(..) => left.trim() == right.trim(),
@@ -76,7 +77,7 @@ pub fn same(setting: &PostgresSetting, left: &str, right: &str) -> bool {
     }
 }
 
-/// PostgreSQL's word for a kind (`pg_settings.vartype`).
+/// Returns the setting's type name (`pg_settings.vartype`).
 pub fn vartype(setting: &PostgresSetting) -> &'static str {
     match setting.kind {
         Bool => "bool",
@@ -87,7 +88,7 @@ pub fn vartype(setting: &PostgresSetting) -> &'static str {
     }
 }
 
-/// The unit of a bare number (`pg_settings.unit`).
+/// Returns the setting's base unit (`pg_settings.unit`).
 pub fn unit(setting: &PostgresSetting) -> Option<String> {
     let (Size(own) | Time(own)) = setting.kind else {
         return None;
@@ -96,8 +97,8 @@ pub fn unit(setting: &PostgresSetting) -> Option<String> {
     Some(unit.strip_prefix('1').unwrap_or(&unit).to_owned())
 }
 
-/// A value as a bare number, where there is a unit (`pg_settings.setting`).
-pub fn bare(setting: &PostgresSetting, value: &str) -> String {
+/// Converts a value with a unit to a number in the base unit (`pg_settings.setting`).
+pub fn in_base_unit(setting: &PostgresSetting, value: &str) -> String {
     match (setting.kind, amount(setting, value)) {
         (Size(own) | Time(own), Some(amount)) if amount > 0 => {
             ((amount + own / 2) / own).to_string()
@@ -107,7 +108,8 @@ pub fn bare(setting: &PostgresSetting, value: &str) -> String {
     }
 }
 
-/// A size in bytes or a time in milliseconds, of a setting that is one.
+/// Parses a size into bytes or a duration into milliseconds. Returns `None` for other kinds of
+/// setting.
 fn amount(setting: &PostgresSetting, value: &str) -> Option<i64> {
     let (Size(own) | Time(own)) = setting.kind else {
         return None;
@@ -121,7 +123,7 @@ fn amount(setting: &PostgresSetting, value: &str) -> Option<i64> {
         ("us", Time(_)) => 0.001,
         (unit, _) => setting.units().iter().find(|(known, _)| *known == unit)?.1 as f64,
     };
-    // -1 is none, whatever the unit.
+    // -1 means disabled, whatever the unit.
     Some(if amount < 0.0 { -1 } else { (amount * factor).round_ties_even() as i64 })
 }
 
@@ -130,10 +132,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_units() {
-        assert_eq!(time_of("lock_timeout", "1min"), Some(60_000));
-        assert_eq!(time_of("lock_timeout", "250"), Some(250));
-        assert_eq!(time_of("checkpoint_timeout", "250"), Some(250_000));
-        assert_eq!(time_of("lock_timeout", "1 fortnight"), None);
+    fn durations_are_parsed_with_units() {
+        assert_eq!(parse_duration_ms("lock_timeout", "1min"), Some(60_000));
+        assert_eq!(parse_duration_ms("lock_timeout", "250"), Some(250));
+        assert_eq!(parse_duration_ms("checkpoint_timeout", "250"), Some(250_000));
+        assert_eq!(parse_duration_ms("lock_timeout", "1 fortnight"), None);
     }
 }

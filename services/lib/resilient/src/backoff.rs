@@ -1,30 +1,31 @@
-//! How long to wait before each further try: capped exponential back-off with jitter.
+//! Capped exponential backoff with jitter.
 //!
-//! Why not a crate: `backon` 1.6 draws with `fastrand`, and between one and two times the capped delay, so the lab's
-//! formula cannot be written with it; `tower`'s generator is seeded from std's hash keys.
+//! Existing crates do not fit: `backon` 1.6 uses `fastrand` and cannot express the reference
+//! system's formula (it picks one to two times the capped delay), and `tower` seeds its generator
+//! from std's hash keys.
 
 use std::time::Duration;
 
 use crate::RandomGenerator;
 
-/// The delays between tries: before try n + 1, `base` and at random up to `jitter` times the smaller of
-/// `base` · 2ⁿ⁻¹ and `cap`. With the lab's 150 ms, 2 s, 6 tries and jitter 3 the delays add up to 0.75 to 13.5 s.
-/// Source: `WithRetry` of the lab's own package, whose fields these are.
+/// A retry schedule. The delay before attempt n + 1 is `base` plus a random duration of up to
+/// `jitter` · min(`base` · 2ⁿ⁻¹, `cap`). With the reference system's 150 ms, 2 s, 6 attempts and
+/// jitter 3, the delays total 0.75 to 13.5 s. The fields match that system's `WithRetry`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Backoff {
-    /// The shortest delay, and the beginning of the exponential part.
+    /// The minimum delay, and the initial value of the exponential term.
     pub base: Duration,
-    /// The most that the exponential part grows to.
+    /// The maximum of the exponential term.
     pub cap: Duration,
-    /// How much of the exponential part is drawn: 0 (or less) for none, 1 for up to all of it, 3 (the lab's) for up
-    /// to three times that.
+    /// Factor for the random part: 0 or less disables it, 1 adds up to the exponential term, and 3
+    /// up to three times that.
     pub jitter: f64,
-    /// How often at most something is tried, the first time included.
+    /// Maximum number of attempts, including the first.
     pub tries: u32,
 }
 
 impl Backoff {
-    /// The delay before another try, after so many; `None` when there is none.
+    /// Returns the delay after `tried` attempts, or `None` if no attempts are left.
     pub fn delay(&self, tried: u32, random: &mut RandomGenerator) -> Option<Duration> {
         if tried >= self.tries {
             return None;
@@ -32,7 +33,8 @@ impl Backoff {
         let doublings = tried.saturating_sub(1).min(31);
         let doubled = self.base.saturating_mul(1 << doublings);
         let most = doubled.min(self.cap).as_secs_f64() * self.jitter.max(0.0);
-        let drawn = Duration::try_from_secs_f64(most * random.unit()).unwrap_or(Duration::MAX);
-        Some(self.base.saturating_add(drawn))
+        let random_part =
+            Duration::try_from_secs_f64(most * random.unit()).unwrap_or(Duration::MAX);
+        Some(self.base.saturating_add(random_part))
     }
 }

@@ -1,21 +1,23 @@
-//! Circuit breaker: what failed several times in a row is left alone for a while, then tried by one call.
+//! A circuit breaker: after several consecutive failures it rejects calls for a while, then allows
+//! one probe.
 //!
-//! Deliberately absent: error rates over a window, and any timer. Nothing happens between calls.
+//! Out of scope: windowed error rates and timers. The state changes only during calls.
 //!
-//! Source: `WithCircuitBreaker` of the lab's own package, which races, and starts every waiting call at once when
-//! it closes again. Why not a crate: `failsafe` 1.3 (last release July 2024) lets every call through while
-//! half-open, reads std's clock, which tests cannot pause, and brings rand 0.8 with its thread-local generator;
-//! `tower` has none.
+//! Modelled on the reference system's `WithCircuitBreaker`, without its race and its release of all
+//! waiting calls at once. `failsafe` 1.3 (last released July 2024) admits every call while
+//! half-open, uses std's clock, which tests cannot pause, and depends on rand 0.8's thread-local
+//! generator. `tower` has no breaker.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Counts failures in a row, and refuses calls while it is open.
+/// Counts consecutive failures and rejects calls while open.
 ///
-/// Closed, it lets every call through. After `failures` in a row it opens. Once it has rested, one call, the
-/// probe, goes through, and everybody else is refused until it is known: it closes the breaker or opens it again.
+/// A closed breaker admits all calls. It opens after `failures` consecutive failures. After the
+/// cooldown it admits one probe and rejects other calls until the probe's result closes or reopens
+/// it.
 #[derive(Debug)]
 pub struct CircuitBreaker {
     failures: u32,
@@ -23,38 +25,38 @@ pub struct CircuitBreaker {
     state: Mutex<State>,
 }
 
-/// A call that was let through. Say how it went.
+/// An admitted call. Report its result with [`GuardedCall::succeeded`] or [`GuardedCall::failed`].
 ///
-/// Dropped without a word (its future was dropped), it says nothing about the service: a closed breaker ignores
-/// it, and after a probe that ended so the next call is the probe.
-#[must_use = "a call that says nothing counts for nothing"]
+/// Dropping it without a result counts as neither. If it was the probe, the next call becomes the
+/// probe.
+#[must_use = "the call is not counted unless its result is reported"]
 #[derive(Debug)]
 pub struct GuardedCall<'a> {
     breaker: &'a CircuitBreaker,
     era: u64,
 }
 
-/// The breaker is open: the call was not made.
+/// Error: the breaker is open, so the call was not made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("service unreachable: not called; it may be tried again in {} ms", wait.as_millis())]
 pub struct BreakerOpen {
-    /// How long it rests still; zero while a probe is under way.
+    /// Remaining cooldown; zero while a probe is in flight.
     pub wait: Duration,
 }
 
-/// What a breaker would do with a call at this moment; see [`CircuitBreaker::seen`].
+/// A snapshot of a breaker's state; see [`CircuitBreaker::status`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BreakerStatus {
     Closed,
-    /// Refuse it for so long; zero when the next call is the probe.
+    /// Calls are rejected for `wait`. If it is zero, the next call is the probe.
     Open {
         wait: Duration,
     },
-    /// Refuse it until the probe is known.
+    /// Calls are rejected until the probe completes.
     HalfOpen,
 }
 
-/// Why a guarded call gave nothing.
+/// The error of a guarded call: rejected by the breaker, or failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BreakerError<E> {
     #[error(transparent)]
@@ -64,7 +66,8 @@ pub enum BreakerError<E> {
 }
 
 impl CircuitBreaker {
-    /// Opens after so many failures in a row, for so long. The lab's are 3 and 1 s.
+    /// Creates a breaker that opens for the duration `rest` after `failures` consecutive failures.
+    /// The reference system uses 3 and 1s.
     pub fn new(failures: u32, rest: Duration) -> Self {
         Self {
             failures,
@@ -73,7 +76,11 @@ impl CircuitBreaker {
         }
     }
 
-    /// Leave to make one call, or the refusal. Check and change are one step.
+    /// Atomically admits one call.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`BreakerOpen`] during the cooldown or while a probe is in flight.
     pub fn enter(&self) -> Result<GuardedCall<'_>, BreakerOpen> {
         let mut state = self.state();
         match state.phase {
@@ -86,15 +93,15 @@ impl CircuitBreaker {
                 if !wait.is_zero() {
                     return Err(BreakerOpen { wait });
                 }
-                state.turn(Phase::Probing);
+                state.transition(Phase::Probing);
             }
         }
         Ok(GuardedCall { breaker: self, era: state.era })
     }
 
-    /// How it stands, for metrics and for whoever would queue before it enters. It may be otherwise a moment later:
-    /// only [`CircuitBreaker::enter`] gives leave.
-    pub fn seen(&self) -> BreakerStatus {
+    /// Returns the current state, for metrics or a check before queueing. It may change at any
+    /// time; only [`CircuitBreaker::enter`] admits a call.
+    pub fn status(&self) -> BreakerStatus {
         match self.state().phase {
             Phase::Closed { .. } => BreakerStatus::Closed,
             Phase::Probing => BreakerStatus::HalfOpen,
@@ -104,8 +111,13 @@ impl CircuitBreaker {
         }
     }
 
-    /// Makes one call, if it may. An error that `is_failure` denies (the service's answer to a bad request) shows
-    /// a service that works. Bound `work` itself by its deadline, not this: what is dropped counts for nothing.
+    /// Runs `work` if the breaker admits it. Errors for which `is_failure` returns false, such as a
+    /// rejected bad request, count as successes. Put timeouts inside `work`, because a dropped call
+    /// is not counted.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`BreakerError::Open`] if the call was rejected, or the error of `work`.
     pub async fn guard<T, E>(
         &self,
         is_failure: impl Fn(&E) -> bool,
@@ -120,7 +132,8 @@ impl CircuitBreaker {
         result.map_err(BreakerError::Failed)
     }
 
-    /// A poisoned lock is still whole: no code under it panics between two writes.
+    /// Locks the state. Ignores mutex poisoning, because no code can panic while the state is
+    /// partly updated.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -132,12 +145,12 @@ impl GuardedCall<'_> {
         if state.era == self.era {
             match &mut state.phase {
                 Phase::Closed { failures } => *failures = 0,
-                _ => state.turn(Phase::Closed { failures: 0 }),
+                _ => state.transition(Phase::Closed { failures: 0 }),
             }
         }
     }
 
-    /// The service did not answer, or failed.
+    /// Records that the call failed or timed out.
     pub fn failed(self) {
         let mut state = self.breaker.state();
         if state.era == self.era {
@@ -147,7 +160,7 @@ impl GuardedCall<'_> {
                 }
                 _ => {
                     let until = crate::deadline::after(self.breaker.rest);
-                    state.turn(Phase::Open { until });
+                    state.transition(Phase::Open { until });
                 }
             }
         }
@@ -155,19 +168,21 @@ impl GuardedCall<'_> {
 }
 
 impl Drop for GuardedCall<'_> {
-    /// After a word it changes nothing: a probe's word began a new era, and a closed breaker is left alone.
+    /// If this call is the probe and has reported no result, lets the next call become the probe.
+    /// Otherwise does nothing.
     fn drop(&mut self) {
         let mut state = self.breaker.state();
         if state.era == self.era && state.phase == Phase::Probing {
-            state.turn(Phase::Open { until: Instant::now() });
+            state.transition(Phase::Open { until: Instant::now() });
         }
     }
 }
 
 #[derive(Debug)]
 struct State {
-    /// Rises at every change of phase. What a call says counts only in the era in which it began, so that one
-    /// which was long under way neither closes nor opens what others have changed since.
+    /// A generation counter, incremented at each state transition. A call's result is ignored if
+    /// the counter has changed since the call started, so a slow call cannot undo a later
+    /// transition.
     era: u64,
     phase: Phase,
 }
@@ -180,7 +195,7 @@ enum Phase {
 }
 
 impl State {
-    fn turn(&mut self, phase: Phase) {
+    fn transition(&mut self, phase: Phase) {
         self.era += 1;
         self.phase = phase;
     }

@@ -1,14 +1,14 @@
-//! Until when an answer is of use: one instant for all the waits of a request, so that they cannot add up.
+//! Deadlines: one instant limits all waits of a request, so that timeouts cannot add up.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-/// An instant after which nobody waits any more.
+/// The instant at which to stop waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline(Instant);
 
-/// It was not done by the deadline.
+/// Error: the operation did not complete before its deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not done by its deadline")]
 pub struct DeadlinePassed;
@@ -18,13 +18,14 @@ impl Deadline {
         Self(after(time))
     }
 
-    /// The earlier of this one and `time` from now; for one try among several.
+    /// Returns the earlier of this deadline and `time` from now, for example for one of several
+    /// attempts.
     #[must_use]
     pub fn at_most(self, time: Duration) -> Self {
         self.min(Self::after(time))
     }
 
-    /// What is left; zero when it is over.
+    /// Returns the remaining time, or zero if the deadline has passed.
     pub fn remaining(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
@@ -33,8 +34,11 @@ impl Deadline {
         self.remaining().is_zero()
     }
 
-    /// What `work` gives by then. Late work is dropped, not left running; work that is done when first polled is
-    /// never late.
+    /// Awaits `work` until the deadline. A future that is ready on its first poll always succeeds.
+    ///
+    /// # Errors
+    ///
+    /// Drops `work` and returns [`DeadlinePassed`] at the deadline.
     pub async fn bound<F: Future>(self, work: F) -> Result<F::Output, DeadlinePassed> {
         timeout_at(self.0, work).await.map_err(|_| DeadlinePassed)
     }
@@ -46,7 +50,7 @@ impl From<Instant> for Deadline {
     }
 }
 
-/// The instant so long from now; for a time that no clock reaches, one in the far future.
+/// Returns the instant `time` from now, or a far-future instant on overflow.
 pub(crate) fn after(time: Duration) -> Instant {
     let now = Instant::now();
     now.checked_add(time).unwrap_or_else(|| now + FAR)

@@ -1,22 +1,23 @@
-//! Debounce, the first wins: of calls in quick succession only the first is made, and the others get its result.
+//! Leading-edge debounce: only the first call of a burst runs, and the others get its result.
 //!
-//! Deliberately absent: debouncing where the last wins, which needs a timer.
+//! Out of scope: trailing-edge debounce, which needs a timer.
 //!
-//! Source: `WithDebounceFirst` of the lab's own package. As there, every call, also a suppressed one, begins the
-//! quiet time anew, so that calls which never pause see one result for ever: use it for repeated commands, not
-//! as a cache. Unlike there, calls that come while the first is still under way wait for it instead of being made
-//! beside it. `tower`, `backon`, `governor` and `failsafe` have none.
+//! Modelled on the reference system's `WithDebounceFirst`. As there, even a suppressed call
+//! restarts the quiet period, so continuous calls get the same result forever: use it for repeated
+//! commands, not as a cache. Unlike there, calls that arrive while the first is running wait for
+//! it. `tower`, `backon`, `governor` and `failsafe` have no debounce.
 
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// Calls of one kind, of which a burst is one.
+/// Collapses each burst of calls into a single call.
 #[derive(Debug)]
 pub struct Debouncer<T> {
     quiet: Duration,
-    /// tokio's, because it is held while the first call is made; whoever waits gets it in the order of coming.
+    /// The first call of the current burst. This is a tokio mutex because it is held while that
+    /// call runs. Waiters acquire it in FIFO order.
     first: Mutex<Option<First<T>>>,
 }
 
@@ -27,13 +28,14 @@ struct First<T> {
 }
 
 impl<T: Clone> Debouncer<T> {
-    /// A burst ends when there was no call for so long.
+    /// Creates a debouncer. A burst ends after the duration `quiet` without calls.
     pub fn new(quiet: Duration) -> Self {
         Self { quiet, first: Mutex::new(None) }
     }
 
-    /// Makes the call, or gives the result of the burst's first. If the future that makes it is dropped, there is no
-    /// result, and the next that waits makes its own. How long others wait is up to `work`: bound it by a deadline.
+    /// Runs `work` if this is the first call of a burst, and otherwise returns the first call's
+    /// result. If the running call is dropped, the next waiter runs its own `work`. `work` should
+    /// have a timeout, because other callers wait for it.
     pub async fn call(&self, work: impl AsyncFnOnce() -> T) -> T {
         let mut first = self.first.lock().await;
         let result = match &*first {

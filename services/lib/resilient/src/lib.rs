@@ -1,18 +1,18 @@
-//! Keeps a service working when something that it depends on fails.
+//! Resilience patterns that keep a service working when its dependencies fail.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | [`backoff`] | how long to wait before each further try |
-//! | [`breaker`] | stops calling something for a while after several failures in a row |
-//! | [`deadline`] | until when an answer is useful |
-//! | [`debounce`] | makes only the first of several quick calls |
-//! | [`limiter`] | limits the calls in a period, and the calls at once |
-//! | [`random`] | the jitter's generator |
-//! | [`mod@retry`] | repeats a call within a back-off and a deadline |
-//! | [`shed`] | limits the calls at a time, and refuses the others at once |
+//! | [`backoff`] | exponential backoff with jitter |
+//! | [`breaker`] | circuit breaker |
+//! | [`deadline`] | one deadline for all waits of a request |
+//! | [`debounce`] | leading-edge debounce |
+//! | [`limiter`] | token-bucket rate limiter |
+//! | [`random`] | random generator for jitter |
+//! | [`mod@retry`] | retries with backoff and a deadline |
+//! | [`shed`] | load shedding with a concurrency limit |
 //!
-//! You combine them by nesting. Put the time limit around each try, so that the breaker counts a late answer as a
-//! failure. Put the breaker inside the retry, so that each try counts:
+//! Combine them by nesting. Put the timeout around each attempt, so that the breaker counts a
+//! timeout as a failure. Put the breaker inside the retry, so that each attempt counts:
 //!
 //! ```
 //! use std::time::Duration;
@@ -21,8 +21,8 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() {
-//! # let mut answers = vec![Ok("balance"), Err("no route to host")];
-//! # let mut ask = async || answers.pop().unwrap_or(Err("gone"));
+//! # let mut responses = vec![Ok("balance"), Err("no route to host")];
+//! # let mut send = async || responses.pop().unwrap_or(Err("gone"));
 //! let breaker = CircuitBreaker::new(3, Duration::from_secs(1));
 //! let mut random = RandomGenerator::from_seed(7);
 //! let backoff = Backoff {
@@ -32,28 +32,28 @@
 //!     tries: 6,
 //! };
 //! let deadline = Deadline::after(Duration::from_secs(10));
-//! let answer = retry(
+//! let response = retry(
 //!     &backoff,
 //!     deadline,
 //!     &mut random,
 //!     |error| !matches!(error, BreakerError::Open(_)),
 //!     async || {
 //!         let each = deadline.at_most(Duration::from_secs(2));
-//!         let work = async { each.bound(ask()).await.unwrap_or_else(|DeadlinePassed| Err("late")) };
+//!         let work = async { each.bound(send()).await.unwrap_or_else(|DeadlinePassed| Err("late")) };
 //!         breaker.guard(|_| true, work).await
 //!     },
 //! );
-//! // The first try finds no route, the second an answer.
-//! assert_eq!(answer.await, Ok("balance"));
+//! // The first attempt fails and the second succeeds.
+//! assert_eq!(response.await, Ok("balance"));
 //! # }
 //! ```
 //!
-//! You can drop all of these at any await: a place is given back, a probe is over, late work stops. Whatever can be
-//! shared is shared behind `&self`, and checks and takes in one step. Time is `tokio::time` and chance is
-//! [`RandomGenerator`], so in the simulation both follow from the seed.
+//! All futures are cancel safe: dropping one releases its permit, ends its probe and stops its
+//! work. Shared types take `&self` and check and update their state atomically. Time comes from
+//! `tokio::time` and randomness from [`RandomGenerator`], so both are deterministic in simulation.
 //!
-//! Deliberately absent: HTTP, any knowledge of what is called, threads, background tasks, global state, and layers
-//! of `tower`. Services here call functions, and a `Service` for each call would be more code than these files.
+//! Out of scope: HTTP, threads, background tasks, global state and `tower` layers. A `Service` for
+//! each call would take more code than this crate.
 
 pub mod backoff;
 pub mod breaker;

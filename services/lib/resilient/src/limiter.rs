@@ -1,14 +1,14 @@
-//! Rate limiter: a token bucket, which admits bursts up to its size and, over time, a steady rate.
+//! A token-bucket rate limiter, which admits bursts up to its capacity and a steady rate over time.
 //!
-//! Deliberately absent: queues, keys (one limiter for each user), and a task that fills the bucket: what has
-//! flowed in since the last look is computed. Tokens flow in evenly, in whole numbers, so over any stretch of time no
-//! more than capacity + rate × time are taken, to the nanosecond. Filling at ticks, as the lab does, gives up to one
-//! `fill` more around a tick.
+//! Tokens accrue continuously and are computed on each call with integer arithmetic, so any
+//! interval admits at most capacity + rate × time calls. Refilling at ticks, as the reference
+//! system does, admits up to one extra `fill` around a tick. Out of scope: queueing, per-key limits
+//! and a refill task.
 //!
-//! Source: `WithRateLimiter` of the lab's own package, whose fields these are. Why not a crate: `governor` 0.10 reads
-//! the processor's clock (`quanta`) by default and, without it, std's, which tests cannot pause; it brings
-//! `parking_lot`, `dashmap` and a timer thread for forty lines. `tower`'s limit is one for each window (twice the
-//! rate around its edge), and needs a worker task to be shared.
+//! The fields match the reference system's `WithRateLimiter`. `governor` 0.10 uses the CPU clock
+//! (`quanta`) or std's, which tests cannot pause, and adds `parking_lot`, `dashmap` and a timer
+//! thread. `tower`'s limiter uses fixed windows (twice the rate at their edges) and needs a worker
+//! task to be shared.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -17,11 +17,11 @@ use tokio::time::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RateLimit {
-    /// The most at once: the size of the bucket, which begins full.
+    /// The bucket size, and thus the maximum burst. The bucket starts full.
     pub capacity: u32,
-    /// How many flow in during each `period`; 0 for none ever.
+    /// Tokens added per `period`. 0 disables refilling.
     pub fill: u32,
-    /// See `fill`. A period of zero limits nothing.
+    /// The refill period. Zero disables the limit.
     pub period: Duration,
 }
 
@@ -31,11 +31,11 @@ pub struct RateLimiter {
     bucket: Mutex<Bucket>,
 }
 
-/// The bucket is empty.
+/// Error: the bucket is empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many calls: the next is admitted in {} ms", wait.as_millis())]
 pub struct RateLimited {
-    /// Until there is a token, if nobody else takes it; [`Duration::MAX`] if there will be none.
+    /// Time until the next token is available, or [`Duration::MAX`] if none will be.
     pub wait: Duration,
 }
 
@@ -45,7 +45,11 @@ impl RateLimiter {
         Self { rate, bucket }
     }
 
-    /// Takes a token. Look and take are one step.
+    /// Atomically takes a token.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`RateLimited`] if the bucket is empty.
     pub fn take(&self) -> Result<(), RateLimited> {
         let rate = &self.rate;
         let price = rate.period.as_nanos();
@@ -65,7 +69,8 @@ impl RateLimiter {
     }
 }
 
-/// Credit is counted in nanoseconds × `fill`, and a token costs a `period`: no fractions, nothing lost to rounding.
+/// The state of a token bucket. To avoid rounding errors, credit is an integer: it grows by `fill`
+/// per nanosecond, and a token costs `period` in nanoseconds.
 #[derive(Debug)]
 struct Bucket {
     credit: u128,
@@ -77,7 +82,7 @@ impl RateLimit {
         self.period.as_nanos().saturating_mul(self.capacity.into())
     }
 
-    /// How long until so much has flowed in.
+    /// Returns the time needed to accrue `credit`.
     fn time_for(&self, credit: u128) -> Duration {
         match self.fill {
             _ if self.capacity == 0 => Duration::MAX,

@@ -1,30 +1,30 @@
-//! The generator of jitter: one for each process, seeded by the operating system.
+//! A random generator for jitter, seeded by the operating system once per process.
 
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt as _, SeedableRng};
 
-/// A generator; never cryptography.
+/// A pseudo-random generator. Not for cryptography.
 #[derive(Debug)]
 pub struct RandomGenerator(StdRng);
 
 impl RandomGenerator {
-    /// Seeded by the operating system, which the simulator plays.
+    /// Creates a generator seeded by the operating system. In simulation the seed is deterministic.
     ///
     /// # Panics
     ///
-    /// When the operating system has no entropy to give, which ends a process anyway.
+    /// Panics if the operating system provides no entropy.
     pub fn from_os() -> Self {
-        // An error here is a kernel without getrandom(2): nothing else would run either.
+        // This fails only on kernels without getrandom(2), which are unsupported.
         let seed = StdRng::try_from_rng(&mut SysRng);
         Self(seed.unwrap_or_else(|error| panic!("no entropy: {error}")))
     }
 
-    /// The same numbers for the same seed; for tests.
+    /// Creates a deterministic generator, for tests.
     pub fn from_seed(seed: u64) -> Self {
         Self(StdRng::seed_from_u64(seed))
     }
 
-    /// From 0 to 1, without 1.
+    /// Returns a uniform random number in `[0, 1)`.
     pub fn unit(&mut self) -> f64 {
         self.0.random()
     }

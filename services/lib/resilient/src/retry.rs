@@ -1,7 +1,7 @@
-//! A call, repeated while it is worth it and there is time.
+//! Retries with backoff and an overall deadline.
 //!
-//! Deliberately absent: knowledge of what may be repeated. Only who calls knows whether a second time does harm.
-//! `backon` bounds the sum of its sleeps, not what the tries take; `tower` has no deadline for all together.
+//! The caller decides which errors are safe to retry. `backon` limits only the sum of its sleeps,
+//! not the attempts' duration, and `tower` has no overall deadline.
 
 use tokio::time::sleep;
 
@@ -14,14 +14,18 @@ pub struct RetriesExhausted<E> {
     pub last: E,
 }
 
-/// Calls `attempt` until it succeeds, its error is not worth another try, the back-off has none left, or
-/// the next one would begin after the deadline. An attempt that has begun is not cut off here: bound it
-/// with [`Deadline::bound`] where that is right. The first is always made, also after the deadline. Drop safe: nothing goes on after the future is dropped.
+/// Calls `attempt` until it succeeds. The first attempt is always made, even after the deadline. A
+/// running attempt is not interrupted; use [`Deadline::bound`] for that. Cancel safe.
+///
+/// # Errors
+///
+/// Returns the last error if it is not retryable, no attempts are left, or the next one would start
+/// after the deadline.
 pub async fn retry<T, E>(
     backoff: &Backoff,
     deadline: Deadline,
     random: &mut RandomGenerator,
-    is_worth_another: impl Fn(&E) -> bool,
+    is_retryable: impl Fn(&E) -> bool,
     mut attempt: impl AsyncFnMut() -> Result<T, E>,
 ) -> Result<T, RetriesExhausted<E>> {
     let mut tries = 0;
@@ -32,7 +36,7 @@ pub async fn retry<T, E>(
         };
         tries += 1;
         match backoff.delay(tries, random) {
-            Some(delay) if is_worth_another(&last) && delay < deadline.remaining() => {
+            Some(delay) if is_retryable(&last) && delay < deadline.remaining() => {
                 sleep(delay).await;
             }
             _ => return Err(RetriesExhausted { tries, last }),

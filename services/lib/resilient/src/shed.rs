@@ -1,31 +1,31 @@
-//! Load shedding: at most so many at a time; whoever comes then is refused at once instead of queued. And when
-//! the process ends: waiting until nobody is inside.
+//! Load shedding: limits concurrent requests and rejects further ones immediately. Also supports
+//! draining at shutdown.
 //!
-//! Deliberately absent: queues and adaptive limits.
+//! Out of scope: queueing and adaptive limits.
 //!
-//! Source: `WithLoadShedding` of the lab's own package, which reads the counter and adds to it in two steps, so
-//! that more get in. Here tokio's semaphore does both in one; its permits come back on drop. `tower`'s
-//! `ConcurrencyLimit` with `LoadShed` is the same semaphore behind a `Service`, which a handler does not have.
+//! Modelled on the reference system's `WithLoadShedding`, which checks and increments
+//! non-atomically and so admits too many. This version uses a tokio semaphore. `tower`'s
+//! `ConcurrencyLimit` with `LoadShed` is equivalent but requires a `Service`.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A bound on how many are inside at a time.
+/// A limit on the number of requests in flight.
 #[derive(Clone, Debug)]
 pub struct LoadShedder {
     limit: u32,
     permits: Arc<Semaphore>,
 }
 
-/// One place inside, free again when dropped. Keep it as long as the work lasts, its answer's body included.
-#[must_use = "the place is free again as soon as this is dropped"]
+/// A permit for one request, released on drop. Hold it until the response body has been sent.
+#[must_use = "the permit is released as soon as it is dropped"]
 #[derive(Debug)]
 pub struct ShedderPermit {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Every place is taken: nothing was begun.
+/// Error: the concurrency limit is reached, so the request was not started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many requests: {limit} are under way")]
 pub struct ShedderFull {
@@ -35,11 +35,15 @@ pub struct ShedderFull {
 impl LoadShedder {
     pub fn new(limit: usize) -> Self {
         let limit = limit.min(Semaphore::MAX_PERMITS);
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX); // what can be waited for
+        let limit = u32::try_from(limit).unwrap_or(u32::MAX); // `acquire_many` takes a u32
         Self { limit, permits: Arc::new(Semaphore::new(limit as usize)) }
     }
 
-    /// A place, if there is one. Never waits; check and take are one step.
+    /// Atomically acquires a permit without waiting.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ShedderFull`] if no permit is available.
     pub fn try_enter(&self) -> Result<ShedderPermit, ShedderFull> {
         let permit = self.permits.clone().try_acquire_owned();
         permit
@@ -47,14 +51,15 @@ impl LoadShedder {
             .map_err(|_| ShedderFull { limit: self.limit as usize })
     }
 
-    /// How many are inside; for metrics. While somebody waits in [`LoadShedder::emptied`], all places count.
-    pub fn inside(&self) -> usize {
+    /// Returns the number of permits in use, for metrics. Equals the limit while
+    /// [`LoadShedder::drain`] is waiting.
+    pub fn in_flight(&self) -> usize {
         self.limit as usize - self.permits.available_permits()
     }
 
-    /// Waits until nobody is inside. Nobody new gets in while it waits, so it ends when those inside do; have it
-    /// after the last request was accepted, and with a deadline. Dropped, it lets others in again.
-    pub async fn emptied(&self) {
+    /// Waits until all permits are released, rejecting new requests until it returns or is dropped.
+    /// Call it after the listener has closed, and with a deadline.
+    pub async fn drain(&self) {
         let all = self.permits.acquire_many(self.limit).await;
         debug_assert!(all.is_ok(), "the semaphore is never closed");
     }

@@ -1,4 +1,4 @@
-//! What every disk does alike, the real one and the simulated one.
+//! A conformance suite that both the real and the simulated disk must pass.
 
 use bytes::Bytes;
 use squall_host::disk::Disk;
@@ -16,34 +16,35 @@ fn errno(error: std::io::Error) -> i32 {
     error.raw_os_error().unwrap_or(-1)
 }
 
-/// Works in `folder`, which is absent, and leaves one file in it, `b`.
-pub async fn disk(disk: &Disk, folder: &str) {
-    let path = |name: &str| format!("{folder}/{name}");
+/// Runs the disk conformance tests in `directory`, which must not exist. Leaves one file, `b`,
+/// behind.
+pub async fn disk(disk: &Disk, directory: &str) {
+    let path = |name: &str| format!("{directory}/{name}");
     let (a, b) = (path("a"), path("b"));
 
-    // Nothing is there yet.
-    assert_eq!(disk.list(folder).await.unwrap(), Vec::<String>::new());
+    // Operations on missing paths.
+    assert_eq!(disk.list(directory).await.unwrap(), Vec::<String>::new());
     assert_eq!(read(disk, &a).await, Err(libc::ENOENT));
     assert_eq!(disk.sync(&a).await.map_err(errno), Err(libc::ENOENT));
     assert_eq!(disk.remove(&a).await.map_err(errno), Err(libc::ENOENT));
     assert_eq!(disk.rename(&a, &b).await.map_err(errno), Err(libc::ENOENT));
     assert_eq!(disk.truncate(&a, 0).await.map_err(errno), Err(libc::ENOENT));
 
-    // A log grows, is synced and read.
+    // Append, sync and read.
     append(disk, &a, "one ").await.unwrap();
     append(disk, &a, "two").await.unwrap();
     append(disk, &a, "").await.unwrap();
     disk.sync(&a).await.unwrap();
     assert_eq!(read(disk, &a).await.unwrap(), "one two");
 
-    // It is cut, and grows from there; not beyond its end.
+    // Truncate, then append. Truncating beyond the end fails.
     disk.truncate(&a, 4).await.unwrap();
     assert_eq!(disk.truncate(&a, 5).await.map_err(errno), Err(libc::EINVAL));
     append(disk, &a, "2").await.unwrap();
     disk.sync(&a).await.unwrap();
     assert_eq!(read(disk, &a).await.unwrap(), "one 2");
 
-    // Another takes its place in one step.
+    // Rename replaces the target atomically.
     append(disk, &b, "old").await.unwrap();
     disk.rename(&a, &b).await.unwrap();
     disk.rename(&b, &b).await.unwrap();
@@ -51,24 +52,24 @@ pub async fn disk(disk: &Disk, folder: &str) {
     assert_eq!(read(disk, &b).await.unwrap(), "one 2");
     assert_eq!(read(disk, &a).await, Err(libc::ENOENT));
 
-    // An empty file is a file; names come sorted, folders among them.
+    // Listings are sorted and include empty files and directories.
     append(disk, &path("empty"), "").await.unwrap();
     append(disk, &path("deep/er/file"), "x").await.unwrap();
     append(disk, &path("c"), "x").await.unwrap();
-    let names = disk.list(folder).await.unwrap();
+    let names = disk.list(directory).await.unwrap();
     assert_eq!(names, ["b", "c", "deep", "empty"]);
     assert_eq!(disk.list(&path("deep/")).await.unwrap(), ["er"]);
     assert_eq!(read(disk, &path("empty")).await.unwrap(), "");
 
-    // Removed is removed; the folder stays.
+    // Removing files leaves their directories.
     for name in ["empty", "c", "deep/er/file"] {
         disk.remove(&path(name)).await.unwrap();
     }
-    disk.sync(folder).await.unwrap();
-    assert_eq!(disk.list(folder).await.unwrap(), ["b", "deep"]);
+    disk.sync(directory).await.unwrap();
+    assert_eq!(disk.list(directory).await.unwrap(), ["b", "deep"]);
     assert_eq!(disk.list(&path("deep")).await.unwrap(), ["er"]);
 
-    // A folder is not a file, and a file is not a folder.
+    // File operations on directories fail, and vice versa.
     let deep = path("deep");
     assert_eq!(append(disk, &deep, "x").await, Err(libc::EISDIR));
     assert_eq!(read(disk, &deep).await, Err(libc::EISDIR));
@@ -81,13 +82,13 @@ pub async fn disk(disk: &Disk, folder: &str) {
     let nowhere = path("nowhere/b");
     assert_eq!(disk.rename(&b, &nowhere).await.map_err(errno), Err(libc::ENOENT));
 
-    // A path may be written in more than one way.
+    // Paths are normalized.
     assert_eq!(read(disk, &path("deep/.././/b")).await.unwrap(), "one 2");
 
-    // A folder goes once it is empty, and can be made again.
+    // An empty directory can be removed and recreated.
     disk.remove(&path("deep/er")).await.unwrap();
     disk.remove(&deep).await.unwrap();
-    assert_eq!(disk.list(folder).await.unwrap(), ["b"]);
+    assert_eq!(disk.list(directory).await.unwrap(), ["b"]);
     append(disk, &path("deep/file"), "x").await.unwrap();
     disk.remove(&path("deep/file")).await.unwrap();
     disk.remove(&deep).await.unwrap();

@@ -1,4 +1,4 @@
-//! A connection over any stream of bytes, for networks that are not the operating system's.
+//! Adapts any byte stream to a `TcpStream`, for in-memory networks.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_host::net::{DriverStream, KeepaliveSettings, TcpStream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A connection between two addresses whose bytes `stream` carries. Options of sockets have no effect on it.
+/// Wraps `stream` as a connection between two addresses. Socket options are ignored.
 pub fn connection<S>(stream: S, local: SocketAddr, peer: SocketAddr) -> TcpStream
 where
     S: AsyncRead + AsyncWrite + Send + Sync + Unpin + 'static,

@@ -1,6 +1,5 @@
-//! A disk in memory that a test can look into and spoil, that dies at a chosen step, and that loses
-//! with its power what was not synced (docs/src/disk.md says what that may leave). For the tests of services that
-//! keep a log.
+//! An in-memory disk for testing services that keep a log. Tests can inspect and corrupt its files,
+//! make it fail at a chosen step, and simulate a power loss (see docs/src/disk.md).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,16 +22,16 @@ struct Shared {
 struct State {
     files: BTreeMap<u64, File>,
     names: BTreeMap<String, u64>,
-    /// As they are after a power loss, if none of `journal` is.
+    /// The directory entries that remain after a power loss that discards all of `journal`.
     durable_names: BTreeMap<String, u64>,
-    journal: Vec<Note>,
+    journal: Vec<NameChange>,
     next: u64,
-    /// How many changes there were, and after how many the disk is dead.
+    /// Number of mutating operations so far.
     steps: usize,
     dies_at: Option<usize>,
 }
 
-type Note = Vec<(String, Option<u64>)>;
+type NameChange = Vec<(String, Option<u64>)>;
 
 #[derive(Clone, Default)]
 struct File {
@@ -44,8 +43,8 @@ fn absent() -> io::Error {
     io::ErrorKind::NotFound.into()
 }
 
-/// The next of a row of numbers that are as good as random.
-pub fn draw(state: &mut u64) -> u64 {
+/// Returns the next number from a linear congruential generator.
+pub fn next_random(state: &mut u64) -> u64 {
     *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     *state >> 33
 }
@@ -55,8 +54,8 @@ impl TestDisk {
         work(&mut self.0.state.lock().unwrap())
     }
 
-    /// A disk with these files, all durable.
-    pub fn of(files: &[(&str, &[u8])]) -> Self {
+    /// Creates a disk with these files, all durable.
+    pub fn with_files(files: &[(&str, &[u8])]) -> Self {
         let disk = Self::default();
         for (path, bytes) in files {
             disk.put(path, bytes);
@@ -64,7 +63,7 @@ impl TestDisk {
         disk
     }
 
-    /// Makes a file what it must be, durably.
+    /// Durably creates or replaces a file.
     pub fn put(&self, path: &str, bytes: &[u8]) {
         self.with(|state| {
             let id = state.next;
@@ -91,7 +90,8 @@ impl TestDisk {
         })
     }
 
-    /// After so many more changes everything fails; of an append that is the last, half is done.
+    /// Makes all writes fail, starting `steps` mutating operations from now. If the first failing
+    /// operation is an append, half of its data is written.
     pub fn die_after(&self, steps: usize) {
         self.with(|state| state.dies_at = Some(state.steps + steps));
     }
@@ -114,14 +114,15 @@ impl TestDisk {
         Ok(DiskReply::Done)
     }
 
-    /// What is left when the power comes back, which is drawn.
+    /// Returns a randomly chosen state that a power loss could leave.
     pub fn after_power_loss(&self, random: &mut u64) -> Self {
         let mut state = self.with(|state| state.clone());
-        // A journal leaves its beginning; the interface promises less (squall_host::disk).
-        let is_ordered = draw(random).is_multiple_of(2);
-        let kept = draw(random) as usize % (state.journal.len() + 1);
+        // A journaling filesystem keeps a prefix of the changes, but `squall_host::disk` does not
+        // guarantee that.
+        let is_ordered = next_random(random).is_multiple_of(2);
+        let kept = next_random(random) as usize % (state.journal.len() + 1);
         for (index, note) in std::mem::take(&mut state.journal).into_iter().enumerate() {
-            if if is_ordered { index < kept } else { draw(random).is_multiple_of(2) } {
+            if if is_ordered { index < kept } else { next_random(random).is_multiple_of(2) } {
                 state.commit(note);
             }
         }
@@ -139,18 +140,18 @@ impl TestDisk {
 impl File {
     fn lose(&mut self, random: &mut u64) {
         let new = self.bytes.len() - self.durable;
-        let kept = self.durable + draw(random) as usize % (new + 1);
+        let kept = self.durable + next_random(random) as usize % (new + 1);
         let lost = self.bytes.len() - kept;
-        match draw(random) % 4 {
-            // The length has arrived, and not all of the content.
+        match next_random(random) % 4 {
+            // The new length is durable, but not all of the data.
             0 => self.bytes[kept..].fill(0),
             1 => {
                 self.bytes.truncate(kept);
-                let zeros = draw(random) as usize % (lost + 1);
+                let zeros = next_random(random) as usize % (lost + 1);
                 self.bytes.resize(kept + zeros, 0);
             }
             2 if lost > 2 => {
-                let end = kept + 2 + draw(random) as usize % (lost - 1);
+                let end = kept + 2 + next_random(random) as usize % (lost - 1);
                 self.bytes[kept..end].fill(0);
             }
             _ => self.bytes.truncate(kept),
@@ -159,7 +160,7 @@ impl File {
     }
 }
 
-fn apply(names: &mut BTreeMap<String, u64>, note: &Note) {
+fn apply(names: &mut BTreeMap<String, u64>, note: &NameChange) {
     for (path, id) in note {
         match id {
             Some(id) => names.insert(path.clone(), *id),
@@ -177,12 +178,12 @@ impl State {
         }
     }
 
-    fn note(&mut self, note: Note) {
+    fn change_names(&mut self, note: NameChange) {
         apply(&mut self.names, &note);
         self.journal.push(note);
     }
 
-    fn commit(&mut self, note: Note) {
+    fn commit(&mut self, note: NameChange) {
         apply(&mut self.durable_names, &note);
     }
 
@@ -197,7 +198,7 @@ impl State {
             None => {
                 let id = self.next;
                 self.next += 1;
-                self.note(vec![(path.to_owned(), Some(id))]);
+                self.change_names(vec![(path.to_owned(), Some(id))]);
                 id
             }
         };
@@ -221,29 +222,29 @@ impl State {
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         self.step()?;
         let id = *self.names.get(from).ok_or_else(absent)?;
-        self.note(vec![(from.to_owned(), None), (to.to_owned(), Some(id))]);
+        self.change_names(vec![(from.to_owned(), None), (to.to_owned(), Some(id))]);
         Ok(())
     }
 
     fn remove(&mut self, path: &str) -> io::Result<()> {
         self.step()?;
         self.names.get(path).ok_or_else(absent)?;
-        self.note(vec![(path.to_owned(), None)]);
+        self.change_names(vec![(path.to_owned(), None)]);
         Ok(())
     }
 
-    fn list(&self, folder: &str) -> io::Result<Vec<String>> {
-        if self.names.contains_key(folder) {
+    fn list(&self, directory: &str) -> io::Result<Vec<String>> {
+        if self.names.contains_key(directory) {
             return Err(io::ErrorKind::NotADirectory.into());
         }
-        let prefix = format!("{folder}/");
+        let prefix = format!("{directory}/");
         let names = self.names.keys();
         let names = names.filter_map(|path| path.strip_prefix(&prefix));
         let names = names.filter(|name| !name.contains('/'));
         Ok(names.map(str::to_owned).collect())
     }
 
-    fn answer(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
+    fn execute(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
         match request {
             DiskRequest::Append(path, data) => self.append(&path, &data)?,
             DiskRequest::Sync(path, _) => self.sync(&path)?,
@@ -254,19 +255,19 @@ impl State {
                 let id = self.names.get(&path).ok_or_else(absent)?;
                 return Ok(DiskReply::Data(self.files[id].bytes.clone().into()));
             }
-            DiskRequest::List(folder) => return self.list(&folder).map(DiskReply::Names),
-            DiskRequest::Pass(_, _, data) => return Ok(DiskReply::Data(data)),
+            DiskRequest::List(directory) => return self.list(&directory).map(DiskReply::Names),
+            DiskRequest::SimulateAccess(_, _, data) => return Ok(DiskReply::Data(data)),
         }
         Ok(DiskReply::Done)
     }
 }
 
 impl DiskDriver for TestDisk {
-    fn ask(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
+    fn execute(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
         if let DiskRequest::Sync(path, times) = request {
             return self.clone().sync(path, times).boxed();
         }
-        let answer = self.with(|state| state.answer(request));
+        let answer = self.with(|state| state.execute(request));
         async move {
             tokio::task::yield_now().await;
             answer

@@ -1,17 +1,17 @@
-//! What the tests of several services share. A dependency of tests alone.
+//! Test utilities shared by several services.
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | `connection` | a connection over any stream of bytes, for networks in memory |
-//! | `disk` | a disk in memory that dies at a chosen step, and that a power loss leaves incomplete |
-//! | `free` | addresses and ports where nobody listens |
-//! | `lines` | what a program printed |
-//! | `programs` | real programs that a test needs |
-//! | `sockets` | which options a program sets on its connections |
-//! | [`conformance`] | what every disk does alike, the real one and the simulated one |
+//! | `connection` | adapts any byte stream to a `TcpStream` |
+//! | `disk` | an in-memory disk with failures and power loss |
+//! | `free` | free addresses and ports |
+//! | `lines` | captures a program's output |
+//! | `programs` | checks for installed programs that a test needs |
+//! | `sockets` | records the socket options that a program sets |
+//! | [`conformance`] | a conformance suite for disk drivers |
 //!
-//! Deliberately absent: whatever knows one service; that is beside the tests of the service.
-#![allow(clippy::unwrap_used)] // A failure here is a failure of the test.
+//! Helpers that are specific to one service belong with that service's tests.
+#![allow(clippy::unwrap_used)] // A panic here fails the calling test.
 
 pub mod conformance;
 mod connection;
@@ -22,7 +22,7 @@ mod programs;
 mod sockets;
 
 pub use connection::connection;
-pub use disk::{TestDisk, draw};
+pub use disk::{TestDisk, next_random};
 pub use free::{free_address, free_port};
 pub use lines::OutputLines;
 pub use programs::{has_package, has_program, skip};

@@ -1,10 +1,10 @@
-//! What a program printed.
+//! Captures a program's output.
 
 use std::sync::{Arc, Mutex};
 
 use squall_host::output::OutputDriver;
 
-/// The lines of an output; clones share them.
+/// Captured output lines. Clones share them.
 #[derive(Clone, Default)]
 pub struct OutputLines(Arc<Mutex<Vec<String>>>);
 
@@ -17,14 +17,14 @@ impl OutputLines {
         self.all().join("\n")
     }
 
-    pub fn having(&self, part: &str) -> Vec<String> {
+    pub fn containing(&self, part: &str) -> Vec<String> {
         let mut lines = self.all();
         lines.retain(|line| line.contains(part));
         lines
     }
 
     pub fn has(&self, part: &str) -> bool {
-        !self.having(part).is_empty()
+        !self.containing(part).is_empty()
     }
 }
 

@@ -1,4 +1,4 @@
-//! A network that notes the options that a program sets on its connections.
+//! A network wrapper that records the socket options that a program sets.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -14,26 +14,26 @@ use squall_host::net::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The options that were set, in the order of time; clones share them.
+/// The recorded socket options, in order. Clones share them.
 #[derive(Clone, Default)]
 pub struct SocketOptions(Arc<Mutex<Vec<String>>>);
 
 impl SocketOptions {
-    /// The same network, whose connections are noted here: those to others with `to`, those from others
-    /// with `from`.
-    pub fn of(&self, net: Net) -> Net {
-        Net::new(Noting(net, self.clone()))
+    /// Wraps `net` to record options, labelled `to` for outgoing connections and `from` for
+    /// incoming ones.
+    pub fn wrap(&self, net: Net) -> Net {
+        Net::new(RecordingNet(net, self.clone()))
     }
 
-    /// All options, as `to: user timeout 5s`.
+    /// Returns all recorded options, such as `to: user timeout 5s`.
     pub fn all(&self) -> Vec<String> {
         self.0.lock().unwrap().clone()
     }
 }
 
-struct Noting(Net, SocketOptions);
+struct RecordingNet(Net, SocketOptions);
 
-impl NetDriver for Noting {
+impl NetDriver for RecordingNet {
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
         let listener = self.0.listen_with_backlog(address, backlog)?;
         Ok(TcpListener::from_driver(Listener(listener, self.1.clone())))

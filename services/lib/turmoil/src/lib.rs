@@ -1,38 +1,42 @@
-//! Squall's doubles, and services written against `squall_host`, in tests that use turmoil.
+//! Runs Squall's emulators, and services written against `squall_host`, in turmoil tests.
 //!
 //! ```ignore
-//! let postgres = Program::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
+//! let postgres = HostProgram::new(squall_postgres::load).env("POSTGRES_PASSWORD", "secret");
 //! sim.host("db", postgres.software());
 //! ```
 //!
-//! Any `load` of a service is a program: `squall_nginx::load` with a [`Program::file`], `squall_etcd::load`, your own.
-//! A service of yours that only needs sockets takes them from [`net()`].
+//! Any service's `load` function works: `squall_nginx::load` with a [`HostProgram::file`],
+//! `squall_etcd::load`, or your own. A service that only needs sockets can use [`net()`].
 //!
-//! | module | idea |
+//! | module | purpose |
 //! |---|---|
-//! | `net` | turmoil's sockets and names behind the driver |
+//! | `net` | the network driver for turmoil's sockets and DNS |
 //!
-//! Time is tokio's, which turmoil moves. What a program prints is an event of `tracing`, in turmoil's span of the host.
+//! Time is tokio's, which turmoil advances. Program output becomes `tracing` events in the host's
+//! span.
 //!
-//! The disk is `squall_testing`'s, in memory, and not turmoil's: that one is behind the feature `unstable-fs`, and its
-//! errors have no numbers, which programs look at. It outlives [`turmoil::Sim::bounce`]. Each restart is a power loss:
-//! everything that was synced is there, and any part of the rest.
+//! The disk is `squall_testing`'s in-memory disk, because turmoil's requires the `unstable-fs`
+//! feature and its errors lack the errno values that programs check. It survives
+//! [`turmoil::Sim::bounce`]. Each restart is a power loss: synced data is kept, and any part of the
+//! rest may be.
 //!
-//! Deliberately absent: Squall's simulator; commands beside a program, which the double of Patroni needs; SIGTERM, as
-//! turmoil only crashes hosts.
+//! Out of scope: Squall's simulator; running commands, which the Patroni emulator needs; SIGTERM,
+//! since turmoil only crashes hosts.
 //!
-//! # What turmoil leaves out
+//! # Limitations of turmoil
 //!
-//! It does not show in a test, whatever a program asks for:
+//! These apply regardless of a program's settings:
 //!
-//! - A lost segment is not sent again. A connection that was open during a partition stays silent for ever after it,
-//!   and neither keepalives nor `TCP_USER_TIMEOUT` end it. Only a deadline in the program does.
-//! - Connecting through a partition is refused at once, where a real network makes one wait.
-//! - Time passes in ticks, 1 ms unless the test says otherwise, and the work of a program takes none.
-//! - A reset is an end of the stream, unless something of it was not read.
-//! - A name has its address at once, and there is no server of names to ask: `resolver` in an `nginx.conf` finds none.
-//! - The date (`now()` in SQL) and random numbers are the machine's.
-// Others write their code against this crate.
+//! - Lost segments are not retransmitted. A connection that was open during a partition hangs
+//!   forever, and neither keepalives nor `TCP_USER_TIMEOUT` close it. Only the program's own
+//!   timeout does.
+//! - Connecting across a partition is refused immediately instead of timing out.
+//! - Time advances in ticks (default: 1 ms), and computation takes no time.
+//! - A reset looks like end of stream unless there is unread data.
+//! - Names resolve instantly and there is no name server, so `resolver` in `nginx.conf` does not
+//!   work.
+//! - The wall clock (`now()` in SQL) and random numbers come from the local machine.
+// This crate is public API.
 #![warn(missing_docs)]
 
 mod net;
@@ -46,44 +50,48 @@ use futures::future::LocalBoxFuture;
 use squall_host::launch::{MountedFile, ProgramLoader};
 use squall_host::net::Net;
 use squall_host::output::{OutputDriver, StandardOutput};
-use squall_host::{Files, Host, Launch, Shutdown, disk};
+use squall_host::{Files, Host, ProcessSpec, Shutdown, disk};
 use squall_testing::TestDisk;
 
-/// The network as the host sees it on which this is used. For clients of `squall-clients`, and for services that only
-/// need sockets.
+/// Returns a network handle that uses the sockets of the current turmoil host. For
+/// `squall-clients`, and for services that only need sockets.
+///
+/// # Panics
+///
+/// The returned network panics if it is used outside a turmoil simulation.
 pub fn net() -> Net {
     Net::new(net::TurmoilNet)
 }
 
-/// A program and what it is started with, as a container has it.
+/// A program with its arguments, environment and files, ready to run on a turmoil host.
 #[derive(Clone, Debug)]
-pub struct Program {
+pub struct HostProgram {
     load: ProgramLoader,
-    launch: Launch,
+    launch: ProcessSpec,
     files: BTreeMap<String, MountedFile>,
 }
 
-impl Program {
-    /// A program by the function that reads its input, such as `squall_postgres::load`.
+impl HostProgram {
+    /// Creates a program from its load function, such as `squall_postgres::load`.
     pub fn new(load: impl Into<ProgramLoader>) -> Self {
-        Self { load: load.into(), launch: Launch::default(), files: BTreeMap::new() }
+        Self { load: load.into(), launch: ProcessSpec::default(), files: BTreeMap::new() }
     }
 
-    /// With these arguments after those that it has.
+    /// Appends command-line arguments.
     #[must_use]
     pub fn args<S: Into<String>>(mut self, args: impl IntoIterator<Item = S>) -> Self {
         self.launch.args.extend(args.into_iter().map(Into::into));
         self
     }
 
-    /// With this variable in its environment. `HOSTNAME` is also what it takes for the name of its machine.
+    /// Sets an environment variable. `HOSTNAME` also sets the host name that the program observes.
     #[must_use]
     pub fn env(mut self, name: &str, value: impl Into<String>) -> Self {
         self.launch.env.insert(name.to_owned(), value.into());
         self
     }
 
-    /// With a file at this path.
+    /// Adds a file at `path`.
     #[must_use]
     pub fn file(mut self, path: &str, content: &str) -> Self {
         let file = MountedFile { shown_as: path.into(), content: content.into() };
@@ -91,16 +99,17 @@ impl Program {
         self
     }
 
-    /// What [`turmoil::Sim::host`] takes. Mistakes in the input end the simulation with an error that names them all.
+    /// Returns the closure to pass to [`turmoil::Sim::host`]. Invalid configuration fails the
+    /// simulation with an error that lists all problems.
     pub fn software(self) -> impl Fn() -> LocalBoxFuture<'static, turmoil::Result> {
-        let launch = Launch { files: Files::mounted(self.files), ..self.launch };
+        let launch = ProcessSpec { files: Files::mounted(self.files), ..self.launch };
         let loaded = self.load.load(&launch).map_err(|wrong| wrong.to_string());
-        let machine = Rc::new(Machine::new(launch));
+        let machine = Rc::new(PersistentState::new(launch));
         move || {
             let (machine, loaded) = (machine.clone(), loaded.clone());
             async move {
                 let loaded = loaded?;
-                for (what, origin) in &loaded.facts.without_effect {
+                for (what, origin) in &loaded.info.without_effect {
                     tracing::warn!("{origin}: `{what}` has no effect here");
                 }
                 let run = loaded.start(machine.start(), Shutdown::never());
@@ -111,14 +120,14 @@ impl Program {
     }
 }
 
-/// What outlives the restarts of a program.
-struct Machine {
-    launch: Launch,
+/// Host state that persists across restarts.
+struct PersistentState {
+    launch: ProcessSpec,
     disk: RefCell<TestDisk>,
 }
 
-impl Machine {
-    fn new(launch: Launch) -> Self {
+impl PersistentState {
+    fn new(launch: ProcessSpec) -> Self {
         let disk = TestDisk::default();
         for (path, content) in launch.files.all() {
             disk.put(&path, &content);
@@ -126,16 +135,16 @@ impl Machine {
         Self { launch, disk: RefCell::new(disk) }
     }
 
-    /// The machine as a new process finds it.
+    /// Returns the host for a new process, after applying a power loss to the disk.
     fn start(&self) -> Host {
-        // turmoil lends nobody its random numbers; the moment of a restart comes from them.
+        // turmoil does not expose its generator, so use the restart time as the seed.
         let at = turmoil::sim_elapsed().unwrap_or_default();
         let left = (self.disk.borrow()).after_power_loss(&mut (at.as_nanos() as u64));
         self.disk.replace(left.clone());
         let name = self.launch.env.get("HOSTNAME");
         let name = name.map_or("localhost", String::as_str);
         let host = Host::new(name, net(), disk::Disk::new(left), StandardOutput::new(Events));
-        host.launched(&self.launch)
+        host.with_spec(&self.launch)
     }
 }
 

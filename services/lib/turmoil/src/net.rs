@@ -1,6 +1,6 @@
-//! turmoil's sockets and names behind the driver.
+//! The network driver for turmoil's sockets and DNS.
 //!
-//! Its functions work on the host that runs, so that one driver is every host's.
+//! turmoil's functions act on the current host, so one driver serves all hosts.
 
 use std::future::{Future, ready};
 use std::io;
@@ -22,7 +22,8 @@ pub(crate) struct TurmoilNet;
 
 impl NetDriver for TurmoilNet {
     fn listen(&self, address: SocketAddr, _backlog: u32) -> io::Result<TcpListener> {
-        let socket = Arc::new(at_once(theirs::TcpListener::bind(here(address)))?);
+        let socket =
+            Arc::new(expect_ready(theirs::TcpListener::bind(to_simulation_ip_version(address)))?);
         Ok(TcpListener::from_driver(Listener {
             next: ReusableBoxFuture::new(accept(socket.clone())),
             socket,
@@ -35,14 +36,14 @@ impl NetDriver for TurmoilNet {
     }
 
     fn udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
-        let socket = at_once(theirs::UdpSocket::bind(here(address)))?;
+        let socket = expect_ready(theirs::UdpSocket::bind(to_simulation_ip_version(address)))?;
         Ok(UdpSocket::from_driver(Udp(socket)))
     }
 
     fn resolve(&self, name: &str) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> {
-        // `turmoil::lookup` would give a new address to a name that it does not know.
+        // `turmoil::lookup` would allocate a new address for an unknown name.
         let found = match name {
-            "localhost" => vec![here((Ipv4Addr::LOCALHOST, 0).into()).ip()],
+            "localhost" => vec![to_simulation_ip_version((Ipv4Addr::LOCALHOST, 0).into()).ip()],
             _ => hosts(&format!("^{}$", regex::escape(name))),
         };
         let unknown = || io::Error::new(io::ErrorKind::NotFound, format!("no host `{name}`"));
@@ -55,14 +56,14 @@ impl NetDriver for TurmoilNet {
     }
 }
 
-/// The addresses of the hosts whose names match.
+/// Returns the addresses of the hosts whose names match the regex `pattern`.
 fn hosts(pattern: &str) -> Vec<IpAddr> {
-    turmoil::lookup_many(Regex::new(pattern).expect("what comes from outside is escaped"))
+    turmoil::lookup_many(Regex::new(pattern).expect("external input is escaped"))
 }
 
-/// An address to listen on in the version of IP that this simulation has: turmoil panics at the other one, and Linux
-/// takes connections of both at `[::]`.
-fn here(address: SocketAddr) -> SocketAddr {
+/// Converts a listen address to the simulation's IP version. turmoil panics on the other version,
+/// whereas Linux accepts both on `[::]`.
+fn to_simulation_ip_version(address: SocketAddr) -> SocketAddr {
     let is_v6 = hosts("").iter().any(IpAddr::is_ipv6);
     let (any, own): (IpAddr, IpAddr) = if is_v6 {
         (Ipv6Addr::UNSPECIFIED.into(), Ipv6Addr::LOCALHOST.into())
@@ -77,8 +78,8 @@ fn here(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(ip, address.port())
 }
 
-/// The outcome of a call that is `async` only for the sake of tokio's signature.
-fn at_once<T>(call: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+/// Returns the result of a call that is `async` only to match tokio's signature.
+fn expect_ready<T>(call: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     call.now_or_never().expect("turmoil binds without waiting")
 }
 
@@ -89,7 +90,8 @@ fn connected(stream: theirs::TcpStream) -> io::Result<TcpStream> {
 
 struct Listener {
     socket: Arc<theirs::TcpListener>,
-    /// Kept between two polls, as dropping it would lose its place among those that wait.
+    /// The pending `accept` future. It is retained between polls, because dropping it would lose
+    /// its position in the wait queue.
     next: ReusableBoxFuture<'static, io::Result<(theirs::TcpStream, SocketAddr)>>,
 }
 

@@ -1,4 +1,5 @@
-//! [`YamlNode`] as a field of a typed value: any tree, with its lines, as a document inside of another one.
+//! Serde support for [`YamlNode`], so that a typed value can embed an arbitrary tree with its line
+//! numbers.
 
 use std::fmt;
 
@@ -86,14 +87,14 @@ impl Serialize for YamlNode {
     }
 }
 
-/// As JSON has it.
+/// Converts a YAML tree to JSON.
 impl From<&YamlNode> for serde_json::Value {
     fn from(node: &YamlNode) -> Self {
         match &node.value {
             YamlValue::Null => Self::Null,
             YamlValue::Bool(truth) => Self::Bool(*truth),
             YamlValue::Text(text) => text.as_str().into(),
-            // What JSON has no number for, as `.inf`, stays text.
+            // Numbers that JSON cannot represent, such as `.inf`, become strings.
             YamlValue::Number(text) => {
                 serde_json::from_str(text).unwrap_or_else(|_| text.as_str().into())
             }

@@ -1,9 +1,9 @@
-//! A part of a file as a text of its own, for a reader that knows only that part.
+//! Extracts part of a file as a separate document, for a parser that handles only that part.
 
 use crate::tree::{YamlNode, YamlValue};
 
-/// The text of a tree with every value on the line that it has in its file, so that whoever reads the text complains
-/// about the right lines.
+/// Serializes a tree with every value on its original line, so that errors in the excerpt have the
+/// file's line numbers.
 ///
 /// ```
 /// let file = squall_yaml::parse("a.yaml", "programs:\n  api:\n    port: 80").unwrap();
@@ -23,7 +23,7 @@ struct Excerpt {
 }
 
 impl Excerpt {
-    /// In braces and brackets a line can end anywhere.
+    /// Inserts newlines up to `line`. Flow style allows them anywhere.
     fn go_to(&mut self, line: u32) {
         while self.line < line {
             self.text.push('\n');
@@ -60,7 +60,7 @@ impl Excerpt {
         }
     }
 
-    /// JSON's strings are YAML's.
+    /// Writes a JSON string, which is also valid YAML.
     fn quoted(&mut self, text: &str) {
         self.text.push_str(&serde_json::Value::from(text).to_string());
     }
@@ -74,7 +74,7 @@ mod tests {
     use crate::parse;
 
     #[test]
-    fn what_is_read_again_is_the_same_on_the_same_lines() {
+    fn excerpt_preserves_values_and_line_numbers() {
         let text = "\n\na: {b: [1, two, 'say \"x\"\\n'],\n  c: ~}\nd:\n\n  - true\n  - e: 5ms\n    f: 0.5\n  -\n";
         let tree = parse("a", text).unwrap();
         assert_eq!(parse("a", &excerpt(&tree)).unwrap(), tree);

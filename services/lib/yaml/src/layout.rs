@@ -1,19 +1,20 @@
-//! The text of a tree: block style for what is read line by line, flow style for what fits on one. Deliberately small:
-//! no anchors, no comments inside, nothing that the parser does not need.
+//! Formats a tree as YAML, in flow style where it fits on one line and in block style otherwise.
+//! Emits no anchors or comments.
 
 use crate::parse::parse;
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
-/// Lines are not filled beyond this.
+/// Maximum line width.
 const WIDTH: usize = 100;
 
-/// Longer elements of a list, and longer parts of a document, have an empty line between them.
+/// List elements are separated by blank lines if any has more lines than this.
 const LINES_TOGETHER_MAX: usize = 3;
 
-/// Mappings in a list are on lines of their own if they have more entries.
+/// A mapping in a list uses block style if it has more entries than this.
 const ENTRIES_IN_LINE_MAX: usize = 3;
 
-/// The text of a document: each of its keys begins a line, and parts that take several lines stand apart.
+/// Formats a document. Each top-level key starts a line, and multi-line entries are separated by
+/// blank lines.
 pub fn text(root: &YamlNode) -> String {
     let YamlValue::Map(entries) = &root.value else {
         let mut out = String::new();
@@ -26,7 +27,7 @@ pub fn text(root: &YamlNode) -> String {
     let mut out = String::new();
     let mut was_long = false;
     for (key, node) in entries {
-        let mut part = word(key, false) + ":";
+        let mut part = format_key(key, false) + ":";
         write(node, 2, &mut part);
         let is_long = part.lines().count() > 1;
         if !out.is_empty() && (is_long || was_long) {
@@ -38,7 +39,7 @@ pub fn text(root: &YamlNode) -> String {
     out
 }
 
-/// Writes the value of a key, after its colon, or an element of a list, after its dash.
+/// Writes a mapping value after its colon, or a list element after its dash.
 fn write(node: &YamlNode, indent: usize, out: &mut String) {
     let column = out.len() - out.rfind('\n').map_or(0, |at| at + 1);
     let in_line =
@@ -65,7 +66,7 @@ fn write(node: &YamlNode, indent: usize, out: &mut String) {
     }
 }
 
-/// Entries of a mapping, one below the other; the first follows a dash when there is one.
+/// Writes a mapping in block style. In a list, the first entry follows the dash.
 fn lines(entries: &[(YamlKey, YamlNode)], indent: usize, out: &mut String) {
     let mut after_dash = out.ends_with('-');
     if !after_dash && !out.is_empty() {
@@ -78,13 +79,14 @@ fn lines(entries: &[(YamlKey, YamlNode)], indent: usize, out: &mut String) {
             out.push_str(&" ".repeat(indent))
         }
         after_dash = false;
-        out.push_str(&word(key, false));
+        out.push_str(&format_key(key, false));
         out.push(':');
         write(node, indent + 2, out);
     }
 }
 
-/// Whether it may be on one line: with no mapping in a list, and no mapping in a mapping that has more than one entry.
+/// Returns true if a node may use flow style: it has no mapping inside a list or inside a
+/// multi-entry mapping.
 fn is_flat(node: &YamlNode) -> bool {
     let is_map = |node: &YamlNode| matches!(node.value, YamlValue::Map(_));
     match &node.value {
@@ -104,8 +106,9 @@ fn flow(node: &YamlNode) -> String {
             format!("[{}]", items.join(", "))
         }
         YamlValue::Map(entries) => {
-            let entry =
-                |(key, node): &(YamlKey, YamlNode)| format!("{}: {}", word(key, true), flow(node));
+            let entry = |(key, node): &(YamlKey, YamlNode)| {
+                format!("{}: {}", format_key(key, true), flow(node))
+            };
             let entries: Vec<String> = entries.iter().map(entry).collect();
             format!("{{{}}}", entries.join(", "))
         }
@@ -131,13 +134,13 @@ fn block(items: &[YamlNode], indent: usize, out: &mut String) {
         text
     };
     let elements: Vec<String> = items.iter().map(element).collect();
-    // Long ones stand apart.
+    // Separate long elements with blank lines.
     let is_long = |text: &String| text.lines().count() > LINES_TOGETHER_MAX;
     let between = if elements.iter().any(is_long) { "\n" } else { "" };
     out.push_str(&elements.join(between));
 }
 
-/// Whether a text survives being broken at its spaces.
+/// Returns true if `text` can be written as a folded block scalar without changing.
 fn can_be_folded(text: &str) -> bool {
     let text = text.strip_suffix('\n').unwrap_or(text);
     let odd = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}');
@@ -145,7 +148,7 @@ fn can_be_folded(text: &str) -> bool {
 }
 
 fn fold(text: &str, indent: usize, out: &mut String) {
-    // The last line's end belongs to the text unless it is said not to.
+    // `>` keeps the final newline and `>-` strips it.
     let (text, mark) = match text.strip_suffix('\n') {
         Some(text) => (text, " >\n"),
         None => (text, " >-\n"),
@@ -169,7 +172,9 @@ fn fold(text: &str, indent: usize, out: &mut String) {
 
 fn scalar(value: &YamlValue, in_flow: bool) -> String {
     match value {
-        YamlValue::Text(text) if is_a_word(text) || reads_the_same(text, in_flow) => text.clone(),
+        YamlValue::Text(text) if is_plain_string(text) || round_trips_unquoted(text, in_flow) => {
+            text.clone()
+        }
         YamlValue::Text(text) => quoted(text),
         YamlValue::Number(text) => text.clone(),
         YamlValue::Bool(truth) => truth.to_string(),
@@ -177,15 +182,15 @@ fn scalar(value: &YamlValue, in_flow: bool) -> String {
     }
 }
 
-/// A key: numbers and the like are keys by their letters.
-fn word(key: &YamlKey, in_flow: bool) -> String {
+/// Formats a key. Numeric keys need no quotes, because keys are always read as strings.
+fn format_key(key: &YamlKey, in_flow: bool) -> String {
     let is_number = key.text.bytes().all(|c| c.is_ascii_digit()) && !key.text.is_empty();
     if is_number { key.text.clone() } else { scalar(&YamlValue::Text(key.text.clone()), in_flow) }
 }
 
-/// Whether a text without quotes is itself as a value, as a key and as an element.
-fn reads_the_same(text: &str, in_flow: bool) -> bool {
-    // Good YAML that is hard on the eye.
+/// Returns true if unquoted `text` parses back unchanged as a value, a key and a list element.
+fn round_trips_unquoted(text: &str, in_flow: bool) -> bool {
+    // These characters are valid unquoted but hard to read.
     let odd = |c: char| c.is_control() || c.is_whitespace() && c != ' ' || "\"'#`".contains(c);
     if text.contains(odd) {
         return false;
@@ -210,9 +215,9 @@ fn reads_the_same(text: &str, in_flow: bool) -> bool {
     }
 }
 
-/// What nobody could take for anything but a text; most scalars are, and asking the parser takes
-/// its time.
-fn is_a_word(text: &str) -> bool {
+/// Returns true if `text` is obviously a plain string. This fast path avoids invoking the parser
+/// for most scalars.
+fn is_plain_string(text: &str) -> bool {
     const OTHERS: [&str; 7] = ["null", "true", "false", "y", "n", "yes", "no"];
     const UNITS: [&str; 7] = ["ms", "us", "s", "m", "h", "%", "/s"];
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());

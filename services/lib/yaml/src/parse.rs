@@ -1,4 +1,4 @@
-//! Text to tree: the parser's events, with aliases, merge keys and plain scalars resolved.
+//! Parses text into a tree, resolving aliases, merge keys and plain scalars.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,33 +8,39 @@ use squall_host::{Diagnostic, Origin};
 use crate::plain::{YamlDialect, plain};
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
-/// All that the aliases of one text may stand for. Ten aliases of ten aliases, ten times over, would fill the memory.
+/// Maximum number of nodes that aliases may expand to. Prevents exponential expansion from
+/// exhausting memory.
 const COPIED_NODES_MAX: usize = 100_000;
 
-/// Aliases may nest what the parser bounds without them.
+/// Maximum nesting depth after alias expansion, which the parser's own limit does not cover.
 const DEPTH_MAX: usize = 512;
 
 /// Parses one document.
 ///
 /// # Errors
-/// A complaint with `file` and the line about what is not YAML, has a key twice or a tag.
+///
+/// Returns a diagnostic with `file` and the line for invalid syntax, a duplicate key or an
+/// unsupported tag.
 pub fn parse(file: &str, text: &str) -> Result<YamlNode, Diagnostic> {
     Builder::new(file, text, YamlDialect::Core).one()
 }
 
-/// Parses one document of YAML 1.1, in which `on` and `yes` are booleans: as PyYAML reads it.
+/// Parses one YAML 1.1 document as PyYAML does: `on` and `yes` are booleans.
 ///
 /// # Errors
-/// As [`parse`].
+///
+/// See [`parse`].
 pub fn parse_1_1(file: &str, text: &str) -> Result<YamlNode, Diagnostic> {
     Builder::new(file, text, YamlDialect::PyYaml).one()
 }
 
-/// Parses every document of a text, `---` between them, as kubectl reads it: in YAML 1.1, where `y` and `on` are booleans
-/// and `0644` is octal. Those that are empty are left out. Lines are counted from the start of the text.
+/// Parses all `---`-separated documents as kubectl does: in YAML 1.1, where `y` and `on` are
+/// booleans and `0644` is octal. Empty documents are skipped. Line numbers count from the start of
+/// the text.
 ///
 /// # Errors
-/// As [`parse`].
+///
+/// See [`parse`].
 pub fn parse_all(file: &str, text: &str) -> Result<Vec<YamlNode>, Diagnostic> {
     let mut builder = Builder::new(file, text, YamlDialect::Kubectl);
     let mut documents = Vec::new();
@@ -85,7 +91,7 @@ impl<'t> Builder<'t> {
         };
         match self.document()? {
             None => Ok(document),
-            Some(second) => self.bad(second.line, "a second document begins here, after `---`"),
+            Some(second) => self.error(second.line, "unexpected second document after `---`"),
         }
     }
 
@@ -107,9 +113,9 @@ impl<'t> Builder<'t> {
                 let mut lines = self.text.lines().skip(number.saturating_sub(1));
                 let mut line = lines.next();
                 if is_tab(error.kind()) && !line.is_some_and(|line| line.contains('\t')) {
-                    (number, line) = (number + 1, lines.next()); // it ends the value before it
+                    (number, line) = (number + 1, lines.next()); // the error is reported at the end of the preceding value
                 }
-                let result = self.bad(line_of(number), &sentence(error.kind()));
+                let result = self.error(line_of(number), &describe_error(error.kind()));
                 match line.and_then(quoted) {
                     Some(quoted) => result.map_err(|bad| bad.help(format!("write `{quoted}`"))),
                     None => result,
@@ -119,9 +125,9 @@ impl<'t> Builder<'t> {
         }
     }
 
-    fn bad<T>(&self, line: u32, message: &str) -> Result<T> {
+    fn error<T>(&self, line: u32, message: &str) -> Result<T> {
         let origin = Origin::new(self.file, line);
-        Err(Diagnostic::at(origin, format!("not good YAML: {message}")))
+        Err(Diagnostic::at(origin, format!("invalid YAML: {message}")))
     }
 
     fn node(&mut self, event: Event<'t>, line: u32, depth: usize) -> Result<YamlNode> {
@@ -139,7 +145,7 @@ impl<'t> Builder<'t> {
                 self.check_tag(tag.as_deref(), "map", line)?;
                 (anchor, self.mapping(depth + 1)?)
             }
-            _ => return self.bad(line, "a value is missing"),
+            _ => return self.error(line, "a value is missing"),
         };
         let node = YamlNode { line, value };
         if anchor != 0 {
@@ -153,11 +159,11 @@ impl<'t> Builder<'t> {
 
     fn copy(&mut self, anchor: usize, line: u32, depth: usize) -> Result<YamlNode> {
         let Some(anchored) = self.anchors.get(&anchor) else {
-            return self.bad(line, "an alias stands inside of what it stands for");
+            return self.error(line, "an alias refers to a node that contains it");
         };
         self.copied_nodes += anchored.nodes;
         if self.copied_nodes > COPIED_NODES_MAX || depth + anchored.depth > DEPTH_MAX {
-            return self.bad(line, "the aliases up to here stand for too much");
+            return self.error(line, "alias expansion exceeds the size limit");
         }
         Ok(anchored.node.clone())
     }
@@ -191,7 +197,7 @@ impl<'t> Builder<'t> {
         if is_good {
             Ok(value)
         } else {
-            self.bad(line, &format!("`{text}` is not what `{}` says", tag.original()))
+            self.error(line, &format!("`{text}` does not match its tag `{}`", tag.original()))
         }
     }
 
@@ -204,7 +210,7 @@ impl<'t> Builder<'t> {
 
     fn unknown_tag<T>(&self, tag: &Tag, line: u32) -> Result<T> {
         let message = format!("the tag `{}` is not supported", tag.original());
-        self.bad(line, &message)
+        self.error(line, &message)
     }
 
     fn list(&mut self, depth: usize) -> Result<YamlValue> {
@@ -233,7 +239,7 @@ impl<'t> Builder<'t> {
             if !is_merge {
                 entries.push((key, value));
             } else if merged.replace((line, value)).is_some() {
-                return self.bad(line, "`<<` is there twice; write `<<: [*one, *other]`");
+                return self.error(line, "duplicate `<<`; write `<<: [*one, *other]`");
             }
         }
         self.check_keys(&entries)?;
@@ -249,9 +255,9 @@ impl<'t> Builder<'t> {
                 let value = plain(&text, self.dialect);
                 match (self.dialect, &value) {
                     (_, YamlValue::Null) => {
-                        return self.bad(line, "a key is missing before the `:`");
+                        return self.error(line, "a key is missing before the `:`");
                     }
-                    // JSON has no other keys than text: `on: x` is `"true": x` to the API server.
+                    // JSON keys are strings, so the API server receives `on: x` as `"true": x`.
                     (YamlDialect::Kubectl, YamlValue::Bool(_) | YamlValue::Number(_)) => {
                         let node = YamlNode { line, value };
                         node.text().unwrap_or_default().to_owned()
@@ -262,7 +268,7 @@ impl<'t> Builder<'t> {
             Event::Scalar(text, ..) => text.into_owned(),
             event => match self.node(event, line, depth)?.text() {
                 Some(text) => text.to_owned(),
-                None => return self.bad(line, "a key is a single word, not a list or a mapping"),
+                None => return self.error(line, "a key must be a scalar, not a list or a mapping"),
             },
         };
         Ok(YamlKey { line, text })
@@ -272,14 +278,16 @@ impl<'t> Builder<'t> {
         let mut known = BTreeMap::new();
         for (key, _) in entries {
             if let Some(first) = known.insert(&key.text, key.line) {
-                let message = format!("the key `{}` is in line {first} already", key.text);
-                return self.bad(key.line, &message);
+                let message =
+                    format!("duplicate key `{}`, first defined on line {first}", key.text);
+                return self.error(key.line, &message);
             }
         }
         Ok(())
     }
 
-    /// What the mapping says itself goes before what is merged, and the first source before the next.
+    /// Applies a merge key. The mapping's own entries take precedence, then earlier sources over
+    /// later ones.
     fn merge(
         &self,
         entries: &mut Vec<(YamlKey, YamlNode)>,
@@ -293,7 +301,7 @@ impl<'t> Builder<'t> {
         let mut known: BTreeSet<String> = entries.iter().map(|(key, _)| key.text.clone()).collect();
         for source in sources {
             let YamlValue::Map(more) = source.value else {
-                return self.bad(line, "`<<` takes a mapping or a list of mappings");
+                return self.error(line, "`<<` takes a mapping or a list of mappings");
             };
             entries.extend(more.into_iter().filter(|(key, _)| known.insert(key.text.clone())));
         }
@@ -305,7 +313,7 @@ fn line_of(line: usize) -> u32 {
     u32::try_from(line).unwrap_or(u32::MAX)
 }
 
-/// How many nodes there are, and how deep they are nested.
+/// Returns a tree's node count and depth.
 fn size(node: &YamlNode) -> (usize, usize) {
     let add = |(nodes, depth): (usize, usize), inner: &YamlNode| {
         let (more, deeper) = size(inner);
@@ -318,7 +326,8 @@ fn size(node: &YamlNode) -> (usize, usize) {
     }
 }
 
-/// A key and its value, in the quotes that the value needs: it begins with a letter that means something to YAML.
+/// Suggests a quoted form of a `key: value` line whose value starts with a YAML indicator
+/// character.
 fn quoted(line: &str) -> Option<String> {
     let line = line.trim_start().trim_start_matches("- ");
     let (key, value) = line.split_once(": ")?;
@@ -339,7 +348,7 @@ fn is_tab(kind: &granit_parser::ErrorKind) -> bool {
     )
 }
 
-fn sentence(kind: &granit_parser::ErrorKind) -> String {
+fn describe_error(kind: &granit_parser::ErrorKind) -> String {
     use granit_parser::ErrorKind as Kind;
     let text = match kind {
         Kind::UnclosedFlowCollection { open } => return format!("`{open}` is not closed"),
@@ -355,20 +364,20 @@ fn sentence(kind: &granit_parser::ErrorKind) -> String {
         Kind::UnexpectedEofFlowMapping
         | Kind::UnexpectedEofImplicitFlowMapping
         | Kind::ExpectedFlowMappingSeparator => "`{` is not closed, or a comma is missing",
-        Kind::MisplacedFlowCollectionEnd => "a bracket is closed that was not opened",
+        Kind::MisplacedFlowCollectionEnd => "unmatched closing bracket",
         Kind::UnclosedQuotedScalar | Kind::DocumentIndicatorInQuotedScalar => {
             "a quote is not closed"
         }
         Kind::InvalidTrailingSingleQuotedScalar | Kind::InvalidTrailingDoubleQuotedScalar => {
-            "something follows the closing quote"
+            "unexpected text after the closing quote"
         }
         Kind::UnknownQuotedScalarEscape => "write `\\\\` for a backslash in double quotes",
         Kind::UnknownAnchor => "an alias `*name` needs its anchor `&name` above it",
-        kind if is_tab(kind) => "there is a tab; write spaces",
+        kind if is_tab(kind) => "unexpected tab; use spaces",
         Kind::MappingValueNotAllowed | Kind::InvalidColonPlacement => {
             "a `:` is not expected here; put a value that has one in quotes"
         }
-        Kind::RecursionLimitExceeded => "it is nested too deeply",
+        Kind::RecursionLimitExceeded => "nesting is too deep",
         Kind::UndeclaredTagHandle => "tags are not supported",
         Kind::ExpectedBlockMappingKey
         | Kind::ExpectedBlockSequenceEntry
@@ -377,9 +386,9 @@ fn sentence(kind: &granit_parser::ErrorKind) -> String {
         | Kind::InvalidIndentation
         | Kind::InvalidBlockScalarIndent
         | Kind::InvalidQuotedScalarIndent
-        | Kind::InvalidFlowScalarIndent => "this line is not indented like those it belongs to",
+        | Kind::InvalidFlowScalarIndent => "inconsistent indentation",
         Kind::SimpleKeyExpected | Kind::InvalidSimpleKey => "a `:` is missing after the key",
-        _ => "this cannot be read; look at its quotes, brackets and indentation",
+        _ => "syntax error; check the quotes, brackets and indentation",
     };
     text.to_owned()
 }

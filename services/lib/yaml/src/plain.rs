@@ -1,16 +1,16 @@
-//! What a scalar without quotes is: nothing, a boolean, a number, or a text.
+//! Resolves plain (unquoted) scalars to null, boolean, number or string.
 
 use crate::tree::YamlValue;
 
-/// Which words are more than text, where programs disagree.
+/// The scalar resolution rules to apply, which differ between programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum YamlDialect {
     /// YAML 1.2.
     Core,
-    /// YAML 1.1 as PyYAML reads it: `on` and `yes` are booleans, and `0644` is octal.
+    /// YAML 1.1 as in PyYAML: `on` and `yes` are booleans, and `0644` is octal.
     PyYaml,
-    /// YAML 1.1 as kubectl reads it (sigs.k8s.io/yaml over yaml.v2, `resolve.go`): `y` and `n` are booleans, too. Base 60
-    /// and dates are text.
+    /// YAML 1.1 as in kubectl (sigs.k8s.io/yaml over yaml.v2, `resolve.go`): `y` and `n` are also
+    /// booleans. Base-60 numbers and dates are strings.
     Kubectl,
 }
 
@@ -34,14 +34,14 @@ pub(crate) fn plain(text: &str, dialect: YamlDialect) -> YamlValue {
     }
 }
 
-/// `0644`
+/// Parses a YAML 1.1 octal number such as `0644`.
 fn octal(text: &str) -> Option<String> {
     let digits = text.strip_prefix('0').filter(|rest| !rest.is_empty())?;
     let number = i64::from_str_radix(&digits.replace('_', ""), 8).ok();
     number.map(|number| number.to_string())
 }
 
-/// `12`, `-3`, `1_000`, `0x1F`, `0o17`, `0b11`.
+/// Parses an integer such as `12`, `-3`, `1_000`, `0x1F`, `0o17` or `0b11`.
 fn whole_number(text: &str) -> Option<String> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => (-1, digits),
@@ -63,7 +63,7 @@ fn whole_number(text: &str) -> Option<String> {
     range.contains(&number).then(|| number.to_string())
 }
 
-/// `1.50`, `-.5`, `2e3`.
+/// Parses a float such as `1.50`, `-.5` or `2e3`.
 fn decimal(text: &str) -> Option<String> {
     let number: f64 = text.parse().ok()?;
     number.is_finite().then(|| number.to_string())

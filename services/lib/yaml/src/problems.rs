@@ -1,4 +1,4 @@
-//! All that is wrong with one file, collected so that it is told at once.
+//! Collects all errors in a file so that they can be reported together.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,30 +11,30 @@ use crate::parse::parse;
 use crate::read::{ReadNotes, read_all};
 use crate::tree::YamlNode;
 
-/// What is wrong with a value, and what to write instead. Any error or text is one, without the second part. The default
-/// says no more than that the value is not what is expected.
+/// An error message for a value, with optional help. Any `Display` type converts into one without
+/// help. The default produces the generic "expected …, found …" message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ValueMistake {
+pub struct InvalidValue {
     pub message: String,
-    /// What to write instead; may be empty.
+    /// How to fix the value; may be empty.
     pub help: String,
 }
 
-impl ValueMistake {
-    /// What is wrong, and what to write instead.
+impl InvalidValue {
+    /// Creates an error with a message and help text.
     pub fn new(message: impl Into<String>, help: impl Into<String>) -> Self {
         Self { message: message.into(), help: help.into() }
     }
 }
 
-// `ValueMistake` has no `Display` itself: this needs it so.
-impl<E: fmt::Display> From<E> for ValueMistake {
+// This blanket impl is possible only because the type itself does not implement `Display`.
+impl<E: fmt::Display> From<E> for InvalidValue {
     fn from(error: E) -> Self {
         Self::new(error.to_string(), "")
     }
 }
 
-/// The mistakes found so far in one file.
+/// The errors found so far in one file.
 #[derive(Clone, Debug)]
 pub struct FileProblems {
     file: Arc<str>,
@@ -51,10 +51,10 @@ impl FileProblems {
         &self.file
     }
 
-    /// Reads a tree of this file as a `T` and notes all that is wrong with it.
+    /// Deserializes a tree from this file as a `T` and records all errors.
     ///
-    /// What is wrong is left out of the value; `None` if nothing is left. So that no complaint follows from another
-    /// one, check what belongs together only when [`FileProblems::is_empty`].
+    /// Invalid entries are omitted from the result, which is `None` if nothing valid remains. To
+    /// avoid cascading errors, run cross-field checks only if [`FileProblems::is_empty`].
     pub fn read<T: DeserializeOwned>(&mut self, node: &YamlNode) -> Option<T> {
         let notes = ReadNotes::new(&self.file, "", false);
         let value = read_all(node, &notes);
@@ -63,25 +63,31 @@ impl FileProblems {
         value
     }
 
-    /// The path and place of every key so far that changes nothing: see [`WithoutEffect`](crate::WithoutEffect).
+    /// Returns the path and location of every ignored key; see
+    /// [`WithoutEffect`](crate::WithoutEffect).
     pub fn without_effect(&self) -> &[(String, Origin)] {
         &self.without_effect
     }
 
-    /// Notes what is wrong with a line.
-    pub fn add(&mut self, line: u32, mistake: impl Into<ValueMistake>) {
-        let ValueMistake { message, help } = mistake.into();
+    /// Records an error at `line`.
+    pub fn add(&mut self, line: u32, error: impl Into<InvalidValue>) {
+        let InvalidValue { message, help } = error.into();
         let problem = Diagnostic::at(Origin::new(self.file.clone(), line), message);
         self.list.push(if help.is_empty() { problem } else { problem.help(help) });
     }
 
-    /// Notes what is wrong with a line, and what to write instead.
-    pub fn complain(&mut self, line: u32, message: impl Into<String>, help: impl Into<String>) {
-        self.add(line, ValueMistake::new(message, help));
+    /// Records an error with help text at `line`.
+    pub fn add_with_help(
+        &mut self,
+        line: u32,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.add(line, InvalidValue::new(message, help));
     }
 
-    /// The value of a result; its error is a mistake in this line.
-    pub fn check<T, E: Into<ValueMistake>>(
+    /// Returns the result's value, or records its error at `line`.
+    pub fn check<T, E: Into<InvalidValue>>(
         &mut self,
         line: u32,
         result: Result<T, E>,
@@ -89,12 +95,12 @@ impl FileProblems {
         result.map_err(|error| self.add(line, error)).ok()
     }
 
-    /// The value of something else that was read, perhaps another file; its complaints know their place.
+    /// Returns the result's value, or records its diagnostics, which may refer to another file.
     pub fn take<T, E: Into<Diagnostics>>(&mut self, result: Result<T, E>) -> Option<T> {
         result.map_err(|wrong| self.extend(wrong)).ok()
     }
 
-    /// Takes over complaints that know their place, as those about another file.
+    /// Records diagnostics that already have a location, for example in another file.
     pub fn extend(&mut self, others: impl Into<Diagnostics>) {
         self.list.extend(others.into().0);
     }
@@ -103,10 +109,11 @@ impl FileProblems {
         self.list.is_empty()
     }
 
-    /// The value if nothing is wrong, else everything that is: this file's mistakes first, in the order of lines.
+    /// Returns `value` if no errors were recorded.
     ///
     /// # Errors
-    /// All mistakes.
+    ///
+    /// Returns all errors, with this file's first and in line order.
     pub fn finish<T>(mut self, value: Option<T>) -> Result<T, Diagnostics> {
         let line = |problem: &Diagnostic| match &problem.origin {
             Some(origin) if origin.file == self.file => origin.line,
@@ -120,22 +127,24 @@ impl FileProblems {
     }
 }
 
-/// "did you mean …?" when something known is near to a wrong word, else all that is known.
+/// Returns "did you mean …?" if a word in `known` is similar to `wrong`, and otherwise lists all of
+/// them.
 pub fn suggestion(wrong: &str, known: &[impl AsRef<str>]) -> String {
     match nearest(wrong, known) {
         Some(name) => format!("did you mean `{name}`?"),
-        None if known.is_empty() => "there is none".to_owned(),
+        None if known.is_empty() => "none are defined".to_owned(),
         None => {
             let all: Vec<&str> = known.iter().map(AsRef::as_ref).collect();
-            format!("known here: {}", all.join(", "))
+            format!("expected one of: {}", all.join(", "))
         }
     }
 }
 
-/// Reads a text as a `T`, when nothing must be checked beyond its type.
+/// Parses and deserializes text that needs no further validation.
 ///
 /// # Errors
-/// Everything that is wrong.
+///
+/// Returns all syntax and type errors.
 pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, Diagnostics> {
     let mut problems = FileProblems::new(file);
     let value = problems.read(&parse(file, text)?);
@@ -147,8 +156,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_key_is_told_from_a_foreign_one() {
+    fn suggestion_corrects_typo_or_lists_known_keys() {
         assert_eq!(suggestion("timout", &["rate", "timeout"]), "did you mean `timeout`?");
-        assert_eq!(suggestion("colour", &["rate", "timeout"]), "known here: rate, timeout");
+        assert_eq!(suggestion("colour", &["rate", "timeout"]), "expected one of: rate, timeout");
     }
 }

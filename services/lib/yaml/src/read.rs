@@ -1,13 +1,14 @@
-//! The typed reader: a [`Deserializer`] over the tree that finds every mistake, each with its line and path.
+//! A [`Deserializer`] over the tree that reports every error with its line and path.
 //!
-//! A derived `Deserialize` ends with the first error. So an entry that is wrong is noted and left out, and the tree is
-//! read again, until nothing new comes up. A complaint that only follows from what was left out is not made.
+//! A derived `Deserialize` stops at the first error. So the invalid entry is recorded and excluded,
+//! and the tree is deserialized again until no new error occurs. Errors that are caused only by an
+//! excluded entry are suppressed.
 //!
-//! | part | module |
+//! | module | purpose |
 //! |---|---|
-//! | what is noted and left out | `notes` |
-//! | errors in plain words | `error` |
-//! | lists, mappings, keys, enums as serde asks for them | `access` |
+//! | `notes` | recorded errors and excluded nodes |
+//! | `error` | error messages |
+//! | `access` | serde's access traits for lists, mappings and enums |
 
 mod access;
 mod error;
@@ -31,11 +32,13 @@ use access::{EntryReader, PartReaders, VariantReader};
 use error::YamlReadError;
 pub(crate) use notes::ReadNotes;
 
-/// Each mistake takes a pass over the tree; a file with more of them is not the one that was meant.
+/// Maximum number of deserialization passes. Each error requires another pass, and a file with more
+/// errors than this is probably not in the expected format.
 const PASSES_MAX: usize = 200;
 
-/// Reads a tree as one of Kubernetes' types, and as strictly: a number is not a string, an empty value is not an absent
-/// one. `subject` says what the tree is. `None` if a value was wrong; fields that are unknown leave one.
+/// Deserializes a tree with Kubernetes' strictness: a number is not a string, and an empty value is
+/// not an absent one. `subject` prefixes the messages. Returns `None` after any error other than an
+/// unknown field.
 pub fn read_strictly<T: DeserializeOwned>(
     node: &YamlNode,
     file: &Arc<str>,
@@ -49,7 +52,8 @@ pub fn read_strictly<T: DeserializeOwned>(
     value.filter(|_| is_whole)
 }
 
-/// Reads until nothing new is wrong; the value lacks what is.
+/// Deserializes `node` repeatedly, skipping the entries that failed in earlier passes, until no new
+/// error occurs. Invalid entries are omitted from the result.
 pub(crate) fn read_all<T: DeserializeOwned>(node: &YamlNode, notes: &ReadNotes<'_>) -> Option<T> {
     for _ in 0..PASSES_MAX {
         let reader = NodeReader {
@@ -59,12 +63,12 @@ pub(crate) fn read_all<T: DeserializeOwned>(node: &YamlNode, notes: &ReadNotes<'
             above: None,
             notes,
             siblings: None,
-            goes_on: false,
+            has_next_type: false,
         };
-        match reader.give(std::marker::PhantomData::<T>) {
+        match reader.read_seed(std::marker::PhantomData::<T>) {
             Ok(value) => return Some(value),
             Err(error) => {
-                if !notes.note(error, node) {
+                if !notes.record_error(error, node) {
                     return None;
                 }
             }
@@ -80,16 +84,16 @@ struct NodeReader<'r, 'n> {
     step: Step<'n>,
     above: Option<&'r NodeReader<'r, 'n>>,
     notes: &'r ReadNotes<'r>,
-    /// The fields of the types that this mapping was read as already; see [`shapes::MergedFields`].
+    /// Fields of this mapping that other types have already consumed; see [`shapes::MergedFields`].
     siblings: Option<&'r RefCell<Vec<&'static str>>>,
-    /// Whether another type is read from the same mapping after this one.
-    goes_on: bool,
+    /// True if another type will be read from the same mapping after this one.
+    has_next_type: bool,
 }
 
 #[derive(Clone, Copy)]
 enum Step<'n> {
     Root,
-    /// To the number of the line, for [`shapes::Located`].
+    /// The node's line number, for [`shapes::Located`].
     Line,
     Key(&'n str),
     Index(usize),
@@ -106,7 +110,7 @@ impl<'r, 'n> NodeReader<'r, 'n> {
             above: Some(self),
             notes: self.notes,
             siblings: None,
-            goes_on: false,
+            has_next_type: false,
         }
     }
 
@@ -118,11 +122,11 @@ impl<'r, 'n> NodeReader<'r, 'n> {
             above: Some(self),
             notes: self.notes,
             siblings: None,
-            goes_on: false,
+            has_next_type: false,
         }
     }
 
-    /// `spec.containers[0].image`
+    /// Returns the node's path, such as `spec.containers[0].image`.
     fn path(&self) -> String {
         let above = self.above.map_or_else(String::new, Self::path);
         match self.step {
@@ -133,19 +137,20 @@ impl<'r, 'n> NodeReader<'r, 'n> {
         }
     }
 
-    /// Reads it as what is wanted; an error knows its place then.
-    fn give<S: DeserializeSeed<'n>>(self, seed: S) -> Result<S::Value, YamlReadError> {
+    /// Deserializes this node with `seed` and attaches its location to any error.
+    fn read_seed<S: DeserializeSeed<'n>>(self, seed: S) -> Result<S::Value, YamlReadError> {
         seed.deserialize(self).map_err(|error| error.at(&self))
     }
 
-    /// Whether an entry is still to be read: it is good so far, and no sibling's.
+    /// Returns true if an entry remains to be read: it was not skipped after an error, or consumed
+    /// by another type that shares this mapping.
     fn is_open(&self, key: &YamlKey, node: &YamlNode) -> bool {
         let is_of = |names: &RefCell<Vec<&str>>| names.borrow().contains(&key.text.as_str());
         !self.notes.is_left_out(node) && !self.siblings.is_some_and(is_of)
     }
 
-    /// The open entries, as those with a known key and the others.
-    fn sorted(&self, known: &[&str]) -> (EntryRefs<'n>, EntryRefs<'n>) {
+    /// Splits the remaining entries into those with known and unknown keys.
+    fn partition_entries(&self, known: &[&str]) -> (EntryRefs<'n>, EntryRefs<'n>) {
         let entries: &'n [(YamlKey, YamlNode)] = match &self.node.value {
             YamlValue::Map(entries) => entries,
             _ => &[],
@@ -154,8 +159,8 @@ impl<'r, 'n> NodeReader<'r, 'n> {
         open.partition(|(key, _)| known.contains(&key.text.as_str()))
     }
 
-    /// Notes a key that nobody knows, with the nearest that somebody does.
-    fn refuse(&self, key: &'n YamlKey, node: &'n YamlNode, known: &[&'static str]) {
+    /// Records an unknown key, with a spelling suggestion if there is one.
+    fn report_unknown_key(&self, key: &'n YamlKey, node: &'n YamlNode, known: &[&'static str]) {
         if key.text.starts_with("x-") && known.contains(&shapes::EXTENSIONS) {
             return;
         }
@@ -164,12 +169,13 @@ impl<'r, 'n> NodeReader<'r, 'n> {
         let known: Vec<&str> = known.iter().chain(&siblings).copied().collect();
         let help = match nearest(&key.text, &known) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => format!("known here: {}", known.join(", ")),
+            None => format!("expected one of: {}", known.join(", ")),
         };
         self.notes.unknown(&self.entry(key, node), help);
     }
 
-    /// What one of the [`shapes`] is made of. `fields` is for those that several types read from one mapping.
+    /// Returns the readers for the parts of one of the [`shapes`]. `fields` tracks consumed keys
+    /// when several types share a mapping.
     fn parts<'s>(
         &'s self,
         shape: &str,
@@ -178,29 +184,29 @@ impl<'r, 'n> NodeReader<'r, 'n> {
         Some(match shape {
             shapes::LOCATED => {
                 let step = Step::Line;
-                PartReaders::these([NodeReader { step, ..*self }, *self])
+                PartReaders::new([NodeReader { step, ..*self }, *self])
             }
             shapes::MANY if matches!(self.node.value, YamlValue::List(_)) => {
                 PartReaders::elements(self)
             }
-            shapes::MANY => PartReaders::these([*self]),
+            shapes::MANY => PartReaders::new([*self]),
             shapes::EITHER => PartReaders::either(*self),
             shapes::WITH => {
                 let siblings = Some(self.siblings.unwrap_or(fields));
                 let second = NodeReader { siblings, ..*self };
                 let goes_on = true;
-                let first = NodeReader { goes_on, ..second };
-                PartReaders::these([first, second])
+                let first = NodeReader { has_next_type: goes_on, ..second };
+                PartReaders::new([first, second])
             }
             shapes::WITHOUT_EFFECT => {
                 self.notes.without_effect(self);
-                PartReaders::these([])
+                PartReaders::new([])
             }
             _ => return None,
         })
     }
 
-    /// A number, in quotes or not; strictly, one in quotes is a text.
+    /// Deserializes a number. Quoted numbers are accepted except in strict mode.
     fn number<V: Visitor<'n>>(self, visitor: V) -> Result<V::Value, YamlReadError> {
         if let Step::Line = self.step {
             return visitor.visit_u32(self.line);
@@ -249,7 +255,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
         }
     }
 
-    /// Any scalar is a text, unless it is read strictly.
+    /// Accepts any scalar as a string, except in strict mode.
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlReadError> {
         match self.node.text() {
             Some(text) if !self.notes.is_strict => visitor.visit_str(text),
@@ -269,18 +275,20 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
         }
     }
 
-    /// The second type in a mapping is absent when nothing is left for it.
+    /// An optional second type in a merged mapping is `None` if no entries are left for it.
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, YamlReadError> {
         match self.node.value {
             YamlValue::Null => visitor.visit_none(),
-            YamlValue::Map(_) if self.siblings.is_some() && self.sorted(&[]).1.is_empty() => {
+            YamlValue::Map(_)
+                if self.siblings.is_some() && self.partition_entries(&[]).1.is_empty() =>
+            {
                 visitor.visit_none()
             }
             _ => visitor.visit_some(self),
         }
     }
 
-    /// The types of [`shapes`] ask for themselves by name.
+    /// The types in [`shapes`] are recognized by their newtype name.
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
         name: &'static str,
@@ -301,23 +309,23 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
         match self.node.value {
             YamlValue::Map(_) => {}
             YamlValue::Null if !self.notes.is_strict => {}
-            // A word that stands alone, as `heal_all`: the type that is read next knows it.
-            _ if self.goes_on => {}
+            // A bare variant name such as `heal_all`, which the next type handles.
+            _ if self.has_next_type => {}
             _ => return Err(YamlReadError::mismatch(self.node, "a mapping")),
         }
-        if !self.goes_on {
-            for (key, node) in self.sorted(fields).1 {
-                self.refuse(key, node, fields);
+        if !self.has_next_type {
+            for (key, node) in self.partition_entries(fields).1 {
+                self.report_unknown_key(key, node, fields);
             }
         }
-        let value = visitor.visit_map(EntryReader::of(&self, fields));
+        let value = visitor.visit_map(EntryReader::for_fields(&self, fields));
         if let Some(siblings) = self.siblings {
             siblings.borrow_mut().extend(fields);
         }
         value
     }
 
-    /// A type without fields is a mapping without keys.
+    /// A unit struct is an empty mapping.
     fn deserialize_unit_struct<V: Visitor<'de>>(
         self,
         _: &'static str,
@@ -326,8 +334,8 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
         if !matches!(self.node.value, YamlValue::Map(_)) {
             return self.deserialize_any(visitor);
         }
-        for (key, node) in self.sorted(&[]).1 {
-            self.refuse(key, node, &[]);
+        for (key, node) in self.partition_entries(&[]).1 {
+            self.report_unknown_key(key, node, &[]);
         }
         visitor.visit_unit()
     }
@@ -340,25 +348,25 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
     ) -> Result<V::Value, YamlReadError> {
         if let Some(text) = self.node.text() {
             return match variants.iter().find(|known| *known == &text) {
-                Some(variant) => visitor.visit_enum(VariantReader::alone(variant, self)),
+                Some(variant) => visitor.visit_enum(VariantReader::bare(variant, self)),
                 None => Err(YamlReadError::unknown_word(text, variants)),
             };
         }
         if !matches!(self.node.value, YamlValue::Map(_)) {
             return Err(YamlReadError::mismatch(self.node, &error::one_of(variants)));
         }
-        let (known, unknown) = self.sorted(variants);
+        let (known, unknown) = self.partition_entries(variants);
         for (key, node) in unknown {
-            self.refuse(key, node, variants);
+            self.report_unknown_key(key, node, variants);
         }
         match known.as_slice() {
             [] => Err(YamlReadError::none_of(variants)),
             [(key, node)] => {
-                visitor.visit_enum(VariantReader::of(&key.text, self.entry(key, node)))
+                visitor.visit_enum(VariantReader::new(&key.text, self.entry(key, node)))
             }
             [(first, _), (second, node), ..] => {
-                let message = format!("`{}` cannot stand beside `{}`", second.text, first.text);
-                Err(YamlReadError::said(message).at(&self.entry(second, node)))
+                let message = format!("`{}` cannot be combined with `{}`", second.text, first.text);
+                Err(YamlReadError::from_message(message).at(&self.entry(second, node)))
             }
         }
     }
@@ -381,7 +389,7 @@ impl<'de> Deserializer<'de> for NodeReader<'_, 'de> {
     }
 }
 
-/// A key: a word that knows its line.
+/// A deserializer for a mapping key and its line number.
 struct KeyReader<'n>(&'n YamlKey);
 
 macro_rules! number_keys {

@@ -1,4 +1,4 @@
-//! Types that are written as one word or number, such as `50/s`, `20s` or `5`.
+//! Support for types that are written as one scalar, such as `50/s`, `20s` or `5`.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -6,20 +6,21 @@ use std::str::FromStr;
 
 use serde::de::{Deserializer, Error, Unexpected, Visitor};
 
-use crate::problems::ValueMistake;
+use crate::problems::InvalidValue;
 
-/// Makes a type one that is written as a single value.
+/// Implements `Deserialize`, `Serialize` and `JsonSchema` for a type that is written as one scalar.
 ///
-/// It needs `FromStr`, whose error is a text or a [`ValueMistake`](crate::ValueMistake), and `Display` to be written; `read`
-/// before the type does without. What it is called, and examples, are for messages and for the schema. Two closures
-/// behind these, one that reads a text and one that says how a value is written, stand for both traits.
+/// The type needs `FromStr`, with a string or an [`InvalidValue`](crate::InvalidValue) as its
+/// error, and `Display`. Put `read` before the type to omit serialization. The description and
+/// examples appear in errors and in the schema. Optional trailing closures for parsing and
+/// formatting generate the two trait impls.
 ///
 /// ```
 /// #[derive(Debug)]
 /// struct Rate(u32);
 ///
 /// impl std::str::FromStr for Rate {
-///     type Err = squall_yaml::ValueMistake;
+///     type Err = squall_yaml::InvalidValue;
 ///
 ///     fn from_str(text: &str) -> Result<Self, Self::Err> {
 ///         let per_s = text.strip_suffix("/s").and_then(|number| number.parse().ok());
@@ -41,7 +42,7 @@ macro_rules! scalar {
         $crate::scalar!(read $type, $what, [$($example),+]);
 
         impl ::std::str::FromStr for $type {
-            type Err = $crate::ValueMistake;
+            type Err = $crate::InvalidValue;
 
             fn from_str($text: &str) -> ::std::result::Result<Self, Self::Err> {
                 $read
@@ -98,20 +99,20 @@ macro_rules! scalar {
     };
 }
 
-/// For [`scalar!`].
+/// Deserializes a scalar with `FromStr`. Used by [`scalar!`].
 pub fn read_scalar<'de, T, D>(
     deserializer: D,
     what: &'static str,
     examples: &'static [&'static str],
 ) -> Result<T, D::Error>
 where
-    T: FromStr<Err: Into<ValueMistake>>,
+    T: FromStr<Err: Into<InvalidValue>>,
     D: Deserializer<'de>,
 {
     deserializer.deserialize_str(ScalarVisitor { what, examples, read: PhantomData })
 }
 
-/// ``a rate such as `50/s` ``
+/// Formats a description with examples: ``a rate such as `50/s` ``.
 pub(crate) fn described(what: &str, examples: &[&str]) -> String {
     format!("{what} such as `{}`", examples.join("` or `"))
 }
@@ -122,7 +123,7 @@ struct ScalarVisitor<T> {
     read: PhantomData<T>,
 }
 
-impl<T: FromStr<Err: Into<ValueMistake>>> Visitor<'_> for ScalarVisitor<T> {
+impl<T: FromStr<Err: Into<InvalidValue>>> Visitor<'_> for ScalarVisitor<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -131,11 +132,11 @@ impl<T: FromStr<Err: Into<ValueMistake>>> Visitor<'_> for ScalarVisitor<T> {
 
     fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {
         text.parse().map_err(|error: T::Err| {
-            let ValueMistake { message, help } = error.into();
+            let InvalidValue { message, help } = error.into();
             match (message.is_empty(), help.is_empty()) {
                 (true, _) => E::invalid_value(Unexpected::Str(text), &self),
                 (false, true) => E::custom(message),
-                // The reader takes what follows the first line for the help.
+                // The deserializer treats text after the first line as the help.
                 (false, false) => E::custom(format!("{message}\n{help}")),
             }
         })

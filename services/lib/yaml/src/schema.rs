@@ -1,4 +1,4 @@
-//! A JSON schema of what the reader accepts, for editors and for the reference of a format.
+//! Generates JSON schemas for editors and reference documentation.
 
 use std::borrow::Cow;
 
@@ -13,18 +13,18 @@ use crate::shapes::{
 };
 use crate::tree::YamlNode;
 
-/// The schema of a type, with its comments as descriptions. As the reader does, it refuses unknown keys and takes any
-/// scalar for a string.
+/// Returns a type's JSON schema, with doc comments as descriptions. Like the deserializer, it
+/// rejects unknown keys and accepts any scalar as a string.
 pub fn schema<T: JsonSchema>() -> Value {
-    // The draft that editors know best.
-    let settings = SchemaSettings::draft07().with_transform(AsTheReader);
+    // Draft 7 has the best editor support.
+    let settings = SchemaSettings::draft07().with_transform(MatchDeserializer);
     settings.into_generator().into_root_schema_for::<T>().to_value()
 }
 
 #[derive(Clone, Debug)]
-struct AsTheReader;
+struct MatchDeserializer;
 
-impl Transform for AsTheReader {
+impl Transform for MatchDeserializer {
     fn transform(&mut self, schema: &mut Schema) {
         if schema.get("type") == Some(&json!("string"))
             && schema.get("enum").is_none()
@@ -39,7 +39,7 @@ impl Transform for AsTheReader {
     }
 }
 
-/// For [`scalar!`](crate::scalar).
+/// Returns the schema of a scalar type. Used by [`scalar!`](crate::scalar).
 pub fn scalar_schema(what: &str, examples: &[&str]) -> Schema {
     json_schema!({
         "type": ["string", "number", "boolean"],
@@ -76,7 +76,7 @@ schemas! {
         let (a, b) = (generator.subschema_for::<A>(), generator.subschema_for::<B>());
         json_schema!({"anyOf": [a, b]})
     };
-    MergedFields<A, B>: |generator| beside(&A::json_schema(generator), B::json_schema(generator));
+    MergedFields<A, B>: |generator| merge_schemas(&A::json_schema(generator), B::json_schema(generator));
     OrderedMap<K, V>: |generator| {
         let value = generator.subschema_for::<V>();
         json_schema!({"type": "object", "additionalProperties": value})
@@ -86,15 +86,15 @@ schemas! {
     YamlNode<>: |_generator| true.into();
 }
 
-/// The mappings of `own`, each with the entries of `common`, too.
-fn beside(common: &Schema, mut own: Schema) -> Schema {
+/// Adds the properties of `common` to each object schema in `own`.
+fn merge_schemas(common: &Schema, mut own: Schema) -> Schema {
     for choice in ["oneOf", "anyOf"] {
         if let Some(Value::Array(all)) = own.get_mut(choice) {
-            // Words that stand alone have nothing beside them.
+            // Bare variant names cannot have additional keys.
             all.retain(|one| one.get("properties").is_some() || one.get("oneOf").is_some());
             for one in all {
                 if let Ok(schema) = Schema::try_from(one.take()) {
-                    *one = beside(common, schema).to_value();
+                    *one = merge_schemas(common, schema).to_value();
                 }
             }
             return own;

@@ -1,7 +1,7 @@
-//! Types for what formats have in common and serde does not: lines, one or several, either or, fields of two types in
-//! one mapping, mappings in their order.
+//! Helper types that serde lacks: line numbers, one-or-many, alternatives, merged mappings and
+//! ordered maps.
 //!
-//! Each asks the reader for itself by its name, so they work with this reader alone.
+//! The deserializer recognizes them by name, so they work only with this crate.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -16,13 +16,13 @@ pub(crate) const EITHER: &str = "squall_yaml::Either";
 pub(crate) const WITH: &str = "squall_yaml::With";
 pub(crate) const WITHOUT_EFFECT: &str = "squall_yaml::WithoutEffect";
 
-/// The field for keys that are the user's own.
+/// The field name that accepts extension keys.
 pub(crate) const EXTENSIONS: &str = "x-*";
 
-/// A value and the line where the file has it, for checks of what belongs together.
+/// A value with its line number, for errors from later validation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Located<T> {
-    /// From 1; of the key, when the value has one.
+    /// The 1-based line of the value's key, or of the value if it has no key.
     pub line: u32,
     pub value: T,
 }
@@ -41,7 +41,7 @@ impl<T> From<T> for Located<T> {
     }
 }
 
-/// One value, or a list of them: `of: a` and `of: [a, b]`.
+/// One value or a list of values: `target: a` or `target: [a, b]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SingleOrMany<T>(pub Vec<T>);
 
@@ -51,23 +51,24 @@ impl<T> Default for SingleOrMany<T> {
     }
 }
 
-/// A value that is written in one of two ways. Three are `Either<A, Either<B, C>>`.
+/// A value with two alternative forms. For three, use `Either<A, Either<B, C>>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Either<A, B> {
     Left(A),
     Right(B),
 }
 
-/// The fields of two types in one mapping, as `{at: 5s, kill: db}`. serde's `flatten` would lose lines and unknown keys.
+/// The fields of two types in one mapping, as in `{at: 5s, kill: db}`. serde's `flatten` would lose
+/// line numbers and unknown keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MergedFields<A, B> {
-    /// A struct: what many have in common.
+    /// A struct with the shared fields.
     pub common: A,
-    /// A struct or an enum: what is left.
+    /// A struct or enum that is read from the remaining entries.
     pub own: B,
 }
 
-/// A mapping with any keys, in the order of the file.
+/// A mapping with arbitrary keys, in file order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderedMap<K, V>(pub Vec<(K, V)>);
 
@@ -77,25 +78,25 @@ impl<K, V> Default for OrderedMap<K, V> {
     }
 }
 
-/// A key that the format has and its reader does not honour: wherever it stands, it is a mistake. Several share a field
-/// with `#[serde(rename = "one", alias = "other")]`.
+/// A key that is valid in the format but unsupported, so using it is an error. Several keys can
+/// share a field with `#[serde(rename = "one", alias = "other")]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnsupportedKey;
 
-/// A key that the format has and that changes nothing here, whatever its value. [`Problems::without_effect`] tells its
-/// place. A field that is renamed to `x-*` stands for all keys that begin so, and nobody tells these.
+/// A key that is accepted with any value and ignored. [`FileProblems::without_effect`] lists its
+/// location. A field renamed to `x-*` accepts all keys with that prefix without listing them.
 ///
-/// [`Problems::without_effect`]: crate::Problems::without_effect
+/// [`FileProblems::without_effect`]: crate::FileProblems::without_effect
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WithoutEffect;
 
-/// Makes types like [`UnsupportedKey`] that say why, and what to write instead.
+/// Defines types like [`UnsupportedKey`] with a reason and optional help text.
 ///
 /// ```
-/// squall_yaml::unsupported! { NoTls = "there is no TLS here", "leave it out"; }
+/// squall_yaml::unsupported! { NoTls = "TLS is not emulated", "remove this key"; }
 ///
 /// let error = squall_yaml::read::<NoTls>("a.yaml", "a.pem").unwrap_err();
-/// assert_eq!(error.to_string(), "a.yaml:1: not supported: there is no TLS here\n    help: leave it out");
+/// assert_eq!(error.to_string(), "a.yaml:1: not supported: TLS is not emulated\n    help: remove this key");
 /// ```
 #[macro_export]
 macro_rules! unsupported {
@@ -115,11 +116,12 @@ macro_rules! unsupported {
     )+};
 }
 
-/// A shape, from the parts that the reader has for its name.
+/// A wrapper type such as [`Located`] or [`Either`]. The deserializer recognizes it by name and
+/// supplies its components as a sequence.
 trait Shape<'de>: Sized {
     const NAME: &'static str;
 
-    fn of<A: SeqAccess<'de>>(parts: A) -> Result<Self, A::Error>;
+    fn from_parts<A: SeqAccess<'de>>(parts: A) -> Result<Self, A::Error>;
 
     fn read<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_newtype_struct(Self::NAME, ShapeVisitor(PhantomData))
@@ -136,19 +138,19 @@ impl<'de, T: Shape<'de>> Visitor<'de> for ShapeVisitor<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, parts: A) -> Result<T, A::Error> {
-        T::of(parts)
+        T::from_parts(parts)
     }
 }
 
 fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(parts: &mut A) -> Result<T, A::Error> {
     let part = parts.next_element()?;
-    part.ok_or_else(|| A::Error::custom("the reader has no such part"))
+    part.ok_or_else(|| A::Error::custom("the deserializer returned too few elements"))
 }
 
 impl<'de, T: Deserialize<'de>> Shape<'de> for Located<T> {
     const NAME: &'static str = LOCATED;
 
-    fn of<A: SeqAccess<'de>>(mut parts: A) -> Result<Self, A::Error> {
+    fn from_parts<A: SeqAccess<'de>>(mut parts: A) -> Result<Self, A::Error> {
         Ok(Self { line: next(&mut parts)?, value: next(&mut parts)? })
     }
 }
@@ -156,7 +158,7 @@ impl<'de, T: Deserialize<'de>> Shape<'de> for Located<T> {
 impl<'de, T: Deserialize<'de>> Shape<'de> for SingleOrMany<T> {
     const NAME: &'static str = MANY;
 
-    fn of<A: SeqAccess<'de>>(mut parts: A) -> Result<Self, A::Error> {
+    fn from_parts<A: SeqAccess<'de>>(mut parts: A) -> Result<Self, A::Error> {
         let mut all = Vec::new();
         while let Some(one) = parts.next_element()? {
             all.push(one);
@@ -168,8 +170,8 @@ impl<'de, T: Deserialize<'de>> Shape<'de> for SingleOrMany<T> {
 impl<'de, A: Deserialize<'de>, B: Deserialize<'de>> Shape<'de> for Either<A, B> {
     const NAME: &'static str = EITHER;
 
-    fn of<P: SeqAccess<'de>>(mut parts: P) -> Result<Self, P::Error> {
-        // The reader remembers why the first did not fit.
+    fn from_parts<P: SeqAccess<'de>>(mut parts: P) -> Result<Self, P::Error> {
+        // The deserializer saves the first type's error.
         match next(&mut parts) {
             Ok(value) => Ok(Self::Left(value)),
             Err(_) => next(&mut parts).map(Self::Right),
@@ -180,7 +182,7 @@ impl<'de, A: Deserialize<'de>, B: Deserialize<'de>> Shape<'de> for Either<A, B> 
 impl<'de, A: Deserialize<'de>, B: Deserialize<'de>> Shape<'de> for MergedFields<A, B> {
     const NAME: &'static str = WITH;
 
-    fn of<P: SeqAccess<'de>>(mut parts: P) -> Result<Self, P::Error> {
+    fn from_parts<P: SeqAccess<'de>>(mut parts: P) -> Result<Self, P::Error> {
         Ok(Self { common: next(&mut parts)?, own: next(&mut parts)? })
     }
 }
@@ -188,7 +190,7 @@ impl<'de, A: Deserialize<'de>, B: Deserialize<'de>> Shape<'de> for MergedFields<
 impl<'de> Shape<'de> for WithoutEffect {
     const NAME: &'static str = WITHOUT_EFFECT;
 
-    fn of<P: SeqAccess<'de>>(_: P) -> Result<Self, P::Error> {
+    fn from_parts<P: SeqAccess<'de>>(_: P) -> Result<Self, P::Error> {
         Ok(Self)
     }
 }
@@ -231,7 +233,7 @@ impl<'de, K: Deserialize<'de>, V: Deserialize<'de>> Deserialize<'de> for Ordered
 
 impl<'de> Deserialize<'de> for UnsupportedKey {
     fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-        Err(D::Error::custom("this is not supported here"))
+        Err(D::Error::custom("this key is not supported"))
     }
 }
 

@@ -1,15 +1,15 @@
-//! The tree: nodes with their lines.
+//! The YAML tree, with line numbers.
 
-/// A value and the line on which it was written.
+/// A YAML value and its line number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct YamlNode {
-    /// From 1.
+    /// The 1-based line number.
     pub line: u32,
     pub value: YamlValue,
 }
 
 impl YamlNode {
-    /// A scalar as text, whatever it could be read as; `None` for the rest.
+    /// Returns a string, number or boolean as text, and `None` for other values.
     pub fn text(&self) -> Option<&str> {
         match &self.value {
             YamlValue::Text(text) | YamlValue::Number(text) => Some(text),
@@ -30,23 +30,23 @@ impl YamlNode {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum YamlValue {
-    /// Nothing, `~` or `null`.
+    /// An empty value, `~` or `null`.
     Null,
-    /// `true` or `false`, not quoted.
+    /// Unquoted `true` or `false`.
     Bool(bool),
     /// A number in its shortest decimal form, as Compose renders it.
     Number(String),
     Text(String),
     List(Vec<YamlNode>),
-    /// In the order of the file; keys are unique.
+    /// A mapping with unique keys, in file order.
     Map(Vec<(YamlKey, YamlNode)>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct YamlKey {
-    /// From 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// As written; a number or a boolean is a key by its letters.
+    /// The key as written. Numbers and booleans are kept as text.
     pub text: String,
 }
 

@@ -1,4 +1,4 @@
-//! The typed writer: a [`Serializer`] from the types that are read to the tree.
+//! A [`Serializer`] from typed values to the tree.
 
 use std::fmt::{self, Display};
 
@@ -9,27 +9,30 @@ use crate::plain::{YamlDialect, plain};
 use crate::shapes;
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
-/// The text of a value, which reads as the same value again. Fields without a value are left out; what is so anyway is
-/// left out by the type, with `skip_serializing_if`.
+/// Serializes a value to YAML that deserializes to the same value. Null fields are omitted; use
+/// `skip_serializing_if` to omit defaults.
 ///
 /// # Errors
-/// What the type's own `Serialize` says, and keys that are not a single word.
+///
+/// Fails if the type's `Serialize` impl fails or a key is not a scalar.
 pub fn write<T: Serialize>(value: &T) -> Result<String, UnwritableValue> {
     tree(value).map(|node| layout::text(&node))
 }
 
-/// The tree of a value; every line is 0.
+/// Serializes a value to a tree. All line numbers are 0.
 ///
 /// # Errors
-/// As with [`write()`].
+///
+/// See [`write()`].
 pub fn tree<T: Serialize>(value: &T) -> Result<YamlNode, UnwritableValue> {
     value.serialize(Writer)
 }
 
-/// The tree of a mapping without the entries that are as they are by default.
+/// Serializes a struct to a tree, omitting fields that equal their defaults.
 ///
 /// # Errors
-/// As with [`write()`].
+///
+/// See [`write()`].
 pub fn changes<T: Serialize + Default>(value: &T) -> Result<YamlNode, UnwritableValue> {
     let (mut own, usual) = (tree(value)?, tree(&T::default())?);
     if let YamlValue::Map(entries) = &mut own.value {
@@ -98,7 +101,7 @@ impl Serializer for Writer {
         Ok(node(YamlValue::Text(text.to_owned())))
     }
 
-    /// A type that is written as a single value: a number if it looks like one.
+    /// Serializes a `Display` value, as a number or boolean if it parses as one.
     fn collect_str<T: Display + ?Sized>(self, value: &T) -> Result<YamlNode, UnwritableValue> {
         let text = value.to_string();
         let plain = node(plain(&text, YamlDialect::Core));
@@ -213,7 +216,7 @@ fn under(name: &str, value: YamlNode) -> YamlNode {
 /// A list or a mapping that is being written.
 struct Parts {
     kind: Kind,
-    /// The variant that it belongs to.
+    /// The enum variant that wraps this collection, if any.
     variant: Option<&'static str>,
     items: Vec<YamlNode>,
     entries: Vec<(YamlKey, YamlNode)>,
@@ -222,7 +225,7 @@ struct Parts {
 enum Kind {
     List,
     Map,
-    /// The entries of several mappings in one.
+    /// Several mappings merged into one.
     Merged,
 }
 
@@ -241,7 +244,7 @@ impl Parts {
         }
     }
 
-    /// Absent and without a value are the same to the reader.
+    /// Adds a field unless it is null, which the deserializer treats as absent.
     fn field(&mut self, name: &str, value: YamlNode) {
         if value.value != YamlValue::Null {
             self.entries.push((key(name), value));
@@ -320,7 +323,7 @@ impl ser::SerializeMap for Parts {
     fn serialize_key<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), UnwritableValue> {
         let node = value.serialize(Writer)?;
         let text =
-            node.text().ok_or_else(|| UnwritableValue("a key is a single word".to_owned()))?;
+            node.text().ok_or_else(|| UnwritableValue("a key must be a scalar".to_owned()))?;
         self.entries.push((key(text), Writer.serialize_unit()?));
         Ok(())
     }

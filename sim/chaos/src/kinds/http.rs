@@ -1,11 +1,11 @@
-//! HTTPChaos: requests that come to a port of the pod, and the responses to them.
+//! HTTPChaos: faults on requests to a pod's port, and on their responses.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use squall_fault::MachineFault;
 use squall_fault::http::{HttpEffect, HttpMatch, HttpRule, MessageParts, MessageSide};
-use squall_yaml::{BoundedInteger, Located, OrderedMap, ValueMistake, scalar, unsupported};
+use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::ChaosKind;
 use crate::document::{ChaosFault, DocumentContext};
@@ -34,7 +34,7 @@ pub(crate) struct HttpChaos {
     _tls: NoTls,
 }
 
-unsupported! { NoTls = "nothing here speaks TLS", "leave it out, and let clients speak plain HTTP"; }
+unsupported! { NoTls = "HTTP faults apply only to plain HTTP", "remove it, and use plain HTTP in clients"; }
 
 type Status = BoundedInteger<100, 599>;
 
@@ -84,13 +84,13 @@ const METHODS: [&str; 9] =
 scalar!(read Method, "a method", ["GET", "POST"], |text| if METHODS.contains(&text) {
     Ok(Self(text.to_owned()))
 } else {
-    Err(ValueMistake::default())
+    Err(InvalidValue::default())
 });
 
 struct Body(Vec<u8>);
 
 scalar!(read Body, "text in base64", ["aGVsbG8="], |text| {
-    let help = |_| ValueMistake::new("this is not base64", format!("write '{}'", STANDARD.encode(text)));
+    let help = |_| InvalidValue::new("invalid base64 value", format!("write '{}'", STANDARD.encode(text)));
     STANDARD.decode(text.trim()).map(Self).map_err(help)
 });
 
@@ -120,7 +120,7 @@ impl ChaosKind for HttpChaos {
             effect: HttpEffect {
                 abort: self.abort,
                 delay: self.delay.map(|delay| delay.0),
-                answer: None,
+                respond: None,
                 replace: MessageParts {
                     path: self.replace.path.map(|path| path.value),
                     method: self.replace.method.map(|method| method.value.0),
@@ -136,18 +136,18 @@ impl ChaosKind for HttpChaos {
                     ..MessageParts::default()
                 },
             },
-            met: Default::default(),
+            hit: Default::default(),
         };
         if rule.effect == HttpEffect::default() {
             let help = "write `abort: true`, `delay: 1s`, `replace: …` or `patch: …`";
-            context.add(line, "nothing is done to the messages", help);
+            context.error(line, "the HTTP fault has no effect", help);
         }
         Some(ChaosFault::Machine(MachineFault::Http(vec![rule])))
     }
 }
 
 impl HttpChaos {
-    /// Requests and responses do not have the same parts.
+    /// Reports fields that do not apply to the `target` side (request or response).
     fn check_sides(&self, context: &mut DocumentContext) {
         fn line<T>(part: &Option<Located<T>>) -> u32 {
             part.as_ref().map_or(0, |part| part.line)
@@ -160,8 +160,8 @@ impl HttpChaos {
                     ("response_headers", self.response_headers.line),
                     ("replace.code", line(&replace.code)),
                 ],
-                "a request has none",
-                "leave it out, or write `target: Response`",
+                "not valid for requests",
+                "remove it, or write `target: Response`",
             ),
             Target::Response => (
                 vec![
@@ -170,13 +170,13 @@ impl HttpChaos {
                     ("replace.queries", replace.queries.line),
                     ("patch.queries", self.patch.queries.line),
                 ],
-                "a response has none",
-                "leave it out, or write `target: Request`",
+                "not valid for responses",
+                "remove it, or write `target: Request`",
             ),
         };
-        // What is not there has no line.
+        // Absent fields have line 0.
         for (name, line) in foreign.into_iter().filter(|(_, line)| *line > 0) {
-            context.add(line, format!("`{name}`: {message}"), help);
+            context.error(line, format!("`{name}`: {message}"), help);
         }
     }
 }

@@ -1,9 +1,9 @@
-//! IOChaos: files that are slow, fail or lie.
+//! IOChaos: file operations that are slow, fail or return corrupt data.
 
 use serde::Deserialize;
 use squall_fault::MachineFault;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
-use squall_yaml::{BoundedInteger, Located, ValueMistake, scalar, suggestion, unsupported};
+use squall_yaml::{BoundedInteger, InvalidValue, Located, scalar, suggestion, unsupported};
 
 use super::ChaosKind;
 use crate::document::{ChaosFault, DocumentContext};
@@ -22,12 +22,15 @@ pub(crate) struct IoChaos {
     percent: Option<BoundedInteger<0, 100>>,
     delay: Option<GoDuration>,
     errno: Option<BoundedInteger<1, 133>>,
-    mistake: Option<Mistaken>,
+    mistake: Option<MistakeSpec>,
     #[serde(default, rename = "attr")]
     _attr: NoAttributes,
 }
 
-unsupported! { NoAttributes = "files here have no attributes", "write `action: latency`, `fault` or `mistake`"; }
+unsupported! {
+    NoAttributes = "file attribute faults are not simulated",
+        "write `action: latency`, `fault` or `mistake`";
+}
 
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -39,14 +42,14 @@ enum Action {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Mistaken {
+struct MistakeSpec {
     filling: ByteFilling,
     max_occurrences: BoundedInteger<1, { u32::MAX }>,
     max_length: BoundedInteger<1, { u32::MAX }>,
 }
 
-/// A call of FUSE that something here does, and what it is here. Code writes them in lower case, the documentation in
-/// upper case; both are taken.
+/// A supported FUSE method, as the equivalent disk operation. Names are case-insensitive: Chaos
+/// Mesh's code uses lower case and its documentation upper case.
 struct Method(DiskOperation);
 
 const METHODS: [(&str, DiskOperation); 8] = [
@@ -64,8 +67,8 @@ scalar!(read Method, "a method", ["read", "write"], |text| {
     let name = text.to_ascii_lowercase();
     let known = METHODS.iter().find(|(known, _)| *known == name);
     known.map(|(_, operation)| Self(*operation)).ok_or_else(|| {
-        let message = format!("no program here calls the method `{text}`");
-        ValueMistake::new(message, suggestion(&name, &METHODS.map(|(known, _)| known)))
+        let message = format!("unsupported file system method `{text}`");
+        InvalidValue::new(message, suggestion(&name, &METHODS.map(|(known, _)| known)))
     })
 });
 
@@ -74,27 +77,27 @@ impl ChaosKind for IoChaos {
         let effect = match (*self.action, self.delay, self.errno, self.mistake) {
             (Action::Latency, Some(delay), None, None) => DiskEffect::Delay(delay.0),
             (Action::Fault, None, Some(errno), None) => DiskEffect::Errno(errno.0 as i32),
-            (Action::Mistake, None, None, Some(mistake)) => DiskEffect::Mistake {
+            (Action::Mistake, None, None, Some(mistake)) => DiskEffect::Corrupt {
                 filling: mistake.filling,
                 occurrences_max: mistake.max_occurrences.0,
                 length_max: mistake.max_length.0,
             },
             _ => {
-                let message = "the action does not have what belongs to it, and that alone";
-                let help = "`latency` has a `delay`, `fault` an `errno`, `mistake` a `mistake`";
-                context.add(self.action.line, message, help);
+                let message = "exactly one parameter must be set, and it must match `action`";
+                let help = "`latency` takes a `delay`, `fault` an `errno`, `mistake` a `mistake`";
+                context.error(self.action.line, message, help);
                 return None;
             }
         };
         let volume = self.volume_path.trim_end_matches('/');
         let path = if self.path.is_empty() { format!("{volume}/**") } else { self.path.value };
-        // Chaos Mesh mounts itself over the volume, and sees no other file.
+        // Chaos Mesh mounts its FUSE file system over the volume, so it cannot affect other files.
         let inside = path.strip_prefix(volume);
         if !inside.is_some_and(|inside| inside.is_empty() || inside.starts_with('/')) {
             let message =
-                format!("`path` is not below `volumePath`, so no file of `{volume}` is concerned");
+                format!("`path` is not below `volumePath`, so no file of `{volume}` is affected");
             let help = format!("write for example `{volume}/*.log`");
-            context.add(self.path.line, message, help);
+            context.error(self.path.line, message, help);
         }
         let mut operations = Vec::new();
         for Method(operation) in self.methods {
@@ -107,7 +110,7 @@ impl ChaosKind for IoChaos {
             operations,
             probability: f64::from(self.percent.map_or(100, |percent| percent.0)) / 100.0,
             effect,
-            met: Default::default(),
+            hit: Default::default(),
         }])))
     }
 }

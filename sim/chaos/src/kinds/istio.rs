@@ -1,9 +1,10 @@
-//! Istio's VirtualService: its `fault`, and of the rest as much as says whom that befalls.
+//! Istio's VirtualService: the `fault` field, and the routing fields that select the affected
+//! requests.
 //!
-//! There is no mesh here: the fault sits in front of the service's port, and befalls requests from
-//! any machine. The first route that a request fits has it, as in a mesh. What else a route would do
-//! (timeouts, retries, other destinations) is refused; Istio's own routes have neither timeout nor
-//! retries once they have a fault.
+//! No service mesh is simulated. The fault is applied at the service's port and affects requests
+//! from any host. As in a mesh, the first matching route handles a request. Other route features
+//! (timeouts, retries, other destinations) are rejected; Istio itself disables timeouts and retries
+//! on routes with a fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,14 +14,14 @@ use squall_fault::MachineFault;
 use squall_fault::http::{
     HttpEffect, HttpMatch, HttpRule, MessageSide, RequestPart, TextMatch, TextRegex,
 };
-use squall_yaml::{BoundedInteger, Located, OrderedMap, ValueMistake, scalar, unsupported};
+use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::DocumentSpec;
 use crate::document::{ChaosExperiment, ChaosFault, DocumentBody, DocumentContext};
 use crate::quantity::GoDuration;
 use crate::select::{ChaosTarget, ServiceRef};
 
-/// The shortest delay that Istio takes.
+/// The minimum delay that Istio accepts.
 const DELAY_MIN: Duration = Duration::from_millis(1);
 
 #[derive(Deserialize)]
@@ -36,22 +37,22 @@ pub(crate) struct VirtualService {
 }
 
 unsupported! {
-    OnlyHttp = "faults are for HTTP/1", "write `httpStatus` for an answer";
-    NoMesh = "there is no mesh that would do it", "leave it out";
-    AnyClient = "the fault sits in front of the service, whoever asks", "leave it out";
-    NotMatched = "requests are not told apart by it", "match by `uri`, `method`, `headers` or `port`";
-    OnlyFixed = "Istio does not honour it either", "write `fixedDelay`";
+    OnlyHttp = "faults apply only to HTTP/1", "use an `http` route with `httpStatus`";
+    NoMesh = "no service mesh is simulated", "remove it";
+    AnyClient = "the fault applies to requests from all clients", "remove it";
+    NotMatched = "requests cannot be matched by this field", "match by `uri`, `method`, `headers` or `port`";
+    OnlyFixed = "Istio does not implement it either", "write `fixedDelay`";
     Deprecated = "it is deprecated", "write `percentage: {value: 50}`";
 }
 
-/// A service by its short name or its full one.
+/// A service, by short or fully qualified name.
 #[derive(Clone)]
 struct Host(ServiceRef);
 
 scalar!(read Host, "a service", ["web", "web.default.svc.cluster.local"], |text| {
     if text.contains('*') {
-        let message = format!("`{text}` may be any service");
-        return Err(ValueMistake::new(message, "name each service"));
+        let message = format!("`{text}` contains a wildcard, which is not supported");
+        return Err(InvalidValue::new(message, "name each service"));
     }
     let full = text.strip_suffix(".cluster.local").unwrap_or(text);
     let full = full.strip_suffix(".svc").and_then(|full| full.split_once('.'));
@@ -62,7 +63,7 @@ scalar!(read Host, "a service", ["web", "web.default.svc.cluster.local"], |text|
 });
 
 impl Host {
-    /// Whether both are one service; a short name may be that of any namespace.
+    /// Returns true if both refer to the same service. A short name matches any namespace.
     fn is(&self, other: &Self) -> bool {
         let (one, other) = (&self.0, &other.0);
         let namespaces = one.namespace.as_ref().zip(other.namespace.as_ref());
@@ -155,7 +156,7 @@ enum StringMatch {
     Regex(Regex),
 }
 
-/// A regular expression, in the syntax of RE2.
+/// A regular expression in RE2 syntax.
 struct Regex(TextRegex);
 
 scalar!(read Regex, "a regular expression", ["/api/v[0-9]+"], |text| {
@@ -184,7 +185,7 @@ struct HttpFault {
 struct Delay {
     #[serde(default)]
     percentage: Percentage,
-    /// Older than `percentage`, which goes before it.
+    /// The percentage of requests to affect. Deprecated; `percentage` takes precedence.
     percent: Option<BoundedInteger<0, 100>>,
     fixed_delay: Located<GoDuration>,
     #[serde(default, rename = "exponentialDelay")]
@@ -208,7 +209,7 @@ struct Percentage {
     value: Option<Share>,
 }
 
-/// From 0 to 100, as a fraction.
+/// A percentage from 0 to 100, stored as a fraction.
 #[derive(Deserialize)]
 #[serde(try_from = "f64")]
 struct Share(f64);
@@ -220,7 +221,7 @@ impl TryFrom<f64> for Share {
         if (0.0..=100.0).contains(&number) {
             Ok(Self(number / 100.0))
         } else {
-            Err(format!("{number} is not from 0 to 100"))
+            Err(format!("invalid percentage {number}: expected 0 to 100"))
         }
     }
 }
@@ -237,7 +238,7 @@ impl DocumentSpec for VirtualService {
         }
         if rules.is_empty() {
             let help = "write `fault: {abort: {percentage: {value: 50}, httpStatus: 503}}`";
-            context.add(self.http.line, "this VirtualService has no fault", help);
+            context.error(self.http.line, "this VirtualService has no fault", help);
         }
         let own = context.namespace.as_ref().map(|own| own.value.clone());
         let hosts = self.hosts.into_iter().map(|host| Located {
@@ -249,18 +250,19 @@ impl DocumentSpec for VirtualService {
         });
         Some(DocumentBody::Chaos(Arc::new(ChaosExperiment {
             kind,
-            who: ChaosTarget::Route(hosts.collect()),
+            target: ChaosTarget::Route(hosts.collect()),
             fault: ChaosFault::Machine(MachineFault::Http(rules)),
-            lasts: None,
+            duration: None,
         })))
     }
 }
 
-/// The requests that a route has, and at which port.
+/// The port and match condition of a route.
 type Matched = (Option<u16>, HttpMatch);
 
 impl Route {
-    /// What its fault does to requests that no `earlier` route has, and which requests it has itself.
+    /// Returns the fault rules for requests that no `earlier` route matches, and this route's own
+    /// match conditions.
     fn rules(
         self,
         hosts: &[Located<Host>],
@@ -278,7 +280,7 @@ impl Route {
         let effects = self.fault.map(|fault| fault.value.effects(context));
         let effects = effects.unwrap_or_default();
         if !effects.is_empty() && earlier.iter().any(|(_, all)| *all == HttpMatch::default()) {
-            let message = "no request comes to this fault: a route before it has them all";
+            let message = "this fault is unreachable: an earlier route matches all requests";
             context.warn(line, message, "put it before the route without `match`");
         }
         let (mut rules, mut matched) = (Vec::new(), Vec::new());
@@ -295,7 +297,7 @@ impl Route {
                 unless: unless.clone(),
                 probability: *probability,
                 effect: effect.clone(),
-                met: Default::default(),
+                hit: Default::default(),
             }));
             matched.push((port, matches));
         }
@@ -304,25 +306,27 @@ impl Route {
 }
 
 impl Target {
-    /// It must be the service itself: there is no mesh that would lead requests elsewhere.
+    /// Checks that the route's destination is one of `hosts`. The simulation has no service mesh
+    /// that could reroute requests elsewhere.
     fn check(&self, count: usize, hosts: &[Located<Host>], context: &mut DocumentContext) {
         let Destination { host, subset, .. } = &self.destination;
         if !hosts.iter().any(|known| known.value.is(&host.value)) {
             let name = &host.value.0.name;
-            let message = format!("requests are not led to `{name}`: there is no mesh");
-            context.add(host.line, message, "write one of `hosts`");
+            let message =
+                format!("cannot route requests to `{name}`: no service mesh is simulated");
+            context.error(host.line, message, "write one of `hosts`");
         }
         if let (Some(weight), true) = (&self.weight, count > 1) {
             let message =
-                "`weight` has no effect: every pod of the service gets its share, there is no mesh";
-            let help = "leave one destination, the service itself";
+                "`weight` has no effect: without a mesh, requests go to all pods of the service";
+            let help = "keep only the service itself as the destination";
             context.warn(weight.line, message, help);
         }
         if let Some(subset) = subset {
             let name = &subset.value;
             let message =
                 format!("requests go to all pods of the service, not to the subset `{name}` alone");
-            context.warn(subset.line, message, "leave `subset` out");
+            context.warn(subset.line, message, "remove `subset`");
         }
     }
 }
@@ -342,33 +346,39 @@ impl From<Match> for HttpMatch {
 }
 
 impl HttpFault {
-    /// Delay and abort draw each for itself (virtual_service.proto, `HTTPFaultInjection`).
+    /// Returns each effect with its probability. Delay and abort are independent
+    /// (virtual_service.proto, `HTTPFaultInjection`).
     fn effects(self, context: &mut DocumentContext) -> Vec<(f64, HttpEffect)> {
         let mut effects = Vec::new();
         if let Some(Located { line, value: delay }) = self.delay {
             let fixed = delay.fixed_delay;
             if fixed.value.0 < DELAY_MIN {
-                context.add(fixed.line, "`fixedDelay` is too short", "write 1ms or more");
+                context.error(fixed.line, "`fixedDelay` is too short", "write 1ms or more");
             }
             let percent = delay.percent.map(|percent| f64::from(percent.0) / 100.0);
             let share = delay.percentage.value.map(|share| share.0).or(percent);
             let effect = HttpEffect { delay: Some(fixed.value.0), ..HttpEffect::default() };
-            effects.push((of_requests("delay", line, share, context), effect));
+            effects.push((affected_fraction("delay", line, share, context), effect));
         }
         if let Some(Located { line, value: abort }) = self.abort {
             let share = abort.percentage.value.map(|share| share.0);
             let effect =
-                HttpEffect { answer: Some(abort.http_status.0 as u16), ..HttpEffect::default() };
-            effects.push((of_requests("abort", line, share, context), effect));
+                HttpEffect { respond: Some(abort.http_status.0 as u16), ..HttpEffect::default() };
+            effects.push((affected_fraction("abort", line, share, context), effect));
         }
         effects
     }
 }
 
-/// How many requests are concerned: none, unless it is said.
-fn of_requests(what: &str, line: u32, share: Option<f64>, context: &mut DocumentContext) -> f64 {
+/// Returns the fraction of affected requests. Warns and returns 0 if `percentage` is missing.
+fn affected_fraction(
+    what: &str,
+    line: u32,
+    share: Option<f64>,
+    context: &mut DocumentContext,
+) -> f64 {
     if share.is_none() {
-        let message = format!("fault.{what} has no `percentage`, so no request is concerned");
+        let message = format!("fault.{what} has no `percentage`, so no request is affected");
         context.warn(line, message, "write `percentage: {value: 100}` for all");
     }
     share.unwrap_or(0.0)

@@ -1,5 +1,5 @@
-//! StressChaos, TimeChaos, DNSChaos: others work on the same machine, its wall clock is wrong, names do not resolve or
-//! resolve to nonsense.
+//! StressChaos (CPU contention), TimeChaos (wall clock offset) and DNSChaos (failed or random
+//! lookups).
 
 use serde::Deserialize;
 use squall_fault::MachineFault;
@@ -29,17 +29,17 @@ struct Stressors {
 
 #[derive(Deserialize)]
 struct Cpu {
-    /// More loops than this are a slip of the pen.
+    /// Number of busy loops. More than 1000 is probably a typo.
     workers: BoundedInteger<1, 1000>,
-    /// stress-ng's own default is the full load.
+    /// CPU load per worker, in percent. Default: 100, as in stress-ng.
     load: Option<BoundedInteger<0, 100>>,
     #[serde(default, rename = "options")]
     _options: NoStressNg,
 }
 
 unsupported! {
-    NoStressNg = "there is no stress-ng here", "write `stressors: {cpu: {workers: 1, load: 100}}`";
-    NoMemory = "no memory is modelled", "leave it out; `kill` is what running out of memory comes to";
+    NoStressNg = "stress-ng options are not simulated", "write `stressors: {cpu: {workers: 1, load: 100}}`";
+    NoMemory = "memory stress is not simulated", "remove it; use a `kill` step to simulate an OOM kill";
 }
 
 impl ChaosKind for StressChaos {
@@ -60,7 +60,7 @@ pub(crate) struct TimeChaos {
     _clock_ids: Vec<Clock>,
 }
 
-/// Only the wall clock jumps here.
+/// The clocks that TimeChaos can shift. Only the wall clock is supported.
 #[derive(Deserialize)]
 enum Clock {
     #[serde(rename = "CLOCK_REALTIME")]
@@ -72,7 +72,7 @@ impl ChaosKind for TimeChaos {
         let SignedGoDuration(offset_ns) = *self.time_offset;
         if offset_ns == 0 {
             let line = self.time_offset.line;
-            context.add(line, "`timeOffset` is zero", "write for example -10m");
+            context.error(line, "`timeOffset` must not be zero", "write for example -10m");
         }
         Some(ChaosFault::Machine(MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 0.0 })))
     }
@@ -90,15 +90,16 @@ impl ChaosKind for DnsChaos {
         for pattern in &self.patterns {
             let star = pattern.find('*');
             if star.is_some_and(|at| at + 1 < pattern.len()) {
-                let message = format!("`{}` has a * that is not its last character", pattern.value);
-                context.add(pattern.line, message, "write for example `chaos-mesh.*`");
+                let message =
+                    format!("invalid pattern `{}`: * must be the last character", pattern.value);
+                context.error(pattern.line, message, "write for example `chaos-mesh.*`");
             }
         }
         let patterns = self.patterns.into_iter();
         Some(ChaosFault::Machine(MachineFault::Dns(vec![DnsRule {
             patterns: patterns.map(|pattern| pattern.value).collect(),
             effect: self.action,
-            met: Default::default(),
+            hit: Default::default(),
         }])))
     }
 }

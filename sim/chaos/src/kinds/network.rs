@@ -1,19 +1,21 @@
-//! NetworkChaos: netem, a bottleneck (tbf), or a partition (iptables' DROP: silence).
+//! NetworkChaos: netem, a bandwidth limit (tbf), or a partition (iptables DROP).
 
 use serde::Deserialize;
-use squall_fault::link::{JitterDistribution, LinkRate, PacketChance, PacketLoss, PacketReorder};
+use squall_fault::link::{
+    JitterDistribution, LinkRate, PacketLoss, PacketProbability, PacketReorder,
+};
 use squall_fault::{LinkDelay, LinkFault};
-use squall_yaml::{BoundedInteger, Located, MergedFields, ValueMistake, scalar, unsupported};
+use squall_yaml::{BoundedInteger, InvalidValue, Located, MergedFields, scalar, unsupported};
 
 use super::ChaosKind;
 use crate::document::{ChaosFault, DocumentContext, LinkDirection};
 use crate::quantity::{self, GoDuration, PercentText};
 use crate::select::{LinkPeer, PodSelection, PodSelectorSpec};
 
-/// netem's own queue, in packets (sch_netem.c: 1000), times a full packet.
+/// netem's default queue of 1000 packets (sch_netem.c), at 1500 bytes each.
 const NETEM_QUEUE_BYTES: u64 = 1_000 * 1_500;
 
-/// The parameters of netem.
+/// The NetworkChaos fields that map to netem.
 const NETEM: [&str; 5] = ["delay", "loss", "duplicate", "corrupt", "rate"];
 
 #[derive(Deserialize)]
@@ -70,7 +72,7 @@ struct Gap {
     gap: Option<BoundedInteger<0, 1_000_000>>,
 }
 
-/// Each of these says under its own name how often.
+/// Declares specs whose probability field has the same name as the fault.
 macro_rules! chances {
     ($($spec:ident $name:ident;)+) => {$(
         #[derive(Deserialize)]
@@ -80,7 +82,7 @@ macro_rules! chances {
             correlation: PercentText,
         }
 
-        impl From<$spec> for PacketChance {
+        impl From<$spec> for PacketProbability {
             fn from(spec: $spec) -> Self {
                 Self { probability: spec.$name.0, correlation: spec.correlation.0 }
             }
@@ -98,21 +100,21 @@ struct RateSpec {
 #[derive(Deserialize)]
 struct BandwidthSpec {
     rate: quantity::TcRate,
-    /// How many bytes may wait.
+    /// Queue size, in bytes.
     limit: BoundedInteger<1, { u32::MAX }>,
-    /// How many bytes may pass at once.
+    /// Token bucket size, in bytes.
     buffer: BoundedInteger<1, { u32::MAX }>,
     #[serde(default, rename = "peakrate", alias = "minburst")]
     _peak: NoPeaks,
 }
 
-unsupported! { NoPeaks = "there is one token bucket, without a second for peaks", "leave it out"; }
+unsupported! { NoPeaks = "peak rate limits are not simulated", "remove it"; }
 
 struct Host(String);
 
 scalar!(read Host, "a name or one IPv4 address", ["db", "10.0.0.5"], |text| {
     if text.contains(['/', ':']) {
-        Err(ValueMistake::default())
+        Err(InvalidValue::default())
     } else {
         Ok(Self(text.to_owned()))
     }
@@ -126,7 +128,7 @@ impl ChaosKind for NetworkChaos {
         let direction = *self.direction;
         let peers = self.peers(context);
         let parameters = self.parameters();
-        // What it takes, and of what it needs at least one.
+        // The parameters that the action accepts, and those of which it requires at least one.
         let (taken, wanted): (&[&str], &[&str]) = match *action {
             Action::Netem => (&NETEM, &NETEM),
             Action::Delay => (&NETEM, &["delay"]),
@@ -139,11 +141,11 @@ impl ChaosKind for NetworkChaos {
         for (name, line, _) in parameters.iter().filter(|(name, ..)| !taken.contains(name)) {
             let help = "tbf (`bandwidth`) and netem (the others) exclude each other, and a partition takes neither; \
                         write a document for each";
-            context.add(*line, format!("`{name}` has no effect with this action"), help);
+            context.error(*line, format!("`{name}` has no effect with this action"), help);
         }
         if !wanted.is_empty() && !parameters.iter().any(|(name, ..)| wanted.contains(name)) {
             let help = format!("write `{}`", wanted.join("` or `"));
-            context.add(action.line, "this action needs a parameter", help);
+            context.error(action.line, "this action needs a parameter", help);
         }
         let faults = parameters.into_iter().flat_map(|(.., faults)| faults);
         let mut faults: Vec<LinkFault> = faults.collect();
@@ -155,8 +157,8 @@ impl ChaosKind for NetworkChaos {
 }
 
 impl NetworkChaos {
-    /// Each with its name and line. Whatever of netem's is there counts, whichever of its actions is named
-    /// (controllers/podnetworkchaos).
+    /// Returns the name, line and faults of each parameter that is set. Any netem action applies
+    /// all netem parameters (controllers/podnetworkchaos).
     fn parameters(self) -> Vec<(&'static str, u32, Vec<LinkFault>)> {
         fn read<T>(
             name: &'static str,
@@ -185,10 +187,10 @@ impl NetworkChaos {
         if *self.action != Action::Partition && *self.direction != LinkDirection::To {
             let (line, help) = (self.direction.line, "write `direction: to`, or a `target`");
             if !self.external_targets.is_empty() {
-                context.add(line, "`externalTargets` go with `direction: to` only", help);
+                context.error(line, "`externalTargets` requires `direction: to`", help);
             } else if self.target.is_none() {
                 let message = "netem needs a `target` for any direction but `to`";
-                context.add(line, message, help);
+                context.error(line, message, help);
             }
         }
         let target = self.target.take();

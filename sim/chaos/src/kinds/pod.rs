@@ -1,4 +1,4 @@
-//! PodChaos: a pod is deleted, emptied, or its container killed.
+//! PodChaos: `pod-kill`, `pod-failure` and `container-kill`.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::select::PodSelection;
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PodChaos {
     action: Located<Action>,
-    /// In seconds, an hour at most.
+    /// Grace period in seconds, at most one hour.
     grace_period: Option<Located<BoundedInteger<0, 3600>>>,
 }
 
@@ -30,12 +30,12 @@ impl ChaosKind for PodChaos {
         if let (Some(grace), Action::PodFailure | Action::ContainerKill) =
             (&self.grace_period, *self.action)
         {
-            let message = "`gracePeriod` has an effect with `action: pod-kill` alone";
-            context.add(grace.line, message, "leave it out");
+            let message = "`gracePeriod` requires `action: pod-kill`";
+            context.error(grace.line, message, "remove it");
         }
         if *self.action == Action::ContainerKill && selection.containers.is_empty() {
-            let message = "`action: container-kill` does not say which container";
-            context.add(self.action.line, message, "write `containerNames: [NAME]`");
+            let message = "`action: container-kill` requires `containerNames`";
+            context.error(self.action.line, message, "write `containerNames: [NAME]`");
         }
         let grace = self.grace_period.map_or(0, |grace| grace.value.0);
         Some(match *self.action {

@@ -1,5 +1,5 @@
-//! The tables of fields in the book ("Faults"), held against the readers: what they call honoured
-//! changes what is read, what they call an error is one, and no field is missing.
+//! Compares the field tables in the book ("Faults") with the parsers: honoured fields change the
+//! result, rejected fields cause an error, and no field is missing.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,8 @@ use squall_yaml::{YamlKey, YamlNode, YamlValue, parse};
 
 const BOOK: &str = include_str!("../../../../docs/src/faults.md");
 
-/// Good specs of each kind; a row holds if it does for one of them.
+/// Valid example specs for each document kind, against which the book's field tables are checked. A
+/// table row needs to match only one example.
 const SPECS: [(&str, &[&str]); 10] = [
     (
         "PodChaos",
@@ -112,11 +113,11 @@ fn rows() -> Vec<Row> {
             });
         }
     }
-    assert!(rows.len() > 150, "the tables are found: {}", rows.len());
+    assert!(rows.len() > 150, "too few table rows found: {}", rows.len());
     rows
 }
 
-/// Puts a value at a path such as `http[].fault.delay` (`[]` is the first element).
+/// Sets the value at a path such as `http[].fault.delay`, where `[]` is the first element.
 fn put(node: &mut YamlNode, path: &str, value: YamlNode) {
     let (head, rest) = match path.split_once('.') {
         Some((head, rest)) => (head, Some(rest)),
@@ -154,7 +155,7 @@ fn put(node: &mut YamlNode, path: &str, value: YamlNode) {
     }
 }
 
-/// Whether a path's parents are all there.
+/// Returns true if all parents of `path` exist in `spec`.
 fn has_parent(spec: &YamlNode, path: &str) -> bool {
     let Some((parents, _)) = path.rsplit_once('.') else {
         return true;
@@ -190,7 +191,7 @@ fn read(kind: &str, spec: YamlNode) -> (Option<ChaosDocument>, String) {
     put(&mut document, "spec", spec);
     match read_node(&"book".into(), &document) {
         Ok(document) => (Some(document), String::new()),
-        Err(complaints) => (None, complaints.to_string()),
+        Err(diagnostics) => (None, diagnostics.to_string()),
     }
 }
 
@@ -200,7 +201,8 @@ fn specs(kind: &str) -> Vec<YamlNode> {
     specs.collect()
 }
 
-/// The kinds that a table is about: that of the selector is about all that have one.
+/// Returns the kinds that a row applies to. The selector table applies to all kinds that have a
+/// selector.
 fn kinds(row: &Row) -> Vec<&str> {
     match row.kind.as_str() {
         "selector" => SPECS[..7].iter().map(|(kind, _)| *kind).collect(),
@@ -209,7 +211,7 @@ fn kinds(row: &Row) -> Vec<&str> {
 }
 
 #[test]
-fn the_book_and_the_readers_agree() {
+fn documented_field_support_matches_the_parsers() {
     let mut wrong = Vec::new();
     for row in rows() {
         for kind in kinds(&row) {
@@ -220,20 +222,20 @@ fn the_book_and_the_readers_agree() {
                 if !has_parent(&spec, &row.path) {
                     continue;
                 }
-                let (before, complaints) = read(kind, spec.clone());
-                let before = before.unwrap_or_else(|| panic!("{kind}: {complaints}"));
+                let (before, diagnostics) = read(kind, spec.clone());
+                let before = before.unwrap_or_else(|| panic!("{kind}: {diagnostics}"));
                 let mut changed = spec;
                 if row.path == "selector.pods" {
                     put(&mut changed, "selector", parse("s", "{}").unwrap());
                 }
                 put(&mut changed, &row.path, example.clone());
-                let (after, complaints) = read(kind, changed);
+                let (after, diagnostics) = read(kind, changed);
                 let last = row.path.rsplit('.').next().unwrap();
                 outcomes.push(match after {
                     Some(after) if after.body != before.body => "honoured".to_owned(),
                     Some(_) => "accepted".to_owned(),
-                    None if complaints.contains(last) => "error".to_owned(),
-                    None => format!("unclear: {complaints}"),
+                    None if diagnostics.contains(last) => "error".to_owned(),
+                    None => format!("unclear: {diagnostics}"),
                 });
             }
             let holds = match row.here.as_str() {
@@ -249,7 +251,7 @@ fn the_book_and_the_readers_agree() {
 }
 
 #[test]
-fn no_field_is_missing_in_the_book() {
+fn every_parsed_field_is_documented() {
     let rows = rows();
     let mut wrong = Vec::new();
     for (kind, _) in SPECS {
@@ -271,13 +273,13 @@ fn no_field_is_missing_in_the_book() {
                 continue;
             };
             put(&mut spec, &unknown, parse("x", "1").unwrap());
-            let (_, complaints) = read(kind, spec);
-            let known = complaints
+            let (_, diagnostics) = read(kind, spec);
+            let known = diagnostics
                 .lines()
                 .skip_while(|line| !line.contains("zzzzzzzzzzzz"))
-                .find_map(|line| line.split_once("known here: "));
+                .find_map(|line| line.split_once("expected one of: "));
             let Some((_, known)) = known else {
-                wrong.push(format!("{kind} {parent}: {complaints}"));
+                wrong.push(format!("{kind} {parent}: {diagnostics}"));
                 continue;
             };
             for key in known.split(", ") {

@@ -1,4 +1,4 @@
-//! Documents read, and every trap of their formats: what is wrong, in which line, and what to do.
+//! Tests for parsing documents, and for the line, message and help of each error.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use squall_chaos::{
     PodSelector, SelectionMode, is_chaos, read,
 };
 use squall_fault::http::MessageSide;
-use squall_fault::link::{PacketChance, PacketLoss};
+use squall_fault::link::{PacketLoss, PacketProbability};
 use squall_fault::{LinkFault, MachineFault};
 
 fn document(kind: &str, spec: &str) -> String {
@@ -36,7 +36,7 @@ fn ms(millis: u64) -> Duration {
 }
 
 #[test]
-fn a_file_has_several_documents_each_with_its_lines() {
+fn multi_document_file_keeps_line_numbers() {
     let text = format!(
         "# two\n---\n{}---\n---\n{}",
         document("DNSChaos", &format!("action: error\n{ALL}")),
@@ -49,7 +49,7 @@ fn a_file_has_several_documents_each_with_its_lines() {
 }
 
 #[test]
-fn netem_is_read_with_all_its_parameters() {
+fn network_chaos_parses_all_netem_parameters() {
     let read = chaos(
         "NetworkChaos",
         &format!(
@@ -59,19 +59,19 @@ fn netem_is_read_with_all_its_parameters() {
              loss: {{loss: '12.5', correlation: '10'}}\nrate: {{rate: 1mbps}}\n"
         ),
     );
-    assert_eq!(read.lasts, Some(ms(90_000)));
+    assert_eq!(read.duration, Some(ms(90_000)));
     let ChaosFault::Links { direction, peers, faults } = read.fault else { panic!("{read:?}") };
     assert_eq!((direction, peers.len(), faults.len()), (LinkDirection::Both, 1, 4));
     let LinkFault::Delay(delay) = faults[0] else { panic!("{faults:?}") };
     assert_eq!((delay.latency, delay.jitter, delay.correlation), (ms(10), ms(2), 0.25));
-    let loss = PacketChance { probability: 0.125, correlation: 0.1 };
+    let loss = PacketProbability { probability: 0.125, correlation: 0.1 };
     assert_eq!(faults[2], LinkFault::Loss(PacketLoss::Random(loss)));
     let LinkFault::Rate(rate) = faults[3] else { panic!("{faults:?}") };
     assert_eq!(rate.bytes_per_second, 1_000_000);
 }
 
 #[test]
-fn http_is_read_with_its_bodies_decoded() {
+fn http_chaos_decodes_base64_bodies() {
     let read = chaos(
         "HTTPChaos",
         &format!(
@@ -84,7 +84,7 @@ fn http_is_read_with_its_bodies_decoded() {
 }
 
 #[test]
-fn istio_without_a_port_befalls_every_port() {
+fn istio_fault_without_port_targets_every_port() {
     let text = "apiVersion: networking.istio.io/v1alpha3\nkind: VirtualService\nmetadata: {name: v}\nspec:\n  \
         hosts: [kvstore]\n  http:\n    - match: [{uri: {exact: /api/put}}]\n      \
         fault: {abort: {httpStatus: 500, percentage: {value: 33}}}\n      route: [{destination: {host: kvstore}}]\n    \
@@ -97,20 +97,20 @@ fn istio_without_a_port_befalls_every_port() {
 }
 
 #[test]
-fn istio_befalls_the_services_port() {
+fn istio_fault_targets_the_destination_port() {
     let text = "apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {name: v}\nspec:\n  \
         hosts: [web.default.svc.cluster.local]\n  http:\n    - match: [{uri: {prefix: /api}}, {method: {exact: PUT}}]\n      \
         route: [{destination: {host: web, port: {number: 80}}}]\n      fault:\n        \
         delay: {percentage: {value: 12.5}, fixedDelay: 2s}\n        abort: {httpStatus: 503}\n";
     let documents = good(text);
     let DocumentBody::Chaos(chaos) = &documents[0].body else { panic!() };
-    let ChaosTarget::Route(services) = &chaos.who else { panic!() };
+    let ChaosTarget::Route(services) = &chaos.target else { panic!() };
     let service = &services[0].value;
     assert_eq!((&*service.name, service.namespace.as_deref()), ("web", Some("default")));
     let ChaosFault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
     let shown: Vec<_> = rules
         .iter()
-        .map(|r| (r.port, r.matches.parts.len() + r.unless.len(), r.probability, r.effect.answer))
+        .map(|r| (r.port, r.matches.parts.len() + r.unless.len(), r.probability, r.effect.respond))
         .collect();
     assert_eq!(
         shown,
@@ -129,9 +129,9 @@ fn istio_befalls_the_services_port() {
 }
 
 #[test]
-fn what_public_documents_say_beside_an_effect_is_taken() {
+fn redundant_fields_in_published_examples_are_accepted() {
     let kill = chaos("PodChaos", &format!("action: pod-kill\n{ALL}duration: 10s\nvalue: ''"));
-    assert_eq!(kill.lasts, None);
+    assert_eq!(kill.duration, None);
     let text = "apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {name: v}\nspec:\n  \
         hosts: [ratings]\n  http:\n  - fault: {delay: {percent: 10, fixedDelay: 7s}}\n    \
         route: [{destination: {host: ratings, subset: v1}}]\n";
@@ -143,16 +143,21 @@ fn what_public_documents_say_beside_an_effect_is_taken() {
     assert!(warning.starts_with("f.yaml:8: requests go to all pods of the service"), "{warning}");
 }
 
-/// Kind, spec (its first line is line 5, and `<all>` are two lines), and what is said of it.
-const TRAPS: &[(&str, &str, &str)] = &[
-    // Common.
+/// Invalid documents as (kind, spec, expected error). The spec starts at line 5, and `<all>`
+/// expands to two lines.
+const INVALID_DOCUMENTS: &[(&str, &str, &str)] = &[
+    // Selectors, common fields and PodChaos.
     ("PodChaos", "action: pod-kill\nmode: all\nselector: {}", "7: the selector is empty"),
     ("PodChaos", "action: pod-kill\nmode: all\nselector:", "7: the selector is empty"),
-    ("PodChaos", "action: pod-kill\nmode: all", "6: the selector is empty / say whom it befalls"),
+    (
+        "PodChaos",
+        "action: pod-kill\nmode: all",
+        "6: the selector is empty / select the target pods",
+    ),
     (
         "PodChaos",
         "action: pod-kil\n<all>",
-        "5: spec.action: `pod-kil` is not known here / did you mean `pod-kill`?",
+        "5: spec.action: `pod-kil` is not a valid value / did you mean `pod-kill`?",
     ),
     (
         "PodChaos",
@@ -167,17 +172,17 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "PodChaos",
         "action: pod-kill\nmode: fixed\nselector: {labelSelectors: {app: a}}",
-        "6: the `value` does not fit the `mode`",
+        "6: invalid `value` for this `mode`",
     ),
     (
         "PodChaos",
         "action: pod-kill\nmode: fixed-percent\nvalue: '101'\nselector: {labelSelectors: {app: a}}",
-        "7: the `value` does not fit the `mode`",
+        "7: invalid `value` for this `mode`",
     ),
     (
         "PodChaos",
         "action: pod-kill\nmode: one\nvalue: '1'\nselector: {labelSelectors: {app: a}}",
-        "7: the `value` does not fit the `mode`",
+        "7: invalid `value` for this `mode`",
     ),
     (
         "PodChaos",
@@ -192,39 +197,39 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "PodChaos",
         "action: pod-kill\nmode: all\nselector: {nodes: [a]}",
-        "7: spec.selector.nodes: not supported: there are no nodes here",
+        "7: spec.selector.nodes: not supported: pods cannot be selected by node",
     ),
     (
         "PodChaos",
         "action: pod-kill\nmode: all\nselector: {pods: {default: [a]}, labelSelectors: {app: a}}",
-        "7: beside `pods` Chaos Mesh looks at nothing else",
+        "7: Chaos Mesh ignores other conditions in a selector with `pods`",
     ),
     (
         "PodChaos",
         "action: pod-kill\nmode: all\nselector: {podPhaseSelectors: [running]}",
-        "7: spec.selector.podPhaseSelectors[0]: `running` is not known here / did you mean `Running`?",
+        "7: spec.selector.podPhaseSelectors[0]: `running` is not a valid value / did you mean `Running`?",
     ),
     (
         "PodChaos",
         "action: pod-failure\n<all>duration: 10",
-        "8: spec.duration: `10` is not a duration: the unit is missing / write a number with its unit",
+        "8: spec.duration: invalid duration `10`: the unit is missing / write a number with its unit",
     ),
     (
         "PodChaos",
         "action: pod-failure\n<all>gracePeriod: 5",
-        "8: `gracePeriod` has an effect with `action: pod-kill` alone",
+        "8: `gracePeriod` requires `action: pod-kill`",
     ),
     (
         "PodChaos",
         "action: container-kill\n<all>",
-        "5: `action: container-kill` does not say which container",
+        "5: `action: container-kill` requires `containerNames`",
     ),
     (
         "PodChaos",
         "action: pod-failure\n<all>scheduler: {cron: '@every 1m'}",
-        "8: spec.scheduler: not supported: it belongs to Chaos Mesh 1",
+        "8: spec.scheduler: not supported: it was removed after Chaos Mesh 1",
     ),
-    // Network.
+    // NetworkChaos.
     (
         "NetworkChaos",
         "action: loss\n<all>loss: {loss: 25}",
@@ -273,7 +278,7 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "NetworkChaos",
         "action: delay\n<all>delay: {latency: 10ms}\ndirection: both\nexternalTargets: [a]",
-        "9: `externalTargets` go with `direction: to` only",
+        "9: `externalTargets` requires `direction: to`",
     ),
     (
         "NetworkChaos",
@@ -283,18 +288,18 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "NetworkChaos",
         "action: partition\n<all>device: eth1",
-        "8: spec.device: `eth1` is not known here / did you mean `eth0`?",
+        "8: spec.device: `eth1` is not a valid value / did you mean `eth0`?",
     ),
     (
         "NetworkChaos",
         "action: partition\n<all>target: {mode: all, selector: {}}",
         "8: the selector is empty",
     ),
-    // The others.
+    // Other fault kinds.
     (
         "StressChaos",
         "<all>stressors: {memory: {workers: 1, size: 1GB}}",
-        "7: spec.stressors.memory: not supported: no memory is modelled",
+        "7: spec.stressors.memory: not supported: memory stress is not simulated",
     ),
     (
         "StressChaos",
@@ -309,17 +314,17 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "IOChaos",
         "action: attrOverride\n<all>volumePath: /d\nattr: {perm: 72}",
-        "9: spec.attr: not supported: files here have no attributes",
+        "9: spec.attr: not supported: file attribute faults are not simulated",
     ),
     (
         "IOChaos",
         "action: latency\n<all>volumePath: /d\ndelay: 1s\nmethods: [open]",
-        "10: spec.methods[0]: no program here calls the method `open`",
+        "10: spec.methods[0]: unsupported file system method `open`",
     ),
     (
         "IOChaos",
         "action: latency\n<all>volumePath: /d\ndelay: 1s\nmethods: [raed]",
-        "10: spec.methods[0]: no program here calls the method `raed` / did you mean `read`?",
+        "10: spec.methods[0]: unsupported file system method `raed` / did you mean `read`?",
     ),
     (
         "IOChaos",
@@ -329,7 +334,7 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "IOChaos",
         "action: fault\n<all>volumePath: /d\ndelay: 1s",
-        "5: the action does not have what belongs to it, and that alone / `latency` has a `delay`, `fault` an `errno`",
+        "5: exactly one parameter must be set, and it must match `action` / `latency` takes a `delay`, `fault` an `errno`",
     ),
     (
         "IOChaos",
@@ -339,17 +344,17 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "TimeChaos",
         "<all>timeOffset: -10m\nclockIds: [CLOCK_MONOTONIC]",
-        "8: spec.clockIds[0]: `CLOCK_MONOTONIC` is not known here / write `CLOCK_REALTIME`",
+        "8: spec.clockIds[0]: `CLOCK_MONOTONIC` is not a valid value / write `CLOCK_REALTIME`",
     ),
     (
         "TimeChaos",
         "<all>timeOffset: 10",
-        "7: spec.timeOffset: `10` is not a duration: the unit is missing",
+        "7: spec.timeOffset: invalid duration `10`: the unit is missing",
     ),
     (
         "HTTPChaos",
         "<all>target: Request\nport: 80\nabort: true\ntls: {secretName: s}",
-        "10: spec.tls: not supported: nothing here speaks TLS",
+        "10: spec.tls: not supported: HTTP faults apply only to plain HTTP",
     ),
     (
         "HTTPChaos",
@@ -359,24 +364,24 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "HTTPChaos",
         "<all>target: Request\nport: 80\nreplace: {body: hello}",
-        "9: spec.replace.body: this is not base64 / write 'aGVsbG8='",
+        "9: spec.replace.body: invalid base64 value / write 'aGVsbG8='",
     ),
     (
         "HTTPChaos",
         "<all>target: Request\nport: 80\nreplace: {code: 404}",
-        "9: `replace.code`: a request has none",
+        "9: `replace.code`: not valid for requests",
     ),
     (
         "HTTPChaos",
         "<all>target: Response\nport: 80\nreplace: {path: /}",
-        "9: `replace.path`: a response has none",
+        "9: `replace.path`: not valid for responses",
     ),
     (
         "HTTPChaos",
         "<all>target: Request\nport: 80\ncode: 500\nabort: true",
-        "9: `code`: a request has none",
+        "9: `code`: not valid for requests",
     ),
-    ("HTTPChaos", "<all>target: Request\nport: 80", "7: nothing is done to the messages"),
+    ("HTTPChaos", "<all>target: Request\nport: 80", "7: the HTTP fault has no effect"),
     (
         "HTTPChaos",
         "<all>target: Request\nport: '80'\nabort: true",
@@ -385,23 +390,23 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "DNSChaos",
         "action: error\n<all>patterns: ['*.com']",
-        "8: `*.com` has a * that is not its last character",
+        "8: invalid pattern `*.com`: * must be the last character",
     ),
-    // Schedules and workflows.
+    // Schedule and Workflow.
     (
         "Schedule",
         "schedule: '@every 5 s'\ntype: PodChaos\npodChaos: {action: pod-kill, mode: all, selector: {labelSelectors: {app: a}}}",
-        "5: spec.schedule: `@every 5 s` is not a schedule",
+        "5: spec.schedule: invalid schedule `@every 5 s`",
     ),
     (
         "Schedule",
         "schedule: '* * * *'\ntype: PodChaos\npodChaos: {action: pod-kill, mode: all, selector: {labelSelectors: {app: a}}}",
-        "5: spec.schedule: `* * * *` is not a schedule: it has not five fields",
+        "5: spec.schedule: invalid schedule `* * * *`: expected five fields",
     ),
     (
         "Schedule",
         "schedule: '61 * * * *'\ntype: PodChaos\npodChaos: {action: pod-kill, mode: all, selector: {labelSelectors: {app: a}}}",
-        "5: spec.schedule: `61 * * * *` is not a schedule",
+        "5: spec.schedule: invalid schedule `61 * * * *`",
     ),
     (
         "Schedule",
@@ -421,22 +426,22 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "Workflow",
         "entry: a\ntemplates:\n  - {name: a, templateType: Suspend, duration: 5s}",
-        "7: spec.templates[0].duration: not supported: a template's end is its `deadline`",
+        "7: spec.templates[0].duration: not supported: a template's length is set by `deadline`",
     ),
     (
         "Workflow",
         "entry: a\ntemplates:\n  - {name: a, templateType: Task}",
-        "7: `Task` is not supported: a run's course is known before it begins",
+        "7: `Task` is not supported: all faults are scheduled before the run starts",
     ),
     (
         "Workflow",
         "entry: a\ntemplates:\n  - {name: a, templateType: Serial, children: [b]}",
-        "7: no template `b`",
+        "7: unknown template `b`",
     ),
     (
         "Workflow",
         "entry: b\ntemplates:\n  - {name: a, templateType: Suspend, deadline: 1s}",
-        "5: no template `b`",
+        "5: unknown template `b`",
     ),
     (
         "Workflow",
@@ -446,11 +451,11 @@ const TRAPS: &[(&str, &str, &str)] = &[
     (
         "Workflow",
         "entry: s\ntemplates:\n  - {name: s, templateType: Serial, children: [a, a]}\n  - {name: a, templateType: DNSChaos, dnsChaos: {action: error, mode: all, selector: {labelSelectors: {app: a}}}}",
-        "8: `a` has no deadline, so what follows it never begins",
+        "8: `a` has no deadline, so the templates after it never start",
     ),
 ];
 
-fn complaints(text: &str) -> String {
+fn parse_errors(text: &str) -> String {
     let Err(bad) = read(&"f.yaml".into(), text) else {
         return String::new();
     };
@@ -462,35 +467,35 @@ fn complaints(text: &str) -> String {
 }
 
 #[test]
-fn every_trap_is_told_with_its_line_and_its_help() {
-    for (kind, spec, wanted) in TRAPS {
+fn every_error_has_line_and_help() {
+    for (kind, spec, wanted) in INVALID_DOCUMENTS {
         let text = document(kind, &spec.replace("<all>", ALL));
-        let found = complaints(&text);
+        let found = parse_errors(&text);
         assert!(found.contains(wanted), "{wanted}\nis not in\n{found}\nof\n{text}");
         assert!(!found.contains("/ \n"), "without help: {found}");
     }
 }
 
 #[test]
-fn a_workflow_tells_each_cause_once_and_no_consequence() {
+fn workflow_reports_each_error_once_without_follow_on_errors() {
     let spec = "entry: all\ntemplates:\n  - {name: all, templateType: Serial, children: [ask, wait, kil]}\n  \
         - name: ask\n    templateType: Task\n    task: {container: {name: c, image: busybox}}\n    \
         conditionalBranches: [{target: wait, expression: 'exitCode == 0'}]\n  \
         - {name: wait, templateType: Suspend, deadline: 1s, statusCheck: {}}";
-    let found = complaints(&document("Workflow", spec));
+    let found = parse_errors(&document("Workflow", spec));
     let starts: Vec<&str> = found.lines().map(|line| line.split(':').nth(1).unwrap()).collect();
     assert_eq!(
         starts,
         [
-            " no template `kil` / there are all, ask, wait",
+            " unknown template `kil` / there are all, ask, wait",
             " `Task` is not supported",
-            " `statusCheck` does not belong to the type `Suspend` / leave it out",
+            " `statusCheck` is not allowed in a template of type `Suspend` / remove it",
         ]
     );
 }
 
 #[test]
-fn a_regular_expression_of_istio_is_read_with_the_document() {
+fn istio_regex_is_compiled_at_parse_time() {
     let route = |pattern: &str| {
         format!(
             "apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {{name: v}}\nspec:\n  hosts: [web]\n  http:\n  \
@@ -502,9 +507,9 @@ fn a_regular_expression_of_istio_is_read_with_the_document() {
     let DocumentBody::Chaos(chaos) = &document.body else { panic!() };
     let ChaosFault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
     let (_, wanted) = &rules[0].matches.parts[0];
-    let fitting = ["/api/v1", "/x", "/api/v10", "/xy"].map(|path| wanted.fits(path));
+    let fitting = ["/api/v1", "/x", "/api/v10", "/xy"].map(|path| wanted.matches(path));
     assert_eq!(fitting, [true, true, false, false]);
-    let bad = complaints(&route("/a(b"));
+    let bad = parse_errors(&route("/a(b"));
     assert!(
         bad.starts_with(
             "8: spec.http[0].match[0].uri.regex: `/a(b` is not a regular expression: unclosed group"
@@ -514,31 +519,31 @@ fn a_regular_expression_of_istio_is_read_with_the_document() {
 }
 
 #[test]
-fn what_is_around_a_spec_is_checked_too() {
+fn document_header_is_validated() {
     let text = document("PodChaos", &format!("action: pod-kill\n{ALL}"));
     for (from, to, wanted) in [
-        ("v1alpha1", "v1", "1: `apiVersion: chaos-mesh.org/v1` has no kind PodChaos"),
+        ("v1alpha1", "v1", "1: invalid `apiVersion: chaos-mesh.org/v1` for kind PodChaos"),
         ("PodChaos", "PodChoas", "2: unknown kind `PodChoas` / did you mean `PodChaos`?"),
-        ("PodChaos", "JVMChaos", "2: `JVMChaos` is not supported: no program here runs on a JVM"),
+        ("PodChaos", "JVMChaos", "2: `JVMChaos` is not supported: JVM faults are not simulated"),
         ("{name: one}", "{nmae: n}", "3: metadata.nmae: unknown field / did you mean `name`?"),
-        ("spec:", "status: {}\nspec:", "4: status: not supported: a controller writes it"),
+        ("spec:", "status: {}\nspec:", "4: status: not supported: it is set by the controller"),
         (
             "{name: one}",
             "{name: one, annotations: {experiment.chaos-mesh.org/pause: 'true'}}",
-            "3: `experiment.chaos-mesh.org/pause` keeps this",
+            "3: `experiment.chaos-mesh.org/pause` prevents this",
         ),
     ] {
-        let found = complaints(&text.replacen(from, to, 1));
+        let found = parse_errors(&text.replacen(from, to, 1));
         assert!(found.contains(wanted), "{wanted}\nis not in\n{found}");
     }
-    assert!(complaints("").contains("there is no document"));
-    assert!(complaints("a: [").contains("not good YAML"));
+    assert!(parse_errors("").contains("contains no YAML document"));
+    assert!(parse_errors("a: [").contains("invalid YAML"));
 }
 
 #[test]
-fn modes_choose_as_many_as_they_say() {
+fn selection_modes_choose_the_specified_count() {
     let mut turn = 0_u64;
-    let mut draw = |below: u64| {
+    let mut random_below = |below: u64| {
         turn = turn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (turn >> 33) % below
     };
@@ -554,28 +559,28 @@ fn modes_choose_as_many_as_they_say() {
     ] {
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..200 {
-            let chosen = mode.choose(count, &mut draw);
+            let chosen = mode.choose(count, &mut random_below);
             assert!(wanted.contains(&chosen.len()), "{mode:?}: {chosen:?}");
             assert!(chosen.windows(2).all(|w| w[0] < w[1]) && chosen.iter().all(|at| *at < count));
             seen.extend(chosen);
         }
-        assert_eq!(seen.len(), count, "{mode:?} leaves nobody out for ever");
+        assert_eq!(seen.len(), count, "{mode:?} must eventually choose every pod");
     }
 }
 
 proptest::proptest! {
     #[test]
-    fn no_text_makes_the_reader_panic(text in "\\PC{0,300}") {
+    fn parser_does_not_panic_on_arbitrary_text(text in "\\PC{0,300}") {
         let _ = read(&"f".into(), &text);
     }
 
     #[test]
-    fn no_value_makes_a_reader_panic(
+    fn parser_does_not_panic_on_arbitrary_values(
         kind in 0_usize..10,
         key in "[a-zA-Z_]{1,16}",
         value in "[-a-zA-Z0-9 {}\\[\\]:,%./<>='@*]{0,40}",
     ) {
-        let kinds = squall_chaos::HONOURED;
+        let kinds = squall_chaos::SUPPORTED_KINDS;
         let _ = read(&"f".into(), &document(kinds[kind], &format!("{ALL}{key}: {value}")));
         for known in ["action", "delay", "loss", "stressors", "methods", "replace", "schedule", "templates", "http", "hosts", "value", "duration"] {
             let _ = read(&"f".into(), &document(kinds[kind], &format!("{ALL}{known}: {value}")));
@@ -583,7 +588,7 @@ proptest::proptest! {
     }
 
     #[test]
-    fn an_empty_selector_selects_everybody_at_home(name in "[a-z]{1,5}", label in "[a-z]{1,5}") {
+    fn empty_selector_matches_all_pods_in_the_home_namespace(name in "[a-z]{1,5}", label in "[a-z]{1,5}") {
         let member = squall_chaos::SelectablePod {
             name,
             namespaces: vec!["home".to_owned()],

@@ -1,4 +1,4 @@
-//! Documents laid out in time.
+//! Tests for expanding documents into timed injections.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ fn document(kind: &str, spec: &str) -> ChaosDocument {
     documents.remove(0)
 }
 
-/// Beginnings and ends in seconds of a document that is applied at 10 s in a story of 100 s.
+/// Returns the start and end, in seconds, of each injection of a document applied at 10 s in a 100
+/// s scenario.
 fn times(kind: &str, spec: &str, deleted: Option<u64>) -> Vec<(u64, Option<u64>)> {
     let s = Duration::from_secs;
     let injections = expand(&document(kind, spec), s(10), deleted.map(s), s(100)).unwrap();
@@ -25,7 +26,7 @@ fn times(kind: &str, spec: &str, deleted: Option<u64>) -> Vec<(u64, Option<u64>)
 }
 
 #[test]
-fn one_fault_ends_by_itself_or_when_it_is_deleted() {
+fn fault_ends_after_its_duration_or_on_deletion() {
     let dns = |more: &str| format!("{{action: error, {POD}{more}}}");
     assert_eq!(times("DNSChaos", &dns(""), None), [(10, None)]);
     assert_eq!(times("DNSChaos", &dns(""), Some(15)), [(10, Some(15))]);
@@ -42,7 +43,7 @@ fn schedule(when: &str, more: &str, duration: &str) -> String {
 }
 
 #[test]
-fn a_schedule_fires_after_each_interval_and_not_over_itself() {
+fn schedule_respects_interval_and_concurrency_policy() {
     let every = |more: &str, duration: &str| {
         times("Schedule", &schedule("@every 20s", more, duration), None)
     };
@@ -50,13 +51,14 @@ fn a_schedule_fires_after_each_interval_and_not_over_itself() {
         every("", ", duration: 5s"),
         [(30, Some(35)), (50, Some(55)), (70, Some(75)), (90, Some(95))]
     );
-    // It is still on at 50 and at 90.
+    // The previous injection is still active at 50 s and 90 s, so those triggers are skipped.
     assert_eq!(every("", ", duration: 25s"), [(30, Some(55)), (70, Some(95))]);
     assert_eq!(
         every("concurrencyPolicy: Allow,", ", duration: 25s"),
         [(30, Some(55)), (50, Some(75)), (70, Some(95)), (90, Some(115))]
     );
-    // Without an end of its own, and with room for one: the next takes its place.
+    // Without a duration, an injection blocks later ones, or is replaced by them if overlap is
+    // allowed.
     assert_eq!(every("", ""), [(30, None)]);
     assert_eq!(
         every("concurrencyPolicy: Allow,", ""),
@@ -73,11 +75,11 @@ fn a_schedule_fires_after_each_interval_and_not_over_itself() {
 }
 
 #[test]
-fn cron_counts_from_midnight() {
+fn cron_uses_the_simulated_calendar() {
     let at = |when: &str| times("Schedule", &schedule(when, "", ", duration: 5s"), None);
     assert_eq!(at("*/1 * * * *"), [(60, Some(65))]);
     assert_eq!(at("@hourly"), []);
-    // The first day is a Wednesday.
+    // The simulation starts on a Wednesday.
     let s = Duration::from_secs;
     let day = 24 * 3600;
     let document = document("Schedule", &schedule("30 12 * * THU", "", ", duration: 5s"));
@@ -87,7 +89,7 @@ fn cron_counts_from_midnight() {
 }
 
 #[test]
-fn a_workflow_is_laid_out_by_its_deadlines() {
+fn workflow_timing_follows_template_deadlines() {
     let spec = |entry: &str| {
         format!(
             "{{entry: {entry}, templates: [\
@@ -105,7 +107,7 @@ fn a_workflow_is_laid_out_by_its_deadlines() {
         times("Workflow", &spec("serial"), None),
         [(10, Some(15)), (25, Some(30)), (25, Some(45)), (45, None)]
     );
-    // Its deadline comes while the second pair is on.
+    // The deadline of `short` expires while the parallel pair is active.
     assert_eq!(
         times("Workflow", &spec("short"), None),
         [(10, Some(15)), (25, Some(27)), (25, Some(27))]
@@ -118,7 +120,7 @@ fn a_workflow_is_laid_out_by_its_deadlines() {
 }
 
 #[test]
-fn what_would_never_stop_is_refused() {
+fn too_many_injections_are_rejected() {
     let document = document("Schedule", &schedule("@every 1s", "", ", duration: 1s"));
     let long = Duration::from_secs(30 * 24 * 3600);
     let many = expand(&document, Duration::ZERO, None, long).unwrap_err();
@@ -127,7 +129,7 @@ fn what_would_never_stop_is_refused() {
 
 proptest::proptest! {
     #[test]
-    fn injections_lie_within_the_story_and_their_deletion(
+    fn injections_stay_within_scenario_and_document_lifetime(
         every in 1_u64..40, lasts in 1_u64..40, at in 0_u64..50, for_s in 1_u64..60, allow: bool,
     ) {
         let s = Duration::from_secs;

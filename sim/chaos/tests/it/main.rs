@@ -1,4 +1,4 @@
-//! Chaos Mesh and Istio documents as people write them.
+//! Tests for parsing and expanding Chaos Mesh and Istio documents.
 #![allow(clippy::unwrap_used)]
 
 mod book;

@@ -1,4 +1,4 @@
-//! Help texts, messages and pages name commands that exist.
+//! Checks that help texts, messages and docs mention only commands and options that exist.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +10,7 @@ use super::CliArgs;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// Where people read of commands: files that end like this, in these folders.
+/// The files to scan, as (file name suffix, directory).
 const READ: [(&str, &str); 6] = [
     ("README.md", ""),
     (".md", "docs/src"),
@@ -20,8 +20,8 @@ const READ: [(&str, &str); 6] = [
     (".rs", "sim"),
 ];
 
-/// The words of a command line, up to its end or a comment beside it.
-fn words(line: &str) -> Vec<String> {
+/// Splits an example command line into arguments, up to a redirection or trailing comment.
+fn split_args(line: &str) -> Vec<String> {
     let line = line.split("  ").next().unwrap_or_default();
     let parts = line.split('\'').enumerate();
     let words = parts.flat_map(|(at, part)| match at % 2 {
@@ -31,13 +31,13 @@ fn words(line: &str) -> Vec<String> {
     words.take_while(|word| word != ">").collect()
 }
 
-/// What is wrong with a command that a text only names, without all that it needs.
-fn mistake(named: &str) -> Option<String> {
+/// Returns an error if a possibly incomplete command line uses an unknown subcommand or option.
+fn usage_error(named: &str) -> Option<String> {
     let end = named.find([';', '|', '>']).unwrap_or(named.len());
-    let words = words(&named[..end]);
+    let words = split_args(&named[..end]);
     let name = words.first().filter(|word| word.starts_with(char::is_alphabetic))?;
     let all = CliArgs::command();
-    // `squall outages NAME` takes the options of `squall run`.
+    // `squall outages NAME` accepts the options of `squall run`.
     let known = if name == "outages" { "run" } else { name };
     let Some(command) = all.find_subcommand(known) else {
         return (name != "help").then(|| format!("no command `{name}`"));
@@ -56,8 +56,8 @@ fn mistake(named: &str) -> Option<String> {
     used.map(|option| format!("`squall {name}` has no --{option}"))
 }
 
-/// The commands that a text names between backticks, or, in a page, on lines of their own.
-fn named(text: &str, is_page: bool) -> impl Iterator<Item = &str> {
+/// Returns the commands mentioned in backticks or, in Markdown, on their own lines.
+fn mentioned_commands(text: &str, is_page: bool) -> impl Iterator<Item = &str> {
     text.match_indices("squall ").filter_map(move |(at, word)| {
         let before = &text[..at];
         let line = before.rsplit('\n').next().unwrap_or_default().trim();
@@ -68,8 +68,8 @@ fn named(text: &str, is_page: bool) -> impl Iterator<Item = &str> {
     })
 }
 
-fn files(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+fn files(directory: &Path, ending: &str, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
         let path = entry.path();
         if path.is_dir() {
             files(&path, ending, found);
@@ -80,12 +80,12 @@ fn files(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
 }
 
 #[test]
-fn the_command_line_is_sound() {
+fn clap_definition_is_valid() {
     CliArgs::command().debug_assert();
 }
 
 #[test]
-fn the_examples_of_each_command_are_understood_and_their_files_are_there() {
+fn help_examples_parse_and_their_files_exist() {
     let mut all = CliArgs::command();
     all.build();
     let mut commands: Vec<Command> = all.get_subcommands().cloned().collect();
@@ -96,7 +96,7 @@ fn the_examples_of_each_command_are_understood_and_their_files_are_there() {
     let mut followed = 0;
     for command in &mut commands {
         let help = command.render_long_help().to_string();
-        // A long command goes on in the next line.
+        // Join continuation lines.
         let pieces: Vec<&str> = help.split("\\\n").map(str::trim_start).collect();
         let help = pieces.concat();
         let lines = help.lines().map(str::trim);
@@ -105,8 +105,8 @@ fn the_examples_of_each_command_are_understood_and_their_files_are_there() {
             .flat_map(|line| line.split(" | "))
             .partition(|line| line.starts_with("squall "));
         for example in examples {
-            // `auto` asks the environment.
-            let words = words(&example.replace("auto/", "0/"));
+            // `auto` would read an environment variable.
+            let words = split_args(&example.replace("auto/", "0/"));
             for word in words.iter().filter(|word| word.starts_with("scenarios")) {
                 assert!(Path::new(ROOT).join(word).exists(), "{example}");
             }
@@ -125,21 +125,21 @@ fn the_examples_of_each_command_are_understood_and_their_files_are_there() {
 }
 
 #[test]
-fn messages_and_pages_name_commands_and_options_that_exist() {
+fn docs_mention_only_existing_commands_and_options() {
     let mut wrong = Vec::new();
     let mut count = 0;
-    for (ending, folder) in READ {
+    for (ending, directory) in READ {
         let mut found = Vec::new();
-        match folder {
+        match directory {
             "" => found.push(Path::new(ROOT).join(ending)),
-            folder => files(&Path::new(ROOT).join(folder), ending, &mut found),
+            directory => files(&Path::new(ROOT).join(directory), ending, &mut found),
         }
         for path in found {
             let text = fs::read_to_string(&path).unwrap();
-            for command in named(&text, ending != ".rs") {
+            for command in mentioned_commands(&text, ending != ".rs") {
                 count += 1;
-                let mistake = mistake(command).map(|why| format!("{}: {why}", path.display()));
-                wrong.extend(mistake);
+                let error = usage_error(command).map(|why| format!("{}: {why}", path.display()));
+                wrong.extend(error);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What can be asked of `squall compare`.
+//! Arguments of `squall compare`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -6,22 +6,23 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_explore::sweep::SeedRange;
-use squall_report::figures::FigureTolerance;
-use squall_story::Scenario;
+use squall_report::metrics::MetricTolerance;
+use squall_scenario::Scenario;
 
-use super::holds::SEEDS_MIN;
+use super::significance::SEEDS_MIN;
 use crate::options::duration;
 use crate::scenarios;
 
 const EXAMPLES: &str = "\
-With two records, it shows what differs between these runs, and plays nothing.
+With two records, compares the recorded runs without running anything.
 
-Without --configs, the scenario is played for real, too: Compose files on Docker, Kubernetes' manifests \
-on a cluster. A figure suits if the ranges of both worlds meet or are no further apart than 15 % or 100 ms, unless the scenario has a `tolerance`.
+With a scenario and no --configs, runs it both in the simulation and for real: on Docker for Compose \
+files, on a cluster for Kubernetes manifests. A metric is within tolerance if its two ranges overlap or \
+are at most 15% or 100 ms apart. A scenario can override this with `tolerance`.
 
 With --configs, OLD and NEW are two versions of a file that the system uses: nginx.conf, haproxy.cfg, \
-patroni.yml, the Compose file, a manifest. One of them is where the system has it, or both have its \
-name. They can also be two versions of a folder. No file is changed.
+patroni.yml, the Compose file, a manifest. Either one of them is the file in use, or both have the same \
+name as it. They can also be two versions of a directory. No file is modified.
 
 Examples:
   squall compare before.json after.json --html page.html     both runs on one page
@@ -31,76 +32,78 @@ Examples:
   squall compare --configs /tmp/haproxy.cfg haproxy.cfg kill-follower.yaml
   squall compare --configs ../last-release/deploy deploy kill-follower.yaml --seeds 0..100
 
-A difference is shown if it holds: it is large enough to matter, and nearly all seeds show it.
+A difference is reported if it exceeds the tolerance and nearly all seeds agree on it.
 
 Exit status:
-  0 no difference   1 a difference, or a figure that does not suit   2 interrupted
-  254 bad arguments or input; nothing was started   255 the testbed broke in a run";
+  0 no difference   1 a difference, or a metric out of tolerance   2 interrupted
+  254 invalid arguments or input (nothing was run)   255 simulator error";
 
-/// Show what differs between two runs, the simulation and reality, or two versions of a file
+/// Compare two runs, the simulation with a real platform, or two versions of a configuration
 ///
-/// The second tells how far the simulation is from the real stack. The third answers what an edit does in a
-/// failover, before you deploy it: both versions are played with the same seeds, on all cores.
+/// Comparing with a real platform measures the fidelity of the simulation. Comparing configurations
+/// shows how an edit affects a failover before you deploy it: both versions run with the same
+/// seeds, on all cores.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct CompareArgs {
-    /// The two versions of a file or folder of the system
+    /// Two versions of a file or directory that the system uses
     #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], conflicts_with = "runs")]
     pub(crate) configs: Vec<PathBuf>,
-    /// How often it is played for real
+    /// Number of runs on the real platform
     #[arg(long, value_name = "N", default_value = "1")]
     pub(crate) runs: NonZeroUsize,
-    /// The cluster for Kubernetes' manifests, as `kubectl` names it [default: the current one, if it is local]
+    /// The kubectl context for Kubernetes manifests [default: the current context, if its cluster
+    /// is local]
     #[arg(long, value_name = "NAME")]
     pub(crate) context: Option<String>,
-    /// The scenario file; or the record of a run, as `squall run --record` writes it
+    /// A scenario file, or a record written by `squall run --record`
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
-    /// The record of the other run
+    /// The second record
     #[arg(value_name = "RECORD", conflicts_with_all = ["configs", "runs", "variant", "seeds", "format"])]
     pub(crate) other: Option<PathBuf>,
-    /// Write a page with both: the runs of the records, or those of the first seed
+    /// Write an HTML report of both records, or of both runs of the first seed
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
-    /// Play this variant of the scenario
+    /// Run this variant of the scenario
     #[arg(long, value_name = "NAME")]
     pub(crate) variant: Option<String>,
-    /// Which seeds: A..B (without B) or A..=B; at least 11
+    /// The seeds to run, at least 11: A..B (excluding B) or A..=B
     #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = seeds)]
     pub(crate) seeds: SeedRange,
-    /// Times that differ by less are the same, as are those that differ by less than 15 % [default:
-    /// the scenario's `tolerance`, or 100ms]
+    /// Absolute tolerance for times, in addition to a relative one of 15% [default: the scenario's
+    /// `tolerance`, or 100ms]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) tolerance: Option<Duration>,
-    /// Runs at the same time [default: the number of cores]
+    /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Kill a run after this real time
     #[arg(long, value_name = "LIMIT", default_value = "2m", value_parser = duration)]
-    pub(crate) run_time: Duration,
-    /// What is written to standard output
+    pub(crate) run_timeout: Duration,
+    /// Output format
     #[arg(long, value_enum, default_value_t = CompareFormat::Text)]
     pub(crate) format: CompareFormat,
 }
 
 impl CompareArgs {
-    /// What makes no difference in a scenario.
-    pub(super) fn tolerance(&self, scenario: &Scenario) -> FigureTolerance {
+    /// Returns the scenario's tolerance, with `--tolerance` applied.
+    pub(super) fn tolerance(&self, scenario: &Scenario) -> MetricTolerance {
         let of_file = scenario.tolerance;
-        FigureTolerance {
-            part: of_file.part.0,
-            time_ms: self.tolerance.unwrap_or(of_file.time).as_secs_f64() * 1e3,
+        MetricTolerance {
+            relative: of_file.relative.0,
+            time_ms: self.tolerance.unwrap_or(of_file.absolute).as_secs_f64() * 1e3,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum CompareFormat {
-    /// For people
+    /// A plain-text table
     Text,
-    /// For a README
+    /// A Markdown table
     Markdown,
-    /// For programs
+    /// One JSON object
     Json,
 }
 
@@ -108,7 +111,7 @@ fn seeds(text: &str) -> Result<SeedRange, String> {
     let seeds: SeedRange = text.parse().map_err(|bad| format!("{bad}"))?;
     if seeds.count() < SEEDS_MIN as u128 {
         Err(format!(
-            "with fewer than {SEEDS_MIN} seeds, every difference could be chance; write for example 0..20"
+            "with fewer than {SEEDS_MIN} seeds, no difference can be statistically significant; use for example 0..20"
         ))
     } else {
         Ok(seeds)

@@ -1,59 +1,61 @@
-//! `--configs OLD NEW`: a scenario's system with each of two versions of a file or folder.
+//! `--configs OLD NEW`: plans a scenario with each of two versions of a file or directory.
 //!
-//! The system has one place for the two. Each version is read there, while the files on the disk stay as they are.
+//! Both versions are substituted for the same path when the system's files are read. Nothing on
+//! disk is modified.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use squall_cluster::{FileSource, REAL};
+use squall_container::{FileSource, REAL};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_report::page::NamedRun;
-use squall_story::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
+use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
 
 use super::args::CompareArgs;
-use crate::exit::{CommandExit, broken};
+use crate::exit::{CommandExit, simulator_error};
 use crate::explore;
 
-/// How many files are named to somebody who named none of them.
+/// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
 
-/// The scenario with one version.
+/// The scenario, planned with one of the two configuration versions being compared.
 pub(super) struct ScenarioVersion {
-    /// The file or folder, as it was named.
+    /// The version's path, as given on the command line.
     pub(super) name: String,
     pub(super) place: String,
     pub(super) plan: ScenarioPlan,
     source: FileSource,
 }
 
-/// Reads the system with both versions. An error names the version that is wrong.
+/// Plans the scenario with both versions. Errors refer to the path of the invalid version.
 pub(super) fn open(
     args: &CompareArgs,
     programs: &ProgramRegistry,
 ) -> Result<[ScenarioVersion; 2], Diagnostics> {
     let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
-    let scenario = Scenario::open_as(&args.file, args.variant.as_deref(), &|project| {
-        programs.on_host(project)
-    })?;
-    let folder = args.file.parent().unwrap_or(Path::new(""));
+    let scenario =
+        Scenario::open_as(&args.file, args.variant.as_deref(), &programs.invariants, &|project| {
+            programs.host_network_ports(project)
+        })?;
+    let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
-        let manifest = ManifestSource::In(folder, source);
+        let manifest = ManifestSource::In(directory, source);
         ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
     };
-    // What the system has now may be wrong, as long as it names its files.
+    // The current files may be invalid; planning only needs to reveal which files are read.
     let now = FileSource::default();
     let planned = plan(&now);
-    let place = match place(now.read().keys(), old, new) {
+    let place = match place(now.files_read().keys(), old, new) {
         Ok(place) => place,
         Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into())),
     };
     let version = |path: &PathBuf| {
-        let source =
-            FileSource::with(&place, path).map_err(|error| at(&place, error.to_string()))?;
+        let source = FileSource::with_substitute(&place, path)
+            .map_err(|error| at(&place, error.to_string()))?;
         let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
-            origins.for_each(|origin| *origin = real(&source, origin));
+            origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
         Ok::<_, Diagnostics>(ScenarioVersion {
@@ -64,28 +66,30 @@ pub(super) fn open(
         })
     };
     let versions = [version(old)?, version(new)?];
-    if versions[0].source.read() == versions[1].source.read() {
-        let message = format!("the system reads the same from `{}`", old.display());
+    if versions[0].source.files_read() == versions[1].source.files_read() {
+        let message =
+            format!("identical to `{}` in all files that the system reads", old.display());
         let help = "there is nothing to compare: name two versions that differ";
         return Err(at(new, message).help(help).into());
     }
     Ok(versions)
 }
 
-/// The two are there, and are of one kind.
+/// Checks that both paths exist and that both are files or both are directories.
 fn check(old: &Path, new: &Path) -> Result<(), Diagnostics> {
     let missing = [old, new].into_iter().filter(|path| !path.exists());
-    let missing = missing.map(|path| at(path, "no such file or folder".to_owned()));
+    let missing = missing.map(|path| at(path, "no such file or directory".to_owned()));
     Diagnostics::check(missing.collect())?;
-    let [was, is] = [old, new].map(|path| if path.is_dir() { "folder" } else { "file" });
+    let [was, is] = [old, new].map(|path| if path.is_dir() { "directory" } else { "file" });
     if was == is {
         Ok(())
     } else {
-        Err(at(new, format!("a {is}, and {} is a {was}", old.display())).into())
+        Err(at(new, format!("a {is}, but {} is a {was}", old.display())).into())
     }
 }
 
-/// Where the system has the file or folder that the two are versions of: one of them, or what has the name of one.
+/// Returns the path at which the system reads the compared configuration: `old` or `new` if the
+/// system reads one of them, and otherwise a path with the same file name.
 fn place<'a>(
     read: impl Iterator<Item = &'a String> + Clone,
     old: &Path,
@@ -101,7 +105,7 @@ fn place<'a>(
         [place] => return Ok(place.to_owned()),
         [_, _] => {
             let message = format!("the system uses this and {}", old.display());
-            let help = "a version takes the place of the other: copy one of them to a place that the system does not use";
+            let help = "one version replaces the other, so copy one of them to a path that the system does not use";
             return Err(at(new, message).help(help));
         }
         _ => {}
@@ -130,32 +134,34 @@ fn place<'a>(
             Err(at(new, message).help(format!("it uses {}", list(&files))))
         }
         _ => {
-            let message = "the system has several of this name".to_owned();
-            let help = format!("give one of the versions by its place: {}", list(&called));
+            let message = "the system uses several paths with this name".to_owned();
+            let help = format!("pass one of these as OLD or NEW: {}", list(&called));
             Err(at(new, message).help(help))
         }
     }
 }
 
 impl ScenarioVersion {
-    /// Plays the first seed for a page.
+    /// Runs the first seed for the HTML report.
     pub(super) fn run(&self, args: &CompareArgs) -> Result<NamedRun, CommandExit> {
         let seed = args.seeds.range().next().unwrap_or_default();
-        let record = explore::play_in_full(&self.plan, seed, None).map_err(broken)?;
+        let record =
+            explore::simulate_with_traces(&self.plan, seed, None).map_err(simulator_error)?;
         Ok(NamedRun { name: self.name.clone(), record })
     }
 
-    /// The real programs of the system. Each works in a folder of this machine, where it finds the version that is on
-    /// the disk, whichever is played; it sees this one where it is mounted or copied.
+    /// Returns the services that run programs from the local machine. Their working directory
+    /// contains the unmodified files on disk, so they see the compared version only where it is
+    /// mounted or copied.
     pub(super) fn real_programs(&self) -> Vec<&str> {
         let units = self.plan.outline.units.iter();
         let real = units.filter(|unit| unit.programs.iter().any(|program| program == REAL));
         real.map(|unit| unit.name.as_str()).collect()
     }
 
-    /// What this version says and the other one does not, and the simulation does not play: `gzip (new.conf:3)`.
-    pub(super) fn not_played(&self, other: &Self) -> Vec<String> {
-        let (own, others) = (self.source.read(), other.source.read());
+    /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
+    pub(super) fn ignored_settings(&self, other: &Self) -> Vec<String> {
+        let (own, others) = (self.source.files_read(), other.source.files_read());
         let entries = self.plan.outline.without_effect.iter();
         let entries = entries.filter(|(_, origin)| {
             let file: &str = &origin.file;
@@ -165,14 +171,14 @@ impl ScenarioVersion {
                 |line| others.get(file).is_some_and(|text| text.lines().any(|l| l == line));
             line.is_some_and(|line| !is_shared(line))
         });
-        let shown =
-            entries.map(|(what, origin)| format!("{what} ({})", real(&self.source, origin)));
+        let shown = entries
+            .map(|(what, origin)| format!("{what} ({})", source_origin(&self.source, origin)));
         shown.collect()
     }
 }
 
-/// The place in the version that was read there.
-fn real(source: &FileSource, origin: &Origin) -> Origin {
+/// Maps a location in the replaced path to the version that was actually read.
+fn source_origin(source: &FileSource, origin: &Origin) -> Origin {
     let file = source.find(&origin.file).display().to_string();
     Origin::new(file, origin.line)
 }

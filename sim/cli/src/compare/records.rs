@@ -1,17 +1,17 @@
-//! `squall compare A.json B.json`: two runs that are over.
+//! `squall compare A.json B.json`: compares two recorded runs.
 
 use std::path::Path;
 
 use squall_record::RunRecord;
-use squall_report::compared::RunComparison;
-use squall_report::figures::FigureTolerance;
+use squall_report::comparison::RunComparison;
+use squall_report::metrics::MetricTolerance;
 use squall_report::page::{self, NamedRun};
 
 use super::args::CompareArgs;
-use crate::exit::{CommandExit, CommandResult, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::{files, record};
 
-/// Prints what differs between two records, and writes the page of both if one is asked for.
+/// Prints the differences between two records, and writes the HTML report if requested.
 pub(super) fn compare(args: &CompareArgs, other: &Path) -> CommandResult {
     let files = [args.file.as_path(), other];
     let stems = files.map(|file| file.file_stem().unwrap_or_default().to_string_lossy());
@@ -20,28 +20,28 @@ pub(super) fn compare(args: &CompareArgs, other: &Path) -> CommandResult {
         Ok::<_, CommandExit>(NamedRun { name, record: record::read(file)? })
     };
     let runs = [run(files[0], &stems[0])?, run(files[1], &stems[1])?];
-    let tolerance = FigureTolerance::default();
+    let tolerance = MetricTolerance::default();
     let time_ms = args.tolerance.map_or(tolerance.time_ms, |time| time.as_secs_f64() * 1e3);
-    let tolerance = FigureTolerance { time_ms, ..tolerance };
+    let tolerance = MetricTolerance { time_ms, ..tolerance };
     let comparison = comparison(&runs, tolerance);
-    written(comparison.write(&mut anstream::stdout(), runs.each_ref().map(|run| &*run.name)))?;
+    check_stdout(comparison.write(&mut anstream::stdout(), runs.each_ref().map(|run| &*run.name)))?;
     write_page(args, runs, tolerance)?;
     if comparison.is_empty() { Ok(CommandExit::Passed) } else { Ok(CommandExit::Failed) }
 }
 
-/// Writes the page of two runs to where `--html` says.
+/// Writes the HTML comparison of two runs if `--html` is set.
 pub(super) fn write_page(
     args: &CompareArgs,
     runs: [NamedRun; 2],
-    tolerance: FigureTolerance,
+    tolerance: MetricTolerance,
 ) -> Result<(), CommandExit> {
     let Some(file) = &args.html else { return Ok(()) };
     let comparison = comparison(&runs, tolerance);
-    files::write(file, |out| page::compared::write(out, &runs, &comparison))
+    files::write(file, |out| page::comparison::write(out, &runs, &comparison))
 }
 
-fn comparison(runs: &[NamedRun; 2], tolerance: FigureTolerance) -> RunComparison {
-    RunComparison::of(
+fn comparison(runs: &[NamedRun; 2], tolerance: MetricTolerance) -> RunComparison {
+    RunComparison::new(
         runs.each_ref().map(|NamedRun { record: RunRecord { summary, .. }, .. }| summary),
         tolerance,
     )

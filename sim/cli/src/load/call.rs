@@ -1,5 +1,4 @@
-//! One HTTP request, as `curl` makes it: a connection of its own, one answer, a deadline for all of
-//! it.
+//! Sends one HTTP request on a new connection with an overall timeout, like `curl`.
 
 use std::time::Duration;
 
@@ -8,10 +7,11 @@ use http::{HeaderValue, Request, StatusCode, Uri, header};
 use squall_clients::http::{self as client, Error};
 use squall_host::{Diagnostic, Host};
 
-/// The longest answer that is read.
+/// Maximum size of a response body.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-/// The header in which nginx says whom it asked (`add_header X-Upstream-Addr $upstream_addr`).
+/// The header in which nginx reports the upstream server (`add_header X-Upstream-Addr
+/// $upstream_addr`).
 const BACKEND: &str = "x-upstream-addr";
 
 pub(super) fn target(url: &str) -> Result<Uri, Diagnostic> {
@@ -23,13 +23,13 @@ pub(super) fn target(url: &str) -> Result<Uri, Diagnostic> {
     match uri.scheme_str() {
         Some("http") => Ok(uri),
         Some("https") => Err(bad("HTTPS is not supported")),
-        _ => Err(bad("not a URL of HTTP")),
+        _ => Err(bad("not an HTTP URL")),
     }
 }
 
 #[derive(Debug)]
 pub(super) struct RequestResult {
-    /// `None` when there is no answer; the body says why then.
+    /// The response status, or `None` without a response, in which case `body` holds the error.
     pub(super) status: Option<StatusCode>,
     pub(super) backend: Option<String>,
     pub(super) body: String,
@@ -42,7 +42,7 @@ impl RequestResult {
     }
 }
 
-/// Sends a request and waits for the answer.
+/// Sends a request and waits for the response.
 pub(super) async fn call(host: &Host, target: &Uri, timeout: Duration) -> RequestResult {
     let began = tokio::time::Instant::now();
     let mut request = Request::new(Bytes::new());
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_http_can_be_asked() {
+    fn only_http_urls_are_accepted() {
         assert!(target("http://[::1]:8081/users?n=1").is_ok());
         for bad in ["https://x/", "nginx/users", "", "http://"] {
             assert!(target(bad).is_err(), "{bad}");

@@ -1,9 +1,8 @@
-//! The proxy's own word on which database a request had: its log is followed from before the
-//! request, and the records of the connections that ended since are the request's, as no other is
-//! on its way.
+//! Finds the database that served a request by following the proxy's log. Only one request is in
+//! flight, so all connections logged after it was sent belong to it.
 //!
-//! HAProxy writes a connection's record when it ends (`option tcplog`), so a backend that keeps its
-//! connections has none for a single request.
+//! HAProxy logs a connection when it closes (`option tcplog`), so a backend that pools its
+//! connections produces no record per request.
 
 mod record;
 
@@ -23,26 +22,28 @@ use record::ConnectionRecord;
 
 pub(super) enum LogSource {
     File(PathBuf),
-    /// A command for `sh` that writes the log as it grows.
+    /// A `sh` command that streams the log to stdout.
     Command(String),
 }
 
-const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// A command may begin with what was logged before: until it is quiet for so long.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// A log command may start by printing old lines. Its output is discarded until it has printed
+/// nothing for this duration.
 const QUIET: Duration = Duration::from_millis(500);
 const SETTLE_MAX: Duration = Duration::from_secs(3);
-/// Records of further connections of a request come at most so long after the first.
+/// How long to wait for more log records after a request's first one, since a request may open
+/// several connections.
 const FURTHER: Duration = Duration::from_millis(50);
-/// A line is at most so long; HAProxy's own bound is 1024 bytes (`len`).
+/// Maximum line length. HAProxy's default limit (`len`) is 1024 bytes.
 const LINE_BYTES_MAX: usize = 64 << 10;
 
 pub(super) struct ProxyLog {
     input: Input,
-    /// The beginning of a line whose end is not there yet.
+    /// The incomplete last line.
     rest: Vec<u8>,
-    /// `POOL/`
+    /// The prefix of server names in the log: `POOL/`.
     prefix: String,
-    /// Records that were too old for the request that they came after.
+    /// Number of records skipped because they predate the current request.
     pub(super) stale: u64,
 }
 
@@ -51,12 +52,12 @@ enum Input {
     Command { pipe: pipe::Receiver, _running: Running },
 }
 
-/// A command that is not to outlive this one.
+/// A child process whose process group is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may already have exited.
         let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
         drop(self.0.wait());
     }
@@ -77,14 +78,16 @@ impl ProxyLog {
             LogSource::Command(command) => {
                 let mut child = Command::new("sh")
                     .args(["-c", command])
-                    // So that it ends as a whole, and by us.
+                    // Use a separate process group, so that we can kill all of it and terminal
+                    // signals do not.
                     .process_group(0)
                     .stdin(Stdio::null())
                     .stdout(Stdio::piped())
                     .spawn()?;
                 let output = child.stdout.take().map(OwnedFd::from);
                 let running = Running(child);
-                let output = output.ok_or_else(|| io::Error::other("no output of a command"))?;
+                let output =
+                    output.ok_or_else(|| io::Error::other("the log command has no stdout"))?;
                 Input::Command { pipe: pipe::Receiver::from_owned_fd(output)?, _running: running }
             }
         };
@@ -95,14 +98,14 @@ impl ProxyLog {
         Ok(log)
     }
 
-    /// Drops what was written up to now.
-    pub(super) fn forget(&mut self) -> io::Result<()> {
+    /// Discards everything logged so far.
+    pub(super) fn discard_pending(&mut self) -> io::Result<()> {
         while !self.read()?.is_empty() {}
         Ok(())
     }
 
-    /// The servers of the connections that end from now on, those that were accepted after `since`:
-    /// none when there is no record within `within`.
+    /// Returns the servers of connections that were accepted after `since` and are logged from now
+    /// on. Returns an empty list if no record arrives within `within`.
     pub(super) async fn servers(
         &mut self,
         since: SystemTime,
@@ -112,7 +115,7 @@ impl ProxyLog {
         let mut servers: Vec<String> = Vec::new();
         loop {
             for line in self.read()? {
-                let Some(record) = ConnectionRecord::of(&line, &self.prefix) else {
+                let Some(record) = ConnectionRecord::parse(&line, &self.prefix) else {
                     continue;
                 };
                 if record.is_older_than(since) {
@@ -126,7 +129,7 @@ impl ProxyLog {
                     servers.push(record.server);
                 }
             }
-            if timeout_at(deadline, self.more()).await.is_err() {
+            if timeout_at(deadline, self.wait_readable()).await.is_err() {
                 return Ok(servers);
             }
         }
@@ -134,29 +137,29 @@ impl ProxyLog {
 
     async fn settle(&mut self) -> io::Result<()> {
         let end = Instant::now() + SETTLE_MAX;
-        while timeout_at(end.min(Instant::now() + QUIET), self.more()).await.is_ok() {
-            self.forget()?;
+        while timeout_at(end.min(Instant::now() + QUIET), self.wait_readable()).await.is_ok() {
+            self.discard_pending()?;
         }
         Ok(())
     }
 
-    /// Ends when there may be something to read.
-    async fn more(&self) {
+    /// Waits until there may be more to read.
+    async fn wait_readable(&self) {
         match &self.input {
-            Input::File(_) => sleep(LOOK_EVERY).await,
+            Input::File(_) => sleep(POLL_INTERVAL).await,
             Input::Command { pipe, .. } => {
-                // An error shows when it is read.
+                // The next read reports any error.
                 drop(pipe.readable().await);
             }
         }
     }
 
-    /// The lines that are complete and not read yet.
+    /// Returns the complete lines that have not been read yet.
     fn read(&mut self) -> io::Result<Vec<String>> {
         let mut buffer = [0; 16 << 10];
         let got = match &mut self.input {
             Input::File(file) => {
-                // Emptied by a rotation, it begins anew.
+                // Log rotation truncated the file, so restart from its beginning.
                 if file.metadata()?.len() < file.stream_position()? {
                     file.seek(SeekFrom::Start(0))?;
                     self.rest.clear();
@@ -165,7 +168,7 @@ impl ProxyLog {
             }
             Input::Command { pipe, .. } => match pipe.try_read(&mut buffer) {
                 Ok(0) => {
-                    return Err(io::Error::other("the command that follows the log has ended"));
+                    return Err(io::Error::other("the log command has exited"));
                 }
                 Ok(got) => got,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,

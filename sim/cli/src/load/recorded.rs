@@ -1,25 +1,26 @@
-//! The requests of a run that is over, as the lines of a load.
+//! Prints the requests of a recorded run in the format of `squall load`.
 
 use std::io::{self, Write};
 use std::time::{Duration, UNIX_EPOCH};
 
-use squall_record::{Name, Outcome, RunRecord, Sample};
+use squall_record::{HttpResult, Name, RequestRecord, RunRecord};
 
-use crate::exit::{CommandExit, written};
+use crate::exit::{CommandExit, check_stdout};
 use crate::load::row::RequestRow;
 use crate::load::tally::RequestTally;
 
-/// The longest part of a recorded answer that is shown, in bytes; all of it is in the record.
+/// Maximum number of body bytes printed. The record has the full body.
 const SHOWN_BYTES_MAX: usize = 200;
 
-/// Prints the requests of one client, or of all.
+/// Prints the requests of one client, or of all clients.
 pub(super) fn print(record: &RunRecord, client: Option<&str>) -> Result<RequestTally, CommandExit> {
-    let is_asked_for = |sample: &Sample| client.is_none_or(|name| sample.client.as_str() == name);
+    let is_asked_for =
+        |sample: &RequestRecord| client.is_none_or(|name| sample.client.as_str() == name);
     let mut tally = RequestTally::default();
     let mut out = io::BufWriter::new(io::stdout().lock());
     let mut result = Ok(());
-    // Their numbers are those that `squall why` takes.
-    let all = (0..).zip(&record.samples);
+    // Number the requests as `squall why` does.
+    let all = (0..).zip(&record.requests);
     for (number, sample) in all.filter(|(_, sample)| is_asked_for(sample)) {
         result = result.and_then(|()| row(record, sample, number, &mut out));
         tally.count(
@@ -30,17 +31,22 @@ pub(super) fn print(record: &RunRecord, client: Option<&str>) -> Result<RequestT
             sample.is_ok(),
         );
     }
-    written(result.and_then(|()| out.flush()))?;
+    check_stdout(result.and_then(|()| out.flush()))?;
     Ok(tally)
 }
 
-fn row(record: &RunRecord, sample: &Sample, number: u64, out: &mut impl Write) -> io::Result<()> {
+fn row(
+    record: &RunRecord,
+    sample: &RequestRecord,
+    number: u64,
+    out: &mut impl Write,
+) -> io::Result<()> {
     let since = Duration::from_micros(record.epoch_us + sample.sent_us);
     let body = match (&sample.body, sample.outcome) {
-        (Some(body), _) => beginning(body.as_str()),
-        // What an answer said is kept only for clients that ask for it.
-        (None, Outcome::Status(status)) => format!("(status {status})"),
-        (None, Outcome::Failure(failure)) => format!("error: {failure}"),
+        (Some(body), _) => body_preview(body.as_str()),
+        // Bodies are only recorded for clients that enable it.
+        (None, HttpResult::Status(status)) => format!("(status {status})"),
+        (None, HttpResult::Failure(failure)) => format!("error: {failure}"),
     };
     RequestRow {
         number,
@@ -52,8 +58,8 @@ fn row(record: &RunRecord, sample: &Sample, number: u64, out: &mut impl Write) -
     .write(out)
 }
 
-/// The beginning of an answer, in one line.
-fn beginning(body: &str) -> String {
+/// Returns the start of a body on a single line.
+fn body_preview(body: &str) -> String {
     let mut line = body.split_whitespace().collect::<Vec<_>>().join(" ");
     line.truncate(line.floor_char_boundary(SHOWN_BYTES_MAX));
     line
@@ -64,23 +70,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_recorded_request_is_a_line_with_the_simulation_s_clock() {
+    fn recorded_request_is_printed_with_simulated_time() {
         let mut record: RunRecord = serde_json::from_str(
             r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "passed", "virtual_ms": 1, "wall_ms": 1,
                 "events": 1, "trace_hash": "", "invariants": [], "phases": []},
-            "samples": [
+            "requests": [
                 {"client": "load", "sent_us": 61000000, "latency_us": 5, "outcome": {"status": 200},
                  "backend": "backend-1", "database": "pg2", "body": "{\"users\":3}\n"},
                 {"client": "load", "sent_us": 61000001, "latency_us": 5, "outcome": {"status": 200},
                  "body": "LONG"},
                 {"client": "load", "sent_us": 62999999, "latency_us": 5, "outcome": {"failure": "gave_up"}}],
-            "happenings": [], "log": {"lines": [], "dropped": 0}, "epoch_us": 1735689600000000}"#,
+            "events": [], "log": {"lines": [], "dropped": 0}, "epoch_us": 1735689600000000}"#,
         )
         .unwrap();
         let long = format!("<p>\n  {}é", "x".repeat(195));
-        record.samples[1].body = Some(long.as_str().into());
+        record.requests[1].body = Some(long.as_str().into());
         let mut out = Vec::new();
-        for (sample, number) in record.samples.iter().zip(1..) {
+        for (sample, number) in record.requests.iter().zip(1..) {
             row(&record, sample, number, &mut out).unwrap();
         }
         let page = format!("<p> {}", "x".repeat(195));

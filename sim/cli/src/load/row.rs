@@ -1,15 +1,15 @@
-//! The line of a request: `[01] 12:00:00 | backend=… | db=… | body=…`.
+//! Formats one request as `[01] 12:00:00 | backend=… | db=… | body=…`.
 
 use std::io::{self, Write};
 use std::time::SystemTime;
 
 use chrono::{DateTime, Utc};
 
-/// The longest body that is shown, in bytes.
+/// Maximum number of body bytes printed.
 const BODY_BYTES_MAX: usize = 4096;
 
 pub(super) struct RequestRow<'a> {
-    /// From 1; of a record, its place there.
+    /// The 1-based request number, or the request's index in a record.
     pub(super) number: u64,
     pub(super) at: SystemTime,
     pub(super) backend: Option<&'a str>,
@@ -31,7 +31,7 @@ impl RequestRow<'_> {
     }
 }
 
-/// The body without line ends, without what would move a terminal's cursor, and not too long.
+/// Truncates a body and removes line breaks and control characters.
 fn on_one_line(body: &str) -> String {
     let body = &body[..body.floor_char_boundary(BODY_BYTES_MAX)];
     let lines: Vec<&str> =
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_the_script_s_to_the_byte() {
+    fn row_has_exact_format() {
         let row = RequestRow {
             number: 1,
             at: UNIX_EPOCH + Duration::from_secs(86_400 + 3_723),
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_becomes_one_line_and_moves_no_cursor() {
+    fn multiline_body_is_flattened_without_control_characters() {
         let row = RequestRow {
             number: 112,
             at: UNIX_EPOCH,

@@ -1,9 +1,9 @@
-//! What a load came to, on standard error.
+//! The summary that `squall load` prints to stderr.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::exit::{CommandExit, say};
+use crate::exit::{CommandExit, print_stderr};
 
 #[derive(Debug, Default)]
 pub(super) struct RequestTally {
@@ -13,7 +13,7 @@ pub(super) struct RequestTally {
     backends: BTreeMap<String, u64>,
     databases: BTreeMap<String, u64>,
     longest: Duration,
-    /// Records of the proxy that were older than the request that they followed.
+    /// Number of proxy log records skipped because they predated the current request.
     pub(super) stale: u64,
 }
 
@@ -38,11 +38,11 @@ impl RequestTally {
         self.longest = self.longest.max(took);
     }
 
-    /// Says what it came to. It passed if every request was answered with success.
+    /// Prints the summary. Returns `Passed` if every request succeeded.
     pub(super) fn end(&self) -> CommandExit {
         let failed = self.requests - self.ok;
-        say(format_args!(
-            "{} requests, {} ok, {failed} failed; longest stall {:.3} s",
+        print_stderr(format_args!(
+            "{} requests, {} ok, {failed} failed; max latency {:.3} s",
             self.requests,
             self.ok,
             self.longest.as_secs_f64()
@@ -55,18 +55,18 @@ impl RequestTally {
             let each = counts.iter().map(|(key, count)| format!("{key}: {count}"));
             let each = each.collect::<Vec<_>>().join("   ");
             if !each.is_empty() {
-                say(format_args!("  {what}  {each}"));
+                print_stderr(format_args!("  {what}  {each}"));
             }
         }
         if self.stale > 0 {
-            say(format_args!(
-                "note: {} records of the proxy were older than the request that they came after, and \
-                 were not taken; if that is all of them, its clock is behind this machine's",
+            print_stderr(format_args!(
+                "note: {} proxy log records predated their request and were ignored; if all did, the \
+                 proxy's clock is behind the local machine's",
                 self.stale
             ));
         }
         match (self.requests, failed) {
-            (0, _) => CommandExit::Unknown,
+            (0, _) => CommandExit::Inconclusive,
             (_, 0) => CommandExit::Passed,
             _ => CommandExit::Failed,
         }

@@ -1,5 +1,5 @@
-//! Ctrl-C and its kin as something that can be waited for, so that a sweep ends its children and
-//! says what it has.
+//! Turns termination signals into a pollable file descriptor, so that a sweep can kill its children
+//! and print partial results.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
@@ -7,7 +7,8 @@ use std::os::unix::net::UnixStream;
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
-/// From its making on, these signals do nothing but make it readable.
+/// A socket that becomes readable on SIGINT, SIGTERM or SIGHUP. Once it is created, those signals
+/// no longer terminate the process.
 pub(crate) struct InterruptSignal(UnixStream);
 
 impl InterruptSignal {

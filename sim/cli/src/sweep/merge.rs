@@ -1,4 +1,4 @@
-//! `squall merge`: the outputs of the machines of a sweep, put together.
+//! `squall merge`: combines the outputs of a sweep's shards.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,19 +11,19 @@ use squall_host::{Diagnostic, Origin};
 
 use super::args::MergeArgs;
 use super::print;
-use crate::exit::{CommandExit, CommandResult, refused, say, written};
+use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::explore;
-use crate::options::{Chance, Format};
+use crate::options::{Format, RunSelection};
 
-/// Does what `squall merge` is asked for.
+/// Runs `squall merge`.
 pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
     let (mut tally, mut parts) = (SweepTally::default(), BTreeMap::new());
     for path in &args.files {
-        read(path, &mut tally, &mut parts).map_err(refused)?;
+        read(path, &mut tally, &mut parts).map_err(reject_input)?;
     }
     let missing = missing(&parts);
     for shard in &missing {
-        say(format_args!("warning: {shard} did not end, or its output is not here"));
+        print_stderr(format_args!("warning: {shard} did not finish, or its output is missing"));
     }
     let ended = if missing.is_empty() {
         parts.values().map(|part| part.ended).max()
@@ -36,24 +36,24 @@ pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
     let ended = ended.unwrap_or(SweepEnding::Complete);
     let summary = tally.summary("0/1".to_owned(), planned, ended, wall_ms);
     let out = &mut anstream::stdout().lock();
-    written(match args.format {
+    check_stdout(match args.format {
         Format::Text => print::summary(out, &summary, None)
-            .and_then(|()| print::distributions(out, &summary, &args.figure)),
+            .and_then(|()| print::distributions(out, &summary, &args.metric)),
         Format::Json => out.write_all(print::summary_line(&summary).as_bytes()),
     })?;
     let mut is_repeatable = true;
-    for (run, a, b) in tally.not_repeated() {
+    for (run, a, b) in tally.trace_mismatches() {
         is_repeatable = false;
         let (file, seed) = (&run.file, run.seed);
-        let chance = Chance::new(&run.variant, seed, run.explored);
+        let chance = RunSelection::new(&run.variant, seed, run.explored);
         let replay = explore::command("run", Path::new(file), &chance);
-        say(format_args!(
-            "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: were all machines given the same build and files? then try `{replay} --twice`"
+        print_stderr(format_args!(
+            "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: if all shards used the same build and files, try `{replay} --check-determinism`"
         ));
     }
     match print::exit(&summary) {
         exit if is_repeatable || exit == CommandExit::Failed => Ok(exit),
-        _ => Err(CommandExit::BrokenTestbed),
+        _ => Err(CommandExit::SimulatorError),
     }
 }
 
@@ -64,27 +64,27 @@ fn read(
 ) -> Result<(), Diagnostic> {
     let shown = path.display().to_string();
     let at = |line: usize| Origin::new(shown.as_str(), u32::try_from(line).unwrap_or(u32::MAX));
-    let cannot = |error: io::Error| Diagnostic::at(at(0), format!("cannot be read: {error}"));
+    let cannot = |error: io::Error| Diagnostic::at(at(0), format!("cannot read the file: {error}"));
     let input: Box<dyn BufRead> = match shown.as_str() {
         "-" => Box::new(io::stdin().lock()),
         _ => Box::new(BufReader::new(File::open(path).map_err(cannot)?)),
     };
     for (line, number) in input.lines().zip(1..) {
         let line = line.map_err(cannot)?;
-        // A container's log has what went to standard error in between.
+        // Container logs interleave stderr with the JSON lines.
         if !line.starts_with('{') {
             continue;
         }
-        result(&line, tally, parts).map_err(|error| {
-            Diagnostic::at(at(number), format!("no result of a sweep: {error}"))
-                .help("give files that `squall sweep --output FILE` wrote; delete a last line that was cut off")
+        add_line(&line, tally, parts).map_err(|error| {
+            Diagnostic::at(at(number), format!("invalid sweep result: {error}"))
+                .help("pass files written by `squall sweep --output FILE`, and delete any truncated last line")
         })?;
     }
     Ok(())
 }
 
-/// Adds a line: of one run, or the summary of a part.
-fn result(
+/// Parses and adds one line, which is a run's outcome or a shard's summary.
+fn add_line(
     line: &str,
     tally: &mut SweepTally,
     parts: &mut BTreeMap<SweepShard, SweepSummary>,
@@ -95,8 +95,8 @@ fn result(
         return Ok(());
     };
     let summary: SweepSummary = serde_json::from_value(summary.take())?;
-    let shard = SweepShard::read(&summary.shard, None)?;
-    // Of a part that was made twice, the one that came further counts.
+    let shard = SweepShard::parse(&summary.shard, None)?;
+    // If a shard ran twice, use the more complete attempt.
     let part = parts.entry(shard).or_insert_with(|| summary.clone());
     if summary.ended < part.ended {
         *part = summary;
@@ -104,7 +104,7 @@ fn result(
     Ok(())
 }
 
-/// The parts that ought to be there and are not.
+/// Returns the names of the shards that have no summary.
 fn missing(parts: &BTreeMap<SweepShard, SweepSummary>) -> Vec<String> {
     let Some(total) = parts.keys().map(|shard| shard.total()).max() else {
         return vec!["the sweep".to_owned()];

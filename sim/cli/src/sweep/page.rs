@@ -1,4 +1,5 @@
-//! `--html`: the page of a sweep. Some of the runs that did not pass are played again for it, with the ways of their requests.
+//! `--html`: the HTML report of a sweep. Reruns some of the runs that did not pass, to trace their
+//! requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,22 +8,22 @@ use squall_explore::isolated::{ChildLimits, ChildOutcome};
 use squall_explore::sweep::{FindingKind, SweepOutcome, SweepSummary, label};
 use squall_record::RunRecord;
 use squall_report::page::NamedRun;
-use squall_report::page::swept::{self, FailedSeed, FailureCause, SweepOverview};
-use squall_story::ProgramRegistry;
+use squall_report::page::sweep::{self, FailedSeed, FailureCause, SweepOverview};
+use squall_scenario::ProgramRegistry;
 
 use super::Scenario;
 use super::args::SweepArgs;
-use crate::exit::{CommandExit, say};
-use crate::options::Chance;
-use crate::{each, explore, files, why};
+use crate::exit::{CommandExit, print_stderr};
+use crate::options::RunSelection;
+use crate::{explore, files, parallel, why};
 
-/// The most runs that are on the page. The others have the command that plays them.
+/// Maximum number of runs included in the page. The others only get a replay command.
 const RUNS_MAX: usize = 20;
 
-/// Something that speaks against runs of a scenario, by its label.
+/// A finding's scenario label, kind and name.
 type Finding<'a> = (String, FindingKind, &'a str);
 
-/// Writes the page of a sweep to a file, given what came of those runs that did not pass.
+/// Writes the HTML report of a sweep from the outcomes that did not pass.
 pub(super) fn write(
     file: &Path,
     args: &SweepArgs,
@@ -33,26 +34,28 @@ pub(super) fn write(
 ) -> Result<(), CommandExit> {
     let causes = causes(not_passed);
     let chosen = choose(&causes, not_passed);
-    say(format_args!("playing {} runs again for {}", chosen.len(), file.display()));
-    let limits = ChildLimits { real_time: 2 * args.run_time, memory_bytes: args.run_memory << 20 };
-    let play = |place: &usize| -> Option<RunRecord> {
+    print_stderr(format_args!("repeating {} runs for {}", chosen.len(), file.display()));
+    let limits =
+        ChildLimits { real_time: 2 * args.run_timeout, memory_bytes: args.memory_limit << 20 };
+    let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
         let plan = scenario.plan(outcome.seed, args.explore, programs).ok()?;
-        let replay = explore::replay(Path::new(&outcome.file), &chance(outcome));
-        explore::play_in_full(&plan, outcome.seed, Some(replay)).ok()
+        let replay = explore::replay(Path::new(&outcome.file), &selection(outcome));
+        explore::simulate_with_traces(&plan, outcome.seed, Some(replay)).ok()
     };
-    let played = each::play(&chosen, each::jobs(args.jobs), limits, play, |_| false)?;
+    let resolved =
+        parallel::run_all(&chosen, parallel::jobs(args.jobs), limits, run_one, |_| false)?;
     let mut runs: Vec<NamedRun> = Vec::new();
     let mut places: BTreeMap<usize, usize> = BTreeMap::new();
-    for (place, ended) in chosen.into_iter().zip(played) {
+    for (place, ended) in chosen.into_iter().zip(resolved) {
         if let ChildOutcome::Value(Some(record)) = ended {
             places.insert(place, runs.len());
             runs.push(NamedRun { name: format!("seed {}", not_passed[place].seed), record });
         }
     }
     let causes = causes.into_iter().map(|(of, findings)| {
-        // A run in which nothing else is broken tells most.
+        // Prefer an example run that has no other findings.
         let is_pure = |place: &&usize| not_passed[**place].findings.len() == findings.len();
         let pure = of.iter().find(is_pure);
         let example = &not_passed[*pure.unwrap_or(&of[0])];
@@ -63,34 +66,39 @@ pub(super) fn write(
         let seeds = of.iter().map(|place| FailedSeed {
             seed: not_passed[*place].seed,
             run: places.get(place).copied(),
-            replay: explore::command("run", Path::new(&example.file), &chance(&not_passed[*place])),
+            replay: explore::command(
+                "run",
+                Path::new(&example.file),
+                &selection(&not_passed[*place]),
+            ),
         });
         FailureCause {
             scenario: label(&example.file, example.variant.as_deref()),
             what: findings.iter().map(|(.., name)| (*name).to_owned()).collect(),
-            seen: seen.map(|one| one.text.clone()).unwrap_or_default(),
+            message: seen.map(|one| one.text.clone()).unwrap_or_default(),
             why: run.and_then(|run| {
-                let journey = run.record.journeys.get(&why::first(&run.record)?)?;
-                Some(format!("{}: {}", run.name, journey.why))
+                let trace = run.record.request_traces.get(&why::suggested_request(&run.record)?)?;
+                Some(format!("{}: {}", run.name, trace.why))
             }),
             seeds: seeds.collect(),
         }
     });
     let scenarios = summary.scenarios.iter();
     let overview = SweepOverview {
-        made: explore::made(),
+        build: explore::build_info(),
         seeds: format!("{} {}", if args.seeds.count() == 1 { "seed" } else { "seeds" }, args.seeds),
         scenarios: scenarios.map(|(name, of)| (name.clone(), of.runs, of.passed)).collect(),
         causes: causes.collect(),
     };
-    files::write(file, |out| swept::write(out, &overview, &runs))
+    files::write(file, |out| sweep::write(out, &overview, &runs))
 }
 
-fn chance(outcome: &SweepOutcome) -> Chance {
-    Chance::new(&outcome.variant, outcome.seed, outcome.explored)
+fn selection(outcome: &SweepOutcome) -> RunSelection {
+    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored)
 }
 
-/// What speaks against the same runs has one cause, most likely. The runs by their places; what most of them show comes first.
+/// Groups findings that occur in exactly the same runs, because they probably share a cause.
+/// Returns each group's run indices and findings, largest group first.
 fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
     let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
     for (place, outcome) in not_passed.iter().enumerate() {
@@ -109,14 +117,14 @@ fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
     causes
 }
 
-/// The runs that are played again: the first of each cause, then the second of each, and so on. A testbed that broke
-/// would break again.
+/// Selects the failed runs to rerun for the report, taking one from each group in `causes` in turn.
+/// Skips simulator errors, which would only recur.
 fn choose(causes: &[(Vec<usize>, Vec<Finding<'_>>)], not_passed: &[SweepOutcome]) -> Vec<usize> {
     let mut chosen = BTreeSet::new();
     let most = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
     for number in 0..most {
         for place in causes.iter().filter_map(|(runs, _)| runs.get(number)) {
-            if chosen.len() < RUNS_MAX && !not_passed[*place].verdict.is_of_the_testbed() {
+            if chosen.len() < RUNS_MAX && !not_passed[*place].verdict.is_simulator_error() {
                 chosen.insert(*place);
             }
         }

@@ -1,4 +1,4 @@
-//! A sweep's results: lines of JSON for programs, a table and the distinct failures for people.
+//! Prints a sweep's results as JSON Lines, or as a table and a list of distinct failures.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -8,14 +8,15 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Style};
 use serde_json::json;
 use squall_explore::sweep::{
-    AllowedRuns, DistinctFailure, FailingShare, FindingKind, SweepEnding, SweepOutcome,
-    SweepSummary, SweepVerdict, VerdictCounts, is_meant, label,
+    AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
+    SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
 };
+use squall_report::text::TextTable;
 
 use super::progress::per_minute;
 use crate::exit::CommandExit;
 use crate::explore::command;
-use crate::options::Chance;
+use crate::options::RunSelection;
 
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default().bold();
@@ -23,26 +24,29 @@ const OPEN: Style = AnsiColor::Yellow.on_default();
 const QUIET: Style = Style::new().dimmed();
 const STRONG: Style = Style::new().bold();
 
-/// The most failures that are shown to people; programs get all.
+/// Maximum number of failures in text output. JSON output includes all of them.
 const FAILURES_MAX: usize = 30;
 
-/// The longest bar of a histogram.
+/// Maximum width of a histogram bar, in characters.
 const BAR: u64 = 40;
 
-/// The most lines of one failure's text.
+/// Maximum number of lines printed per failure message.
 const TEXT_LINES_MAX: usize = 6;
 
-/// What a sweep has shown. A failure that nobody knew of stays one, whatever broke beside it; runs whose
-/// testbed broke show nothing, which is worse than a run that ended and showed nothing.
+/// Returns a sweep's exit status. Unexpected failures take precedence over simulator errors, which
+/// take precedence over inconclusive runs.
 pub(super) fn exit(summary: &SweepSummary) -> CommandExit {
     let counts = &summary.counts;
-    let mut broken = SweepVerdict::ALL.iter().filter(|it| it.is_of_the_testbed());
+    let mut broken = SweepVerdict::ALL.iter().filter(|it| it.is_simulator_error());
     if summary.has_failed() {
         CommandExit::Failed
-    } else if broken.any(|verdict| counts.of(*verdict) > 0) {
-        CommandExit::BrokenTestbed
-    } else if counts.unknown > 0 || counts.runs == 0 || summary.ended == SweepEnding::Interrupted {
-        CommandExit::Unknown
+    } else if broken.any(|verdict| counts.get(*verdict) > 0) {
+        CommandExit::SimulatorError
+    } else if counts.inconclusive > 0
+        || counts.runs == 0
+        || summary.ended == SweepEnding::Interrupted
+    {
+        CommandExit::Inconclusive
     } else {
         CommandExit::Passed
     }
@@ -52,7 +56,7 @@ pub(super) fn line(outcome: &SweepOutcome) -> String {
     format!("{}\n", json!(outcome))
 }
 
-/// The summary as a line of JSON, with the commands that replay.
+/// Returns the summary as a line of JSON, with a replay command for each failure.
 pub(super) fn summary_line(summary: &SweepSummary) -> String {
     let mut value = json!({ "summary": summary });
     if let Some(failures) = value["summary"]["failures"].as_array_mut() {
@@ -63,13 +67,14 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
     format!("{value}\n")
 }
 
-/// The command that does something with the first run that showed a failure.
+/// Returns the `squall` command line that runs the subcommand `what` on the first run that had this
+/// failure.
 fn replay(what: &str, failure: &DistinctFailure) -> String {
-    let chance = Chance::new(&failure.variant, failure.first_seed, failure.explored);
+    let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored);
     command(what, Path::new(&failure.file), &chance)
 }
 
-/// A run that did not pass, in a line or two, as it comes.
+/// Prints one line for a run that did not pass.
 pub(super) fn not_passed(out: &mut impl Write, outcome: &SweepOutcome) -> io::Result<()> {
     let (style, verdict) = (style(outcome.verdict), outcome.verdict.as_str());
     let (scenario, seed) = (&outcome.scenario, outcome.seed);
@@ -104,23 +109,23 @@ pub(super) fn summary(
     out.flush()
 }
 
-/// What scenarios say of the failures that they know of.
+/// Prints each scenario's `allow_failure` rate and reason.
 fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
-    for (label, AllowedRuns { runs, allowance }) in &summary.may_fail {
+    for (label, AllowedRuns { runs, allowance }) in &summary.allow_failure {
         let (style, word) =
             if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
         let all = summary.scenarios.get(label).map_or(0, |counts| counts.runs);
-        let percent = number(allowance.share * 100.0);
+        let percent = number(allowance.rate * 100.0);
         writeln!(
             out,
-            "\n  {style}{word}{style:#} {label}: {runs} of {all} runs failed in a way in which {percent} % may\n    {}",
-            allowance.because
+            "\n  {style}{word}{style:#} {label}: {runs} of {all} runs failed; up to {percent} % are allowed to\n    {}",
+            allowance.reason
         )?;
     }
     Ok(())
 }
 
-/// A failure that some of so many runs showed.
+/// Prints a distinct failure. `runs` is the scenario's total number of runs.
 fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> io::Result<()> {
     let style = style(failure.verdict);
     writeln!(
@@ -132,7 +137,7 @@ fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> 
         failure.runs,
         failure.first_seed
     )?;
-    // A testbed that broke may have nothing to add.
+    // A simulator error's message may only repeat its name.
     let text = if failure.text == failure.name { "" } else { &failure.text };
     for line in text.lines().take(TEXT_LINES_MAX) {
         writeln!(out, "    {line}")?;
@@ -144,15 +149,15 @@ fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> 
     writeln!(out, "    shrink: {}", replay("shrink", failure))
 }
 
-/// How the figures that are asked for are spread over the runs, for people.
+/// Prints percentiles and a histogram for each requested metric.
 pub(super) fn distributions(
     out: &mut impl Write,
     summary: &SweepSummary,
     wanted: &[String],
 ) -> io::Result<()> {
-    for (label, figures) in &summary.distributions {
-        let is_wanted = |name: &str| wanted.iter().any(|wanted| is_meant(wanted, name));
-        for (name, of) in figures.iter().filter(|(name, _)| is_wanted(name)) {
+    for (label, metrics) in &summary.distributions {
+        let is_wanted = |name: &str| wanted.iter().any(|wanted| metric_matches(wanted, name));
+        for (name, of) in metrics.iter().filter(|(name, _)| is_wanted(name)) {
             let runs = of.runs;
             writeln!(out, "\n  {STRONG}{name}{STRONG:#} in {runs} runs of {label}")?;
             let [min, median, p95, p99, max] =
@@ -165,7 +170,7 @@ pub(super) fn distributions(
             let width = width.unwrap_or(0);
             let most = bins.iter().map(|(.., runs)| *runs).max().unwrap_or(1).max(1);
             for (from, to, runs) in &bins {
-                // Whoever is there at all is seen.
+                // Round up, so that every non-empty bin is visible.
                 let length = (runs * BAR).div_ceil(most);
                 let bar = "#".repeat(usize::try_from(length).unwrap_or(0));
                 writeln!(out, "    {from:>width$} .. {to:>width$}  {runs:>6}  {bar}")?;
@@ -174,18 +179,18 @@ pub(super) fn distributions(
     }
     for wanted in wanted {
         let names = || summary.distributions.values().flat_map(BTreeMap::keys);
-        if !names().any(|name| is_meant(wanted, name)) {
+        if !names().any(|name| metric_matches(wanted, name)) {
             let mut known: Vec<&str> = names().map(String::as_str).collect();
             known.sort_unstable();
             known.dedup();
             let known = known.join(", ");
-            writeln!(out, "\n  no run has a figure `{wanted}`; there are: {known}")?;
+            writeln!(out, "\n  no run has a metric `{wanted}`; there are: {known}")?;
         }
     }
     out.flush()
 }
 
-/// Whole, or with as many decimals as it has, up to three.
+/// Formats a number with up to three decimals and no trailing zeros.
 fn number(value: f64) -> String {
     let text = format!("{value:.3}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -193,39 +198,36 @@ fn number(value: f64) -> String {
 
 fn table(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     let shown = |verdict: &SweepVerdict| {
-        *verdict == SweepVerdict::Passed || summary.counts.of(*verdict) > 0
+        *verdict == SweepVerdict::Passed || summary.counts.get(*verdict) > 0
     };
     let verdicts: Vec<SweepVerdict> = SweepVerdict::ALL.into_iter().filter(shown).collect();
-    let widths = summary.scenarios.keys().map(|file| file.chars().count());
-    let width = widths.max().unwrap_or(0).max("scenario".len());
-    write!(out, "  {QUIET}{:width$}   {:>7}", "scenario", "runs")?;
-    for verdict in &verdicts {
-        write!(out, "   {:>7}", verdict.as_str())?;
-    }
-    writeln!(out, "   of all runs, with 95 % confidence{QUIET:#}")?;
-    let mut row = |name: &str, counts: &VerdictCounts, share: Option<FailingShare>| {
-        write!(out, "  {name:width$}   {:>7}", counts.runs)?;
+    let mut table = TextTable::new();
+    let mut head = vec!["scenario".to_owned(), format!("{:>7}", "runs")];
+    head.extend(verdicts.iter().map(|verdict| format!("{:>7}", verdict.as_str())));
+    head.push("failure rate (95 % confidence)".to_owned());
+    table.add(QUIET, head);
+    let mut row = |name: &str, counts: &VerdictCounts, share: Option<FailureRateInterval>| {
+        let mut cells = vec![name.to_owned(), format!("{:>7}", counts.runs)];
         for verdict in &verdicts {
-            let count = counts.of(*verdict);
+            let count = counts.get(*verdict);
             let style = match count {
                 0 => Style::new(),
                 _ => style(*verdict),
             };
-            write!(out, "   {style}{count:>7}{style:#}")?;
+            let column = verdict.as_str().len().max(7);
+            cells.push(format!("{style}{count:>column$}{style:#}"));
         }
-        match share {
-            Some(share) => writeln!(out, "   {share}"),
-            None => writeln!(out),
-        }
+        cells.extend(share.map(|share| share.to_string()));
+        table.add(Style::new(), cells);
     };
     for (file, counts) in &summary.scenarios {
-        row(file, counts, FailingShare::of(counts.passed, counts.failed))?;
+        row(file, counts, FailureRateInterval::from_counts(counts.passed, counts.failed));
     }
-    match summary.scenarios.len() {
-        0 | 1 => Ok(()),
-        // Scenarios have little in common.
-        _ => row("all", &summary.counts, None),
+    // A confidence interval across different scenarios would be meaningless.
+    if summary.scenarios.len() > 1 {
+        row("all", &summary.counts, None);
     }
+    table.write(out)
 }
 
 fn last_line(
@@ -236,15 +238,15 @@ fn last_line(
     let (style, word) = match exit(summary) {
         CommandExit::Passed => (GOOD, "passed"),
         CommandExit::Failed => (BAD, "failed"),
-        CommandExit::Unknown => (OPEN, "unknown"),
-        CommandExit::BadInput | CommandExit::BrokenTestbed => (BAD, "broken testbed"),
+        CommandExit::Inconclusive => (OPEN, "inconclusive"),
+        CommandExit::BadInput | CommandExit::SimulatorError => (BAD, "simulator error"),
     };
     let (runs, planned) = (summary.counts.runs, summary.planned);
     write!(out, "\n{style}{word}{style:#}: {runs} runs")?;
     if runs < planned {
         let why = match summary.ended {
             SweepEnding::Complete => "",
-            SweepEnding::Time => ": the time was over",
+            SweepEnding::Time => ": time limit reached",
             SweepEnding::Failure => ": stopped at the first failure",
             SweepEnding::Interrupted => ": interrupted",
         };
@@ -255,24 +257,24 @@ fn last_line(
         write!(out, " in {seconds:.1} s, {rate:.0} seeds a minute")?;
     }
     if summary.counts.failed > 0 && !summary.has_failed() {
-        write!(out, "; {} of them failed, as `may_fail` allows", summary.counts.failed)?;
+        write!(out, "; {} of them failed, as `allow_failure` allows", summary.counts.failed)?;
     }
     writeln!(out)
 }
 
-/// What a finding is about, in words.
+/// Returns the display name of a finding.
 fn name(kind: FindingKind, name: &str) -> String {
     match kind {
         FindingKind::Invariant => format!("invariant {name}"),
         FindingKind::Expectation => format!("expectation of {name}"),
-        FindingKind::Testbed => name.to_owned(),
+        FindingKind::Simulator => name.to_owned(),
     }
 }
 
 fn style(verdict: SweepVerdict) -> Style {
     match verdict {
         SweepVerdict::Passed => GOOD,
-        SweepVerdict::Unknown => OPEN,
+        SweepVerdict::Inconclusive => OPEN,
         _ => BAD,
     }
 }
@@ -283,7 +285,7 @@ mod tests {
 
     use super::*;
 
-    fn of(counts: &[(SweepVerdict, u64)], ended: SweepEnding) -> CommandExit {
+    fn exit_for(counts: &[(SweepVerdict, u64)], ended: SweepEnding) -> CommandExit {
         let mut tally = SweepTally::default();
         for (verdict, count) in counts {
             for seed in 0..*count {
@@ -298,9 +300,9 @@ mod tests {
                     wall_ms: 0,
                     events: None,
                     trace_hash: None,
-                    figures: BTreeMap::new(),
+                    metrics: BTreeMap::new(),
                     findings: Vec::new(),
-                    may_fail: None,
+                    allow_failure: None,
                 });
             }
         }
@@ -308,24 +310,31 @@ mod tests {
     }
 
     #[test]
-    fn the_exit_status_has_an_order() {
-        use SweepVerdict::{Aborted, Failed, Hung, Memory, Passed, Unknown};
+    fn sweep_exit_status_reflects_highest_priority_result() {
+        use SweepVerdict::{Aborted, Failed, Hung, Inconclusive, Memory, Passed};
         let complete = SweepEnding::Complete;
         assert_eq!(
-            of(&[(Passed, 3), (Failed, 1), (Hung, 1), (Unknown, 1)], complete),
+            exit_for(&[(Passed, 3), (Failed, 1), (Hung, 1), (Inconclusive, 1)], complete),
             CommandExit::Failed
         );
-        for verdict in [SweepVerdict::Broken, Hung, Aborted, Memory] {
+        for verdict in [SweepVerdict::Error, Hung, Aborted, Memory] {
             assert_eq!(
-                of(&[(Passed, 3), (verdict, 1), (Unknown, 1)], complete),
-                CommandExit::BrokenTestbed
+                exit_for(&[(Passed, 3), (verdict, 1), (Inconclusive, 1)], complete),
+                CommandExit::SimulatorError
             );
         }
-        assert_eq!(of(&[(Passed, 3), (Unknown, 1)], complete), CommandExit::Unknown);
-        assert_eq!(of(&[(Passed, 3)], complete), CommandExit::Passed);
-        assert_eq!(of(&[(Passed, 3)], SweepEnding::Time), CommandExit::Passed);
-        assert_eq!(of(&[(Passed, 3)], SweepEnding::Interrupted), CommandExit::Unknown);
-        assert_eq!(of(&[(Failed, 1)], SweepEnding::Interrupted), CommandExit::Failed);
-        assert_eq!(of(&[], complete), CommandExit::Unknown, "nothing was shown");
+        assert_eq!(
+            exit_for(&[(Passed, 3), (Inconclusive, 1)], complete),
+            CommandExit::Inconclusive
+        );
+        assert_eq!(exit_for(&[(Passed, 3)], complete), CommandExit::Passed);
+        assert_eq!(exit_for(&[(Passed, 3)], SweepEnding::Time), CommandExit::Passed);
+        assert_eq!(exit_for(&[(Passed, 3)], SweepEnding::Interrupted), CommandExit::Inconclusive);
+        assert_eq!(exit_for(&[(Failed, 1)], SweepEnding::Interrupted), CommandExit::Failed);
+        assert_eq!(
+            exit_for(&[], complete),
+            CommandExit::Inconclusive,
+            "a sweep without runs is inconclusive"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! How far a sweep is: a bar on a terminal, a plain line now and then anywhere else. On standard
-//! error, and drawn only when the sweep says so: a thread that redraws would forbid to fork.
+//! Shows a sweep's progress on stderr: a bar on a terminal, periodic lines otherwise. The caller
+//! drives all updates, because a redraw thread would prevent forking.
 
 use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use squall_explore::sweep::VerdictCounts;
 
-use crate::exit::say;
+use crate::exit::print_stderr;
 
 const PLAIN_EVERY: Duration = Duration::from_secs(10);
 
@@ -16,12 +16,12 @@ pub(crate) struct SweepProgress {
     planned: u64,
     time: Option<Duration>,
     began: Instant,
-    said: Instant,
+    last_printed: Instant,
 }
 
 pub(crate) fn bar(length: u64, template: &str) -> ProgressBar {
     let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr());
-    // A template of ours that is wrong would show as the default.
+    // Fall back to the default style if the template is invalid.
     if let Ok(style) = ProgressStyle::with_template(template) {
         bar.set_style(style.progress_chars("=> "));
     }
@@ -37,7 +37,7 @@ impl SweepProgress {
             planned,
             time,
             began: now,
-            said: now,
+            last_printed: now,
         }
     }
 
@@ -52,17 +52,17 @@ impl SweepProgress {
                 bar.set_position(counts.runs);
                 bar.set_message(sentence());
             }
-            // Nobody is told twice that nothing has happened.
-            None if counts.runs > 0 && self.said.elapsed() >= PLAIN_EVERY => {
-                say(sentence());
-                self.said = Instant::now();
+            // Print nothing until the first run has finished.
+            None if counts.runs > 0 && self.last_printed.elapsed() >= PLAIN_EVERY => {
+                print_stderr(sentence());
+                self.last_printed = Instant::now();
             }
             None => {}
         }
     }
 
-    /// Prints something without the bar in its way.
-    pub(crate) fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
+    /// Hides the progress bar while `print` runs.
+    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.bar {
             Some(bar) => bar.suspend(print),
             None => print(),
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rate_and_time_left_follow_from_what_was_done() {
+    fn progress_shows_rate_and_remaining_time() {
         let counts = VerdictCounts { runs: 50, passed: 48, ..VerdictCounts::default() };
         let text = |time| sentence(&counts, 200, Duration::from_secs(30), time);
         assert_eq!(text(None), "50 of 200 runs, 2 not passed, 100 a minute, 1 min 30 s left");

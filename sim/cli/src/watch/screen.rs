@@ -1,4 +1,5 @@
-//! The terminal: taken, drawn on, and given back on every way out, panics and signals included.
+//! Sets up the terminal, runs the event loop, and restores the terminal on every exit path,
+//! including panics and signals.
 
 use std::io;
 use std::sync::Arc;
@@ -9,35 +10,35 @@ use ratatui::crossterm::event::{self, Event, KeyEventKind};
 use signal_hook::consts::{SIGHUP, SIGTERM};
 use squall_report::watch::Watch;
 
-use super::draw;
-use super::player::ReplayPlayer;
+use super::playback::Playback;
+use super::render;
 
-const PICTURE_EVERY: Duration = Duration::from_millis(50);
+const FRAME_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Shows a run until the one who watches has seen enough.
-pub(super) fn show(watch: &Watch<'_>, mut player: ReplayPlayer) -> io::Result<()> {
+/// Shows the dashboard until the user quits.
+pub(super) fn show(watch: &Watch<'_>, mut playback: Playback) -> io::Result<()> {
     let ended = Arc::new(AtomicBool::new(false));
     for signal in [SIGHUP, SIGTERM] {
         signal_hook::flag::register(signal, ended.clone())?;
     }
-    // From here on a panic, too, gives the terminal back before it is told.
+    // `try_init` installs a panic hook that restores the terminal before the message is printed.
     let mut terminal = ratatui::try_init()?;
     let shown = (|| {
         let mut before = Instant::now();
-        while !player.quit && !ended.load(Ordering::Relaxed) {
+        while !playback.quit && !ended.load(Ordering::Relaxed) {
             terminal.draw(|screen| {
-                let frame = watch.at(player.at_us);
-                draw::frame(&frame, Some(&player), screen.area(), screen.buffer_mut());
+                let frame = watch.at(playback.at_us);
+                render::frame(&frame, Some(&playback), screen.area(), screen.buffer_mut());
             })?;
-            let next = before + PICTURE_EVERY;
+            let next = before + FRAME_INTERVAL;
             while event::poll(next.saturating_duration_since(Instant::now()))? {
                 if let Event::Key(key) = event::read()?
                     && key.kind != KeyEventKind::Release
                 {
-                    player.key(key.code, key.modifiers);
+                    playback.key(key.code, key.modifiers);
                 }
             }
-            player.pass(before.elapsed());
+            playback.advance(before.elapsed());
             before = Instant::now();
         }
         Ok(())

@@ -1,36 +1,36 @@
-//! The command as its users meet it: exit status, standard output, standard error.
+//! End-to-end tests of the CLI's exit status, stdout and stderr.
 
 use std::path::PathBuf;
 
-use crate::common::{command, err, folder, out, squall};
+use crate::common::{command, directory, err, out, squall};
 
 const SCENARIO: &str = "# a comment
 scenario: two
-about: >
+description: >
   Something happens. Then more of it.
 system: {compose: docker-compose.yml}
 phases: [{phase: p, for: 1s}]
 ";
 
 #[test]
-fn help_is_an_answer_with_examples() {
-    let output = squall(&folder("help"), &["--help"]);
+fn help_exits_0_and_has_examples() {
+    let output = squall(&directory("help"), &["--help"]);
     assert_eq!(output.status.code(), Some(0));
     let text = out(&output);
     assert!(
-        text.contains("Examples:") && text.contains("squall check docker-compose.yml"),
+        text.contains("Examples:") && text.contains("squall validate docker-compose.yml"),
         "{text}"
     );
-    assert!(text.contains("254 bad arguments"), "{text}");
-    for command in ["run", "list", "check"] {
-        let output = squall(&folder("help"), &[command, "--help"]);
+    assert!(text.contains("254 invalid arguments"), "{text}");
+    for command in ["run", "list", "validate"] {
+        let output = squall(&directory("help"), &[command, "--help"]);
         assert_eq!(output.status.code(), Some(0), "{command}");
     }
 }
 
 #[test]
-fn bad_arguments_end_with_254() {
-    let folder = folder("arguments");
+fn invalid_arguments_exit_254() {
+    let directory = directory("arguments");
     let cases: [(&[&str], &str); 5] = [
         (&["run", "x.yaml", "--seed", "seven"], "invalid value 'seven' for '--seed <N>'"),
         (&["run"], "<FILE>"),
@@ -39,7 +39,7 @@ fn bad_arguments_end_with_254() {
         (&[], "Usage:"),
     ];
     for (args, wanted) in cases {
-        let output = squall(&folder, args);
+        let output = squall(&directory, args);
         assert_eq!(output.status.code(), Some(254), "{args:?}");
         assert!(err(&output).contains(wanted), "{args:?}: {}", err(&output));
         assert_eq!(out(&output), "", "{args:?}");
@@ -47,9 +47,9 @@ fn bad_arguments_end_with_254() {
 }
 
 #[test]
-fn bad_input_is_shown_with_its_line_and_nothing_starts() {
-    let folder = folder("input");
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+fn invalid_input_is_reported_with_line_number() {
+    let directory = directory("input");
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("typo.yaml", "scenario: x\nsystem: {compose: c.yml}\nphazes: []\n");
     write("missing.yaml", SCENARIO);
     write(
@@ -63,9 +63,10 @@ fn bad_input_is_shown_with_its_line_and_nothing_starts() {
         ("odd.yaml", &["error: odd.yaml:5: no program `no-such-program`"]),
     ];
     for (file, wanted) in cases {
-        for args in [&["run", file][..], &["run", file, "--twice"], &["check", file]] {
-            let output = squall(&folder, args);
-            if file == "absent.yaml" && args[0] == "check" {
+        for args in [&["run", file][..], &["run", file, "--check-determinism"], &["validate", file]]
+        {
+            let output = squall(&directory, args);
+            if file == "absent.yaml" && args[0] == "validate" {
                 assert_eq!(output.status.code(), Some(254));
                 continue;
             }
@@ -80,51 +81,52 @@ fn bad_input_is_shown_with_its_line_and_nothing_starts() {
 }
 
 #[test]
-fn scenarios_are_listed_and_nothing_else() {
-    let folder = folder("list");
-    std::fs::create_dir_all(folder.join("scenarios/b/.hidden")).unwrap();
-    let write =
-        |name: &str, text: &str| std::fs::write(folder.join("scenarios").join(name), text).unwrap();
+fn list_shows_only_scenarios() {
+    let directory = directory("list");
+    std::fs::create_dir_all(directory.join("scenarios/b/.hidden")).unwrap();
+    let write = |name: &str, text: &str| {
+        std::fs::write(directory.join("scenarios").join(name), text).unwrap()
+    };
     write("b/two.yaml", SCENARIO);
     write("b/docker-compose.yml", "services: {}\n");
     write("b/.hidden/x.yaml", SCENARIO);
     write("a.yml", "scenario: one\n");
     write("notes.md", "scenario: none\n");
-    let output = squall(&folder, &["list"]);
+    let output = squall(&directory, &["list"]);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     assert_eq!(
         out(&output),
         "one  scenarios/a.yml\ntwo  scenarios/b/two.yaml  Something happens.\n"
     );
-    let output = squall(&folder, &["list", "nowhere"]);
+    let output = squall(&directory, &["list", "nowhere"]);
     assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("error: nowhere: cannot be listed"), "{}", err(&output));
+    assert!(err(&output).contains("error: nowhere: cannot list the directory"), "{}", err(&output));
 }
 
 #[test]
-fn files_are_checked_by_what_they_are() {
-    let folder = folder("check");
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+fn validate_detects_file_type() {
+    let directory = directory("check");
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("unknown.txt", "x");
     write("docker-compose.yml", "services:\n  a:\n    imagee: nginx\n");
-    let output = squall(&folder, &["check", "unknown.txt", "docker-compose.yml"]);
+    let output = squall(&directory, &["validate", "unknown.txt", "docker-compose.yml"]);
     assert_eq!(output.status.code(), Some(254));
     let text = err(&output);
-    assert!(text.contains("error: unknown.txt: not known what this is"), "{text}");
+    assert!(text.contains("error: unknown.txt: unrecognized file type"), "{text}");
     assert!(text.contains("docker-compose.yml:3"), "{text}");
     assert!(text.contains("imagee"), "{text}");
     let files = [
-        ("a.conf", "server { listen 80; return 200; }\n", "a part of nginx's configuration"),
+        ("a.conf", "server { listen 80; return 200; }\n", "an nginx configuration fragment"),
         (
             "b.conf",
             "global\nlisten l\n bind *:1\n server a 10.0.0.1:1\n",
-            "a configuration of HAProxy",
+            "an HAProxy configuration",
         ),
-        ("g.conf", "listen_addresses = '*'\nmax_connections = 50\n", "settings of PostgreSQL"),
+        ("g.conf", "listen_addresses = '*'\nmax_connections = 50\n", "a PostgreSQL configuration"),
     ];
     for (name, text, what) in files {
         write(name, text);
-        let output = squall(&folder, &["check", name]);
+        let output = squall(&directory, &["validate", name]);
         assert!(
             out(&output).contains(&format!("{name}: {what}")),
             "{}{}",
@@ -133,24 +135,30 @@ fn files_are_checked_by_what_they_are() {
         );
     }
     write("h.conf", "max_conections = 50\n");
-    let text = err(&squall(&folder, &["check", "h.conf"]));
+    let text = err(&squall(&directory, &["validate", "h.conf"]));
     let expected = "h.conf:1: unrecognized configuration parameter \"max_conections\"\n    help: did you mean `max_connections`?";
     assert!(text.contains(expected), "{text}");
     write("f.yml", "groups: [{name: a, rules: [{alert: Down}]}]\n");
-    let text = err(&squall(&folder, &["check", "f.yml"]));
+    let text = err(&squall(&directory, &["validate", "f.yml"]));
     assert!(text.contains("`promtool check rules f.yml`"), "{text}");
 }
 
 #[test]
-fn what_is_supported_is_listed() {
-    let folder = folder("supported");
+fn validate_supported_lists_directives() {
+    let directory = directory("supported");
     let cases = [
-        ("nginx", ["proxy_next_upstream played", "ssl_* refused: a run does not show TLS"]),
-        ("haproxy", ["server … backup played", "global: daemon without effect"]),
-        ("kubernetes", ["Deployment.spec.replicas played", "PodSpec.containers[] see Container"]),
+        (
+            "nginx",
+            ["proxy_next_upstream supported", "ssl_* unsupported: the run does not cover TLS"],
+        ),
+        ("haproxy", ["server … backup supported", "global: daemon ignored"]),
+        (
+            "kubernetes",
+            ["Deployment.spec.replicas supported", "PodSpec.containers[] see Container"],
+        ),
     ];
     for (what, rows) in cases {
-        let output = squall(&folder, &["check", "--supported", what]);
+        let output = squall(&directory, &["validate", "--supported", what]);
         assert_eq!(output.status.code(), Some(0), "{}", err(&output));
         let text = out(&output);
         let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -159,10 +167,11 @@ fn what_is_supported_is_listed() {
     }
 }
 
-/// A folder with an nginx that answers by itself, and a scenario that asks it.
+/// Creates a directory with an nginx that returns a fixed response, and a scenario that requests
+/// it.
 fn web(name: &str, expect: &str) -> PathBuf {
-    let folder = folder(name);
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+    let directory = directory(name);
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write(
         "nginx.conf",
         "worker_processes 4;\nevents {}\nhttp {\n  server {\n    listen 80;\n    location / { return 200 \"hello\"; }\n  }\n}\n",
@@ -177,21 +186,21 @@ fn web(name: &str, expect: &str) -> PathBuf {
             "scenario: web\nsystem: {{compose: docker-compose.yml}}\nclients:\n  - {{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}}\nphases:\n  - {{phase: all, for: 5s, expect: {{{expect}}}}}\n"
         ),
     );
-    folder
+    directory
 }
 
 #[test]
-fn a_run_ends_with_its_verdict() {
-    for (name, expect, code, word) in [
-        ("passed", "success: 100%", 0, "passed"),
-        ("failed", "success: 0%", 1, "failed"),
-        ("unknown", "backends: {a: 100%}", 2, "unknown"),
+fn run_exit_status_matches_verdict() {
+    for (name, expect, code, headline) in [
+        ("passed", "success: 100%", 0, "passed: web\n"),
+        ("failed", "success: 0%", 1, "failed: web: success in \"all\" was 100.0%"),
+        ("unknown", "backends: {a: 100%}", 2, "inconclusive: web: cannot evaluate backend a"),
     ] {
         let output = squall(&web(name, expect), &["run", "scenario.yaml"]);
         let text = out(&output);
         assert_eq!(output.status.code(), Some(code), "{text}{}", err(&output));
-        assert!(text.contains("======= all ========"), "{text}");
-        assert!(text.contains(&format!("\n{word}: web in 5.")), "{text}");
+        assert!(text.contains(&format!("\n{headline}")), "{text}");
+        assert!(text.contains("1 setting is not simulated: worker_processes\n"), "{text}");
         assert!(text.contains("replay: squall run scenario.yaml --seed 1"), "{text}");
         assert!(!text.contains('\u{1b}'), "no colours in a pipe");
         assert_eq!(err(&output), "");
@@ -199,9 +208,9 @@ fn a_run_ends_with_its_verdict() {
 }
 
 #[test]
-fn json_is_all_there_is_on_standard_output() {
-    let folder = web("json", "success: 100%");
-    let output = squall(&folder, &["run", "scenario.yaml", "--seed", "7", "--format", "json"]);
+fn json_format_prints_only_json() {
+    let directory = web("json", "success: 100%");
+    let output = squall(&directory, &["run", "scenario.yaml", "--seed", "7", "--format", "json"]);
     let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&json["scenario"], &json["seed"]), (&"web".into(), &7.into()));
     assert_eq!((&json["verdict"], &json["phases"][0]["requests"]), (&"passed".into(), &50.into()));
@@ -209,32 +218,37 @@ fn json_is_all_there_is_on_standard_output() {
 }
 
 #[test]
-fn a_run_is_the_same_in_a_second_process() {
-    let folder = web("twice", "success: 100%");
-    let output = squall(&folder, &["run", "scenario.yaml", "--twice", "--trace", "first.trace"]);
+fn check_determinism_passes_for_identical_runs() {
+    let directory = web("twice", "success: 100%");
+    let output = squall(
+        &directory,
+        &["run", "scenario.yaml", "--check-determinism", "--trace", "first.trace"],
+    );
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    assert!(err(&output).starts_with("twice the same: "), "{}", err(&output));
-    assert!(folder.join("first.trace").metadata().unwrap().len() > 0);
+    assert!(err(&output).starts_with("deterministic: "), "{}", err(&output));
+    assert!(directory.join("first.trace").metadata().unwrap().len() > 0);
 }
 
 #[test]
-fn a_trace_that_cannot_be_written_is_bad_input() {
-    let folder = web("trace", "success: 100%");
-    let output = squall(&folder, &["run", "scenario.yaml", "--trace", "no/such/folder"]);
+fn unwritable_trace_path_exits_254() {
+    let directory = web("trace", "success: 100%");
+    let output = squall(&directory, &["run", "scenario.yaml", "--trace", "no/such/directory"]);
     assert_eq!(output.status.code(), Some(254));
     assert_eq!(out(&output), "");
     assert!(
-        err(&output)
-            .contains("error: no/such/folder: cannot write the file: there is no folder no/such"),
+        err(&output).contains(
+            "error: no/such/directory: cannot write the file: there is no directory no/such"
+        ),
         "{}",
         err(&output)
     );
 }
 
 #[test]
-fn good_files_are_described_with_what_has_no_effect() {
-    let folder = web("good", "success: 100%");
-    let output = squall(&folder, &["check", "scenario.yaml", "docker-compose.yml", "nginx.conf"]);
+fn validate_lists_ignored_settings() {
+    let directory = web("good", "success: 100%");
+    let output =
+        squall(&directory, &["validate", "scenario.yaml", "docker-compose.yml", "nginx.conf"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
     assert!(text.contains("scenario.yaml: the scenario web: 1 containers, 1 phases, 5s"), "{text}");
@@ -243,63 +257,64 @@ fn good_files_are_described_with_what_has_no_effect() {
 }
 
 #[test]
-fn a_mistake_in_a_mounted_file_has_its_line_there() {
-    let folder = web("mounted", "success: 100%");
-    let path = folder.join("nginx.conf");
+fn error_in_mounted_file_has_its_line_number() {
+    let directory = web("mounted", "success: 100%");
+    let path = directory.join("nginx.conf");
     let text = std::fs::read_to_string(&path).unwrap().replace("listen", "lisen");
     std::fs::write(path, text).unwrap();
-    let output = squall(&folder, &["run", "scenario.yaml"]);
+    let output = squall(&directory, &["run", "scenario.yaml"]);
     assert_eq!((output.status.code(), out(&output)), (Some(254), String::new()));
     assert!(err(&output).contains("nginx.conf:5: "), "{}", err(&output));
 }
 
 #[test]
-fn a_configuration_is_checked_on_its_own() {
-    let folder = web("alone", "success: 100%");
-    let path = folder.join("nginx.conf");
-    let output = squall(&folder, &["check", "nginx.conf"]);
+fn validate_accepts_standalone_nginx_config() {
+    let directory = web("alone", "success: 100%");
+    let path = directory.join("nginx.conf");
+    let output = squall(&directory, &["validate", "nginx.conf"]);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    assert!(out(&output).starts_with("nginx.conf: a configuration of nginx"), "{}", out(&output));
+    assert!(out(&output).starts_with("nginx.conf: an nginx configuration"), "{}", out(&output));
     let text = std::fs::read_to_string(&path).unwrap().replace("location", "locatoin");
     std::fs::write(path, text).unwrap();
-    let output = squall(&folder, &["check", "nginx.conf"]);
+    let output = squall(&directory, &["validate", "nginx.conf"]);
     assert_eq!(output.status.code(), Some(254));
     assert!(err(&output).contains("error: nginx.conf:6: "), "{}", err(&output));
 }
 
 #[test]
-fn fault_documents_are_checked_on_their_own() {
-    let folder = folder("faults");
+fn validate_accepts_standalone_chaos_resource() {
+    let directory = directory("faults");
     let good = "apiVersion: chaos-mesh.org/v1alpha1\nkind: PodChaos\nmetadata: {name: kill}\nspec:\n  action: pod-kill\n  mode: all\n  selector: {labelSelectors: {app: a}}\n";
-    let path = folder.join("kill.yaml");
+    let path = directory.join("kill.yaml");
     std::fs::write(&path, good).unwrap();
-    let output = squall(&folder, &["check", "kill.yaml"]);
+    let output = squall(&directory, &["validate", "kill.yaml"]);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     assert_eq!(out(&output), "kill.yaml: faults: PodChaos kill\n");
     std::fs::write(&path, good.replace("{labelSelectors: {app: a}}", "{}")).unwrap();
-    let output = squall(&folder, &["check", "kill.yaml"]);
+    let output = squall(&directory, &["validate", "kill.yaml"]);
     assert_eq!(output.status.code(), Some(254));
     let text = err(&output);
     assert!(text.contains("error: kill.yaml:7: the selector is empty"), "{text}");
 }
 
 #[test]
-fn shells_and_man_know_the_command() {
-    let folder = folder("manual");
-    let text = out(&squall(&folder, &["completions", "bash"]));
+fn completions_and_man_pages_are_generated() {
+    let directory = directory("manual");
+    let text = out(&squall(&directory, &["completions", "bash"]));
     assert!(text.contains("--seeds") && text.contains("outages"), "{text}");
-    assert!(squall(&folder, &["man", "pages"]).status.success());
-    assert!(folder.join("pages/squall-run.1").is_file());
+    assert!(squall(&directory, &["man", "pages"]).status.success());
+    assert!(directory.join("pages/squall-run.1").is_file());
 }
 
 #[test]
-fn an_outage_is_played_by_its_name() {
-    let folder = folder("outages");
-    assert!(out(&squall(&folder, &["outages"])).contains("nginx-resolves-once"));
-    let play = |args: &[&str]| {
-        let mut command = command(&folder, &[&["outages", "nginx-resolves-once"], args].concat());
-        command.env("SQUALL_IMAGES", folder.join("images")).output().unwrap().status.code()
+fn outage_runs_by_name() {
+    let directory = directory("outages");
+    assert!(out(&squall(&directory, &["outages"])).contains("nginx-resolves-once"));
+    let run = |args: &[&str]| {
+        let mut command =
+            command(&directory, &[&["outages", "nginx-resolves-once"], args].concat());
+        command.env("SQUALL_IMAGES", directory.join("images")).output().unwrap().status.code()
     };
-    assert_eq!([play(&[]), play(&["--variant", "cured"])], [Some(1), Some(0)]);
-    assert_eq!(squall(&folder, &["outages", "no-such-outage"]).status.code(), Some(254));
+    assert_eq!([run(&[]), run(&["--variant", "fixed"])], [Some(1), Some(0)]);
+    assert_eq!(squall(&directory, &["outages", "no-such-outage"]).status.code(), Some(254));
 }

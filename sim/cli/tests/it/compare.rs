@@ -1,4 +1,4 @@
-//! `squall compare --configs` as its users meet it: edits that matter, edits that do not, and files that are not there.
+//! End-to-end tests of `squall compare`.
 
 use std::path::{Path, PathBuf};
 
@@ -19,10 +19,10 @@ http {
 }
 ";
 
-/// A proxy in front of two servers, one of which is killed.
-fn folder(name: &str) -> PathBuf {
-    let folder = common::folder(&format!("compare-{name}"));
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+/// Creates a system with a proxy in front of two servers, one of which is killed.
+fn directory(name: &str) -> PathBuf {
+    let directory = common::directory(&format!("compare-{name}"));
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("server.conf", NGINX);
     write("proxy.conf", PROXY);
     let server = |name: &str| {
@@ -50,126 +50,123 @@ phases:
 invariants: [no-failed-request]
 ",
     );
-    folder
+    directory
 }
 
 /// Writes an edited copy of a file.
-fn edit(folder: &Path, [file, copy]: [&str; 2], [from, to]: [&str; 2]) {
-    let text = std::fs::read_to_string(folder.join(file)).unwrap();
+fn edit(directory: &Path, [file, copy]: [&str; 2], [from, to]: [&str; 2]) {
+    let text = std::fs::read_to_string(directory.join(file)).unwrap();
     assert!(text.contains(from));
-    let copy = folder.join(copy);
+    let copy = directory.join(copy);
     std::fs::create_dir_all(copy.parent().unwrap()).unwrap();
     std::fs::write(copy, text.replace(from, to)).unwrap();
 }
 
-fn compare(folder: &Path, configs: [&str; 2], more: &[&str]) -> (i32, String, String) {
+fn compare(directory: &Path, configs: [&str; 2], more: &[&str]) -> (i32, String, String) {
     let mut args = vec!["compare", "--configs", configs[0], configs[1], "kill.yaml"];
     args.extend(["--seeds=0..11"].iter().filter(|_| more.is_empty()));
     args.extend(more);
-    let output = squall(folder, &args);
+    let output = squall(directory, &args);
     (output.status.code().unwrap(), out(&output), err(&output))
 }
 
 #[test]
-fn an_edit_that_matters_is_found() {
-    let folder = folder("found");
+fn compare_configs_finds_significant_difference() {
+    let directory = directory("found");
     let timeout = "proxy_connect_timeout 100ms";
-    edit(&folder, ["proxy.conf", "slow.conf"], [timeout, "proxy_connect_timeout 2s"]);
-    let (status, text, error) = compare(&folder, ["proxy.conf", "slow.conf"], &[]);
+    edit(&directory, ["proxy.conf", "slow.conf"], [timeout, "proxy_connect_timeout 2s"]);
+    let (status, text, error) = compare(&directory, ["proxy.conf", "slow.conf"], &[]);
     assert_eq!(status, 1, "{text}{error}");
-    let stall = text.lines().find(|line| line.contains("longest stall"));
+    let stall = text.lines().find(|line| line.contains("max latency"));
     let stall = stall.unwrap_or_default();
     for part in ["in \"one\"", "2.0", "+1.9", "11 of 11 seeds"] {
         assert!(stall.contains(part), "{part}: {text}");
     }
     assert!(!text.contains("\"both\""), "{text}");
 
-    // The old version is not where the system has it, the new one is, and it is the Compose file that differs.
+    // Compare two Compose files, where NEW is the file in use.
     let off = "proxy_connect_timeout 100ms; proxy_next_upstream off";
-    edit(&folder, ["proxy.conf", "off.conf"], [timeout, off]);
-    edit(&folder, ["compose.yaml", "old/compose.yaml"], ["proxy.conf", "off.conf"]);
+    edit(&directory, ["proxy.conf", "off.conf"], [timeout, off]);
+    edit(&directory, ["compose.yaml", "old/compose.yaml"], ["proxy.conf", "off.conf"]);
     let (status, text, _) = compare(
-        &folder,
+        &directory,
         ["old/compose.yaml", "compose.yaml"],
         &["--format", "json", "--seeds=0..11"],
     );
     assert_eq!(status, 1, "{text}");
     let all: Value = serde_json::from_str(&text).unwrap();
     assert_eq!(all["place"], "compose.yaml");
-    let judgement = &all["differences"]["judgements"][0];
-    assert_eq!(judgement["what"], "no-failed-request", "{text}");
-    assert_eq!((&judgement["old"], &judgement["new"]), (&11.into(), &0.into()));
+    let check = &all["differences"]["checks"][0];
+    assert_eq!(check["what"], "no-failed-request", "{text}");
+    assert_eq!((&check["old"], &check["new"]), (&11.into(), &0.into()));
 }
 
 #[test]
-fn a_comment_makes_no_difference() {
-    let folder = folder("comment");
-    edit(&folder, ["proxy.conf", "new/proxy.conf"], ["listen 80;", "listen 80; # as ever"]);
-    let (status, text, error) = compare(&folder, ["proxy.conf", "new/proxy.conf"], &[]);
+fn compare_configs_ignores_comment_edit() {
+    let directory = directory("comment");
+    edit(&directory, ["proxy.conf", "new/proxy.conf"], ["listen 80;", "listen 80; # as ever"]);
+    let (status, text, error) = compare(&directory, ["proxy.conf", "new/proxy.conf"], &[]);
     assert_eq!(status, 0, "{text}{error}");
-    assert!(text.contains("no difference that holds over 11 seeds"), "{text}");
-    assert!(text.contains("the same, event by event"), "{text}");
+    assert!(text.contains("no significant difference over 11 seeds"), "{text}");
+    assert!(text.contains("the event traces are identical"), "{text}");
 
-    // The system uses neither, but has a file of this name; and an edit that is not played is named.
+    // The system uses neither version, but a file with the same name. Ignored settings are listed.
     edit(
-        &folder,
+        &directory,
         ["proxy.conf", "old/proxy.conf"],
         ["events {}", "worker_processes 4;\nevents {}"],
     );
-    let (status, text, error) = compare(&folder, ["old/proxy.conf", "new/proxy.conf"], &[]);
+    let (status, text, error) = compare(&directory, ["old/proxy.conf", "new/proxy.conf"], &[]);
     assert_eq!(status, 0, "{text}{error}");
-    assert!(text.contains("the system has both as proxy.conf"), "{text}");
-    let not_played = "not compared: worker_processes (old/proxy.conf:1)";
-    assert!(text.contains(not_played), "{text}");
+    assert!(text.contains("both versions replace proxy.conf"), "{text}");
+    let ignored = "not compared: worker_processes (old/proxy.conf:1)";
+    assert!(text.contains(ignored), "{text}");
 }
 
 #[test]
-fn nothing_is_compared_with_itself() {
-    let folder = folder("itself");
-    edit(&folder, ["proxy.conf", "same/proxy.conf"], ["", ""]);
-    edit(&folder, ["proxy.conf", "other.conf"], ["100ms", "2s"]);
-    edit(&folder, ["proxy.conf", "third.conf"], ["100ms", "3s"]);
-    edit(&folder, ["proxy.conf", "wrong.conf"], ["listen 80", "lisen 80"]);
+fn compare_configs_rejects_invalid_versions() {
+    let directory = directory("itself");
+    edit(&directory, ["proxy.conf", "same/proxy.conf"], ["", ""]);
+    edit(&directory, ["proxy.conf", "other.conf"], ["100ms", "2s"]);
+    edit(&directory, ["proxy.conf", "third.conf"], ["100ms", "3s"]);
+    edit(&directory, ["proxy.conf", "wrong.conf"], ["listen 80", "lisen 80"]);
     for (configs, wanted) in [
-        (["proxy.conf", "same/proxy.conf"], "the system reads the same from `proxy.conf`"),
+        (["proxy.conf", "same/proxy.conf"], "identical to `proxy.conf`"),
         (["other.conf", "third.conf"], "it uses compose.yaml, proxy.conf, server.conf"),
         (["proxy.conf", "server.conf"], "the system uses this and proxy.conf"),
-        (["proxy.conf", "gone.conf"], "gone.conf: no such file or folder"),
-        (["proxy.conf", "same"], "same: a folder, and proxy.conf is a file"),
+        (["proxy.conf", "gone.conf"], "gone.conf: no such file or directory"),
+        (["proxy.conf", "same"], "same: a directory, but proxy.conf is a file"),
         (["proxy.conf", "wrong.conf"], "wrong.conf:5"),
     ] {
-        let (status, text, error) = compare(&folder, configs, &[]);
+        let (status, text, error) = compare(&directory, configs, &[]);
         assert_eq!((status, &*text), (254, ""), "{configs:?}: {error}");
         assert!(error.contains(wanted), "{configs:?}: {error}");
     }
-    let few = compare(&folder, ["proxy.conf", "other.conf"], &["--seeds=0..10"]);
+    let few = compare(&directory, ["proxy.conf", "other.conf"], &["--seeds=0..10"]);
     assert!(few.2.contains("with fewer than 11 seeds"), "{}", few.2);
 }
 
 #[test]
-fn two_records_are_compared_on_one_page() {
-    let folder = folder("records");
-    edit(&folder, ["proxy.conf", "slow.conf"], ["100ms", "2s"]);
-    edit(&folder, ["compose.yaml", "slow.yaml"], ["./proxy.conf", "./slow.conf"]);
-    edit(&folder, ["kill.yaml", "kill-slow.yaml"], ["compose.yaml", "slow.yaml"]);
+fn compare_records_writes_html_report() {
+    let directory = directory("records");
+    edit(&directory, ["proxy.conf", "slow.conf"], ["100ms", "2s"]);
+    edit(&directory, ["compose.yaml", "slow.yaml"], ["./proxy.conf", "./slow.conf"]);
+    edit(&directory, ["kill.yaml", "kill-slow.yaml"], ["compose.yaml", "slow.yaml"]);
     for (scenario, record) in [("kill.yaml", "before.json"), ("kill-slow.yaml", "after.json")] {
-        let run = squall(&folder, &["run", scenario, "--record", record]);
+        let run = squall(&directory, &["run", scenario, "--record", record]);
         assert_eq!(run.status.code(), Some(0), "{}", err(&run));
     }
     let args = ["compare", "before.json", "after.json", "--html", "page.html"];
-    let compared = squall(&folder, &args);
+    let compared = squall(&directory, &args);
     assert_eq!(compared.status.code(), Some(1), "{}", err(&compared));
     let text = out(&compared);
-    assert!(text.contains("before") && text.contains("longest stall   in “one”"), "{text}");
-    let page = std::fs::read_to_string(folder.join("page.html")).unwrap();
-    for part in ["data-name=\"before\"", "data-name=\"after\"", "What differs"] {
+    assert!(text.contains("before") && text.contains("max latency   in “one”"), "{text}");
+    let page = std::fs::read_to_string(directory.join("page.html")).unwrap();
+    for part in ["data-name=\"before\"", "data-name=\"after\"", "Differences"] {
         assert!(page.contains(part), "no {part}");
     }
-    let same = squall(&folder, &["compare", "before.json", "before.json"]);
-    assert_eq!(
-        (same.status.code(), out(&same).as_str()),
-        (Some(0), "no difference that matters\n")
-    );
-    let both = squall(&folder, &["compare", "before.json", "after.json", "--seeds", "0..20"]);
-    assert_eq!(both.status.code(), Some(254), "nothing is played, so seeds mean nothing");
+    let same = squall(&directory, &["compare", "before.json", "before.json"]);
+    assert_eq!((same.status.code(), out(&same).as_str()), (Some(0), "no significant difference\n"));
+    let both = squall(&directory, &["compare", "before.json", "after.json", "--seeds", "0..20"]);
+    assert_eq!(both.status.code(), Some(254), "--seeds does not apply to records");
 }

@@ -1,8 +1,8 @@
-//! Real programs in a system of Compose: what its file says of a container acts on them.
+//! Tests that Compose container settings apply to guests.
 
 use squall_testing::{has_package, has_program};
 
-use crate::common::{err, folder, had_real_programs, out, squall};
+use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
 
 const COMPOSE: &str = r#"services:
   box:
@@ -31,7 +31,7 @@ phases:
   - {phase: it stops, for: 5s, steps: [{stop: box, for: 2s}]}
 ";
 
-/// Its first process ignores SIGTERM, as that of any container does that does not ask for it.
+/// A container whose pid 1 ignores SIGTERM, as any pid 1 without a handler does.
 const STUBBORN: &str = "services:
   web: {image: nginx, ports: ['8080:80']}
   job: {image: example/job, command: [sh, -c, 'while :; do sleep 1; done']}
@@ -72,22 +72,22 @@ phases: [{phase: it runs, for: 20s}]
 ";
 
 #[test]
-fn an_image_of_a_replica_copies_the_real_postgresql_that_it_names() {
+fn replica_image_replicates_from_guest_postgresql() {
     if !has_package("postgresql", "/usr/lib/postgresql") {
         return;
     }
-    let folder = folder("group");
+    let directory = directory("group");
     let hba = r#"echo 'host replication all all trust' >> "$PGDATA/pg_hba.conf""#;
-    std::fs::write(folder.join("hba.sh"), hba).unwrap();
-    std::fs::write(folder.join("docker-compose.yml"), GROUP).unwrap();
-    std::fs::write(folder.join("scenario.yaml"), GROUP_SCENARIO).unwrap();
+    std::fs::write(directory.join("hba.sh"), hba).unwrap();
+    std::fs::write(directory.join("docker-compose.yml"), GROUP).unwrap();
+    std::fs::write(directory.join("scenario.yaml"), GROUP_SCENARIO).unwrap();
     let once = || {
-        let output = squall(&folder, &["run", "scenario.yaml", "--logs"]);
+        let output = squall(&directory, &["run", "scenario.yaml", "--logs", "--verbose"]);
         if !had_real_programs(&output) {
             return None;
         }
         let text = out(&output);
-        // After it comes the date.
+        // The date follows on a later line.
         let trace = text.lines().find_map(|line| Some(line.split_once("trace ")?.1.to_owned()));
         Some((trace, err(&output)))
     };
@@ -100,69 +100,69 @@ fn an_image_of_a_replica_copies_the_real_postgresql_that_it_names() {
 }
 
 #[test]
-fn a_program_that_is_not_installed_is_named_with_its_package() {
-    let folder = folder("missing");
-    let compose = "services: {cache: {image: example/cache, command: [no-such-program]}, node: {image: squall/x, command: [squall-node, users-api]}}";
-    std::fs::write(folder.join("docker-compose.yml"), compose).unwrap();
+fn missing_program_error_has_install_hint() {
+    let directory = directory("missing");
+    let compose = "services: {cache: {image: example/cache, command: [no-such-program]}, node: {image: squall/x, command: [squall-service, users-api]}}";
+    std::fs::write(directory.join("docker-compose.yml"), compose).unwrap();
     let scenario = "scenario: missing
 system: {compose: docker-compose.yml, real: [cache, node]}
 phases: [{phase: it runs, for: 1s}]
 ";
-    std::fs::write(folder.join("scenario.yaml"), scenario).unwrap();
-    let output = squall(&folder, &["run", "scenario.yaml"]);
-    let said = err(&output);
+    std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
+    let output = squall(&directory, &["run", "scenario.yaml"]);
+    let printed = err(&output);
     for (program, what) in [
-        ("no-such-program", "install it, or write its path"),
-        ("squall-node", "`cargo install --path services/node"),
+        ("no-such-program", "install it, or specify its path"),
+        ("squall-service", "`cargo install --path services/bin"),
     ] {
-        let message = format!("this machine has no program `{program}`");
-        assert!(said.contains(&message) && said.contains(what), "{said}");
+        let message = format!("program `{program}` not found on this machine");
+        assert!(printed.contains(&message) && printed.contains(what), "{printed}");
     }
 }
 
 #[test]
-fn the_folder_the_memory_and_the_signal_of_a_container_are_those_of_its_program() {
-    let folder = folder("guests");
-    std::fs::create_dir_all(folder.join("notes")).unwrap();
-    std::fs::write(folder.join("docker-compose.yml"), COMPOSE).unwrap();
-    std::fs::write(folder.join("scenario.yaml"), SCENARIO).unwrap();
-    let output = squall(&folder, &["run", "scenario.yaml", "--logs"]);
+fn guest_gets_container_workdir_memory_and_stop_signal() {
+    let directory = directory("guests");
+    std::fs::create_dir_all(directory.join("notes")).unwrap();
+    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
+    std::fs::write(directory.join("scenario.yaml"), SCENARIO).unwrap();
+    let output = squall(&directory, &["run", "scenario.yaml", "--logs"]);
     if !had_real_programs(&output) {
         return;
     }
     let (text, log) = (out(&output), err(&output));
-    for (said, times) in [
+    for (printed, times) in [
         ("MemTotal: 65536 kB", 2),
         ("user 0:0 in /data, at home in /root", 2),
         ("notes are only read", 2),
         ("scratch: 1", 2),
         ("asked to quit", 1),
     ] {
-        assert_eq!(log.matches(said).count(), times, "`{said}` in\n{log}{text}");
+        assert_eq!(log.matches(printed).count(), times, "`{printed}` in\n{log}{text}");
     }
 }
 
 #[test]
-fn a_step_that_is_done_long_after_the_story_shows_nothing() {
-    let folder = folder("stubborn");
-    std::fs::write(folder.join("docker-compose.yml"), STUBBORN).unwrap();
-    std::fs::write(folder.join("scenario.yaml"), STUBBORN_SCENARIO).unwrap();
-    let output = squall(&folder, &["run", "scenario.yaml"]);
+fn step_finishing_after_last_phase_is_inconclusive() {
+    let directory = directory("stubborn");
+    std::fs::write(directory.join("docker-compose.yml"), STUBBORN).unwrap();
+    std::fs::write(directory.join("scenario.yaml"), STUBBORN_SCENARIO).unwrap();
+    let output = squall(&directory, &["run", "scenario.yaml"]);
     if !had_real_programs(&output) {
         return;
     }
     let text = out(&output);
-    assert!(text.contains("restart job: done 5"), "{text}");
-    assert!(text.contains("unknown: stubborn"), "{text}");
+    assert!(text.contains("restart job: finished 5"), "{text}");
+    assert!(text.contains("inconclusive: stubborn"), "{text}");
 }
 
 #[test]
-fn nginx_passes_tcp_on_as_its_image_does() {
+fn nginx_stream_module_proxies_tcp() {
     let module = "/usr/lib/nginx/modules/ngx_stream_module.so";
     if !has_package("libnginx-mod-stream", module) {
         return;
     }
-    let folder = folder("stream");
+    let directory = directory("stream");
     let files = [
         (
             "docker-compose.yml",
@@ -182,27 +182,31 @@ phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
         ),
     ];
     for (name, text) in files {
-        std::fs::write(folder.join(name), text).unwrap();
+        std::fs::write(directory.join(name), text).unwrap();
     }
-    let output = squall(&folder, &["run", "scenario.yaml"]);
+    let output = squall(&directory, &["run", "scenario.yaml"]);
     assert!(output.status.success(), "{}{}", out(&output), err(&output));
 }
 
 #[test]
-fn an_alert_of_the_real_prometheus_reaches_the_phone() {
+fn guest_prometheus_alert_is_delivered() {
     let programs = ["prometheus", "prometheus-alertmanager", "prometheus-postgres-exporter"];
     if !programs.into_iter().all(has_program) {
         return;
     }
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let scenario = "scenarios/weather-patroni/alert.yaml";
-    let output = squall(root.as_ref(), &["run", scenario, "--variant", "races", "--twice"]);
+    let output = squall(
+        root.as_ref(),
+        &["run", scenario, "--variant", "races", "--check-determinism", "-v"],
+    );
     if !had_real_programs(&output) {
         return;
     }
-    let text = out(&output) + &err(&output);
-    for said in ["1 alerts told and taken back in time", "times in prometheus", "twice the same"] {
-        assert!(text.contains(said), "no `{said}` in\n{text}");
+    let text = unwrapped(&(out(&output) + &err(&output)));
+    for printed in ["1 alerts fired and resolved in time", "times in prometheus", "deterministic:"]
+    {
+        assert!(text.contains(printed), "no `{printed}` in\n{text}");
     }
 }
 
@@ -217,31 +221,34 @@ HTTPServer(('', 8000), Answer).serve_forever()
 ";
 
 #[test]
-fn a_script_in_a_plain_image_is_played_itself() {
+fn script_in_base_image_runs_as_guest() {
     if !has_program("python3") {
         return;
     }
-    let folder = folder("guests-script");
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+    let directory = directory("guests-script");
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("app.py", SCRIPT);
     write(
         "docker-compose.yml",
         "services: {web: {image: 'python:3', command: python app.py, working_dir: /app, volumes: ['.:/app'], ports: ['8080:8000']}}",
     );
-    let run = squall(&folder, &["run", "docker-compose.yml"]);
+    let run = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);
     if !had_real_programs(&run) {
         return;
     }
-    let said = out(&run);
-    assert!(said.contains("web: the real python"), "{said}");
-    assert!(said.contains("every answer to load is a 404"), "{said}");
-    assert!(said.contains("packages are those of this machine, not those of python:3"), "{said}");
+    let printed = unwrapped(&out(&run));
+    assert!(printed.contains("web: the real python"), "{printed}");
+    assert!(printed.contains("every response to load is a 404"), "{printed}");
+    assert!(
+        printed.contains("packages come from the local machine, not from python:3"),
+        "{printed}"
+    );
 
     let asking = |value: &str| {
         format!(
             "scenario: asking
 system: {{compose: docker-compose.yml}}
-clients: [{{name: reader, get: 'http://localhost:8080/users', every: 1s, value: {value}}}]
+clients: [{{name: reader, get: 'http://localhost:8080/users', think_time: 1s, value: {value}}}]
 phases: [{{phase: all, for: 3s}}]
 invariants: [no-failed-request]
 "
@@ -249,11 +256,11 @@ invariants: [no-failed-request]
     };
     for (value, status) in [("$.users", 0), ("$.user", 2)] {
         write("asking.yaml", &asking(value));
-        let run = squall(&folder, &["run", "asking.yaml"]);
+        let run = squall(&directory, &["run", "asking.yaml"]);
         assert_eq!(run.status.code(), Some(status), "{value}: {}", out(&run));
     }
 
     write("app.py", "this is not python");
-    let said = out(&squall(&folder, &["run", "docker-compose.yml"]));
-    assert!(said.contains("did not run at the end; it said last: NameError"), "{said}");
+    let printed = unwrapped(&out(&squall(&directory, &["run", "docker-compose.yml"])));
+    assert!(printed.contains("was not running at the end; last output: NameError"), "{printed}");
 }

@@ -1,24 +1,24 @@
-//! `squall history` as its users meet it.
+//! End-to-end tests of `squall history`.
 
-use crate::common::{err, folder, out, squall};
+use crate::common::{directory, err, out, squall};
 
 const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "passed", "virtual_ms": 1, "wall_ms": 1,
     "events": 1, "trace_hash": "", "invariants": [], "phases": []},
-"samples": [
+"requests": [
     {"client": "load", "sent_us": 1, "latency_us": 5, "outcome": {"status": 200}, "request": "{\"n\":3}"},
     {"client": "other", "sent_us": 2, "latency_us": 5, "outcome": {"failure": "refused"}},
     {"client": "third", "sent_us": 3, "latency_us": 1, "outcome": {"status": 500}}],
-"happenings": [], "log": {"lines": [], "dropped": 0}}"#;
+"events": [], "log": {"lines": [], "dropped": 0}}"#;
 
 #[test]
-fn a_record_becomes_a_history_of_whom_one_asks_for() {
-    let folder = folder("history");
-    std::fs::write(folder.join("run.json"), RECORD).unwrap();
-    let all = squall(&folder, &["history", "run.json"]);
+fn history_is_filtered_by_client() {
+    let directory = directory("history");
+    std::fs::write(directory.join("run.json"), RECORD).unwrap();
+    let all = squall(&directory, &["history", "run.json"]);
     assert_eq!(all.status.code(), Some(0), "{}", err(&all));
     assert_eq!(out(&all).lines().count(), 6);
     let args = ["history", "run.json", "--client", "load", "--client", "other"];
-    let two = squall(&folder, &args);
+    let two = squall(&directory, &args);
     assert_eq!(
         out(&two),
         r#"{"process":0,"type":"invoke","f":"load","value":{"n":3},"time":1000,"index":0}
@@ -28,7 +28,7 @@ fn a_record_becomes_a_history_of_whom_one_asks_for() {
 "#
     );
     let args = ["history", "run.json", "--client", "third", "--format", "edn"];
-    let third = squall(&folder, &args);
+    let third = squall(&directory, &args);
     assert_eq!(
         out(&third),
         "{:process 0, :type :invoke, :f :third, :value nil, :time 3000, :index 0}\n\
@@ -37,36 +37,36 @@ fn a_record_becomes_a_history_of_whom_one_asks_for() {
 }
 
 #[test]
-fn who_sent_nothing_is_no_client() {
-    let folder = folder("history-bad");
-    std::fs::write(folder.join("run.json"), RECORD).unwrap();
-    let output = squall(&folder, &["history", "run.json", "--client", "laod"]);
+fn history_rejects_unknown_client() {
+    let directory = directory("history-bad");
+    std::fs::write(directory.join("run.json"), RECORD).unwrap();
+    let output = squall(&directory, &["history", "run.json", "--client", "laod"]);
     assert_eq!(output.status.code(), Some(254));
     assert_eq!(out(&output), "");
-    let said = err(&output);
+    let text = err(&output);
     assert!(
-        said.contains("no client `laod` sent anything; there are load, other, third"),
-        "{said}"
+        text.contains("no requests from client `laod`; the record has: load, other, third"),
+        "{text}"
     );
-    let output = squall(&folder, &["history", "absent.json"]);
+    let output = squall(&directory, &["history", "absent.json"]);
     assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("absent.json: no record of a run"), "{}", err(&output));
+    assert!(err(&output).contains("absent.json: cannot read the record"), "{}", err(&output));
 }
 
 #[test]
-fn a_stretch_is_drawn() {
-    let folder = folder("history-drawn");
-    std::fs::write(folder.join("run.json"), RECORD).unwrap();
-    let drawn = squall(&folder, &["history", "run.json", "--draw", "--client", "load"]);
+fn history_renders_text_and_svg_diagrams() {
+    let directory = directory("history-drawn");
+    std::fs::write(directory.join("run.json"), RECORD).unwrap();
+    let drawn = squall(&directory, &["history", "run.json", "--draw", "--client", "load"]);
     assert_eq!(drawn.status.code(), Some(0), "{}", err(&drawn));
-    let said = out(&drawn);
-    assert!(said.starts_with("no invariant blames a request"), "{said}");
-    assert!(said.contains("\nload  ") && !said.contains("\nother"), "{said}");
+    let text = out(&drawn);
+    assert!(text.starts_with("no invariant violation lists a request"), "{text}");
+    assert!(text.contains("\nload  ") && !text.contains("\nother"), "{text}");
     let args = ["history", "run.json", "--format", "svg", "--around", "1s"];
-    let svg = out(&squall(&folder, &args));
+    let svg = out(&squall(&directory, &args));
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"), "{svg}");
     let args = ["history", "run.json", "--format", "edn", "--draw"];
-    let both = squall(&folder, &args);
+    let both = squall(&directory, &args);
     assert_eq!(both.status.code(), Some(254));
-    assert!(err(&both).contains("this form is not a picture"), "{}", err(&both));
+    assert!(err(&both).contains("this format is not a diagram"), "{}", err(&both));
 }

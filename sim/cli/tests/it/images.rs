@@ -1,4 +1,4 @@
-//! Containers that run the files of their images: all that an image and a Compose file say of a container acts on it.
+//! Tests that containers run their images with all settings from the image and the manifest.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,11 +9,11 @@ use sha2::{Digest, Sha256};
 use squall_testing::has_package;
 use tar::{Builder, EntryType, Header};
 
-use crate::common::{NGINX, command, err, folder, had_real_programs, out};
+use crate::common::{NGINX, command, directory, err, had_real_programs, out, unwrapped};
 
 const BUSYBOX: &str = "/bin/busybox";
 
-/// What the image's entry point tells of the container, before it becomes the command.
+/// An entrypoint that prints the container's environment and then starts the command.
 const ENTRY: &str = r#"#!/bin/sh
 echo "$(id -un) in $(pwd), groups $(id -G), GREETING=$GREETING"
 echo "kept: $(cat /data/first), mounted: $(cat /srv/note)"
@@ -57,22 +57,22 @@ const COMPOSE: &str = "services:
 
 const SCENARIO: &str = "scenario: shop
 system: {compose: docker-compose.yml, images: [web.tar]}
-clients: [{name: visitor, get: 'http://localhost:8080/note', every: 100ms}]
+clients: [{name: visitor, get: 'http://localhost:8080/note', think_time: 100ms}]
 phases:
   - {phase: all is well, for: 3s}
   - {phase: the service dies, for: 3s, steps: [kill: web]}
   - {phase: it is back, for: 3s, steps: [start: web], expect: {success: '> 50%'}}
   - phase: it ends
     for: 3s
-    steps: [exec: {in: client, command: [sh, -c, 'echo \"beside it: $(id -u)\" >/proc/1/fd/1']}, stop: web]
+    steps: [exec: {target: client, command: [sh, -c, 'echo \"exec uid: $(id -u)\" >/proc/1/fd/1']}, stop: web]
 ";
 
-/// An archive as `docker save` writes it: busybox, and an entry point.
+/// Writes an image in `docker save` format, with busybox and an entrypoint.
 fn save(archive: &Path) {
     let mut layer = Builder::new(Vec::new());
-    for folder in ["bin", "data", "etc", "srv", "tmp"] {
-        let owner = if ["data", "srv"].contains(&folder) { 1000 } else { 0 };
-        layer.append_data(&mut header(EntryType::Directory, owner, 0), folder, &[][..]).unwrap();
+    for directory in ["bin", "data", "etc", "srv", "tmp"] {
+        let owner = if ["data", "srv"].contains(&directory) { 1000 } else { 0 };
+        layer.append_data(&mut header(EntryType::Directory, owner, 0), directory, &[][..]).unwrap();
     }
     let busybox = fs::read(BUSYBOX).unwrap();
     for (name, content) in [
@@ -116,45 +116,46 @@ fn header(kind: EntryType, owner: u64, size: usize) -> Header {
     header
 }
 
-/// The project with its image, and a store for what is unpacked.
+/// Creates a project directory with its image archive.
 fn project(name: &str) -> PathBuf {
-    let folder = folder(name);
-    save(&folder.join("web.tar"));
+    let directory = directory(name);
+    save(&directory.join("web.tar"));
     for (file, content) in
         [("docker-compose.yml", COMPOSE), ("note", "of the project"), ("scenario.yaml", SCENARIO)]
     {
-        fs::write(folder.join(file), content).unwrap();
+        fs::write(directory.join(file), content).unwrap();
     }
-    // Each copy of a project has its own times.
-    fs::create_dir_all(folder.join("pages")).unwrap();
-    let page = fs::File::create(folder.join("pages/one")).unwrap();
+    // Give each copy of the project different modification times.
+    fs::create_dir_all(directory.join("pages")).unwrap();
+    let page = fs::File::create(directory.join("pages/one")).unwrap();
     page.set_modified(UNIX_EPOCH + Duration::from_secs(name.len() as u64)).unwrap();
-    folder
+    directory
 }
 
-/// The hash of a run, in what it says.
+/// Returns the trace hash from a run's output.
 fn trace(text: &str) -> Option<&str> {
     text.split_once("trace ").map(|(_, trace)| &trace[..16])
 }
 
-/// What a run says, and what its containers print. `engine` is asked for images.
-fn run(folder: &Path, engine: &str, args: &[&str]) -> Option<(String, String)> {
-    let mut command = command(folder, args);
-    command.env("SQUALL_IMAGES", folder.join("store")).env("SQUALL_ENGINES", engine);
-    let output = command.output().unwrap();
-    had_real_programs(&output).then(|| (out(&output), err(&output)))
+/// Runs `squall` verbosely with `engine` as the container engine. Returns its unwrapped stdout and
+/// its stderr, or `None` if guests are unavailable.
+fn run(directory: &Path, engine: &str, args: &[&str]) -> Option<(String, String)> {
+    let mut command = command(directory, args);
+    command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", engine);
+    let output = command.arg("--verbose").output().unwrap();
+    had_real_programs(&output).then(|| (unwrapped(&out(&output)), err(&output)))
 }
 
 #[test]
-fn a_container_runs_its_image_as_docker_would() {
+fn compose_container_runs_image_like_docker() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
-    let folder = project("image");
-    let Some((text, log)) = run(&folder, "", &["run", "scenario.yaml", "--logs"]) else {
+    let directory = project("image");
+    let Some((text, log)) = run(&directory, "", &["run", "scenario.yaml", "--logs"]) else {
         return;
     };
-    for said in [
+    for output in [
         "app in /srv, groups 1000 7, GREETING=file",
         "kept: content, mounted: of the project",
         "/etc cannot be written",
@@ -163,21 +164,22 @@ fn a_container_runs_its_image_as_docker_would() {
         "/data can be written",
         "output can be opened",
         "asked to quit",
-        "beside it: 0",
+        "exec uid: 0",
     ] {
-        assert!(log.contains(said), "no `{said}` in\n{log}{text}");
+        assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    for said in ["web, client: the image itself", "container is healthy", "passed: shop"] {
-        assert!(text.contains(said), "no `{said}` in\n{text}");
+    for output in ["web, client: unmodified image", "container is healthy", "passed: shop"] {
+        assert!(text.contains(output), "no `{output}` in\n{text}");
     }
-    // What is unpacked is used again, and neither the project's folder nor its name has an effect.
+    // Unpacked images are reused, and the project's path does not affect the trace.
     let elsewhere = project("elsewhere/with-another-name");
-    let (other, log) = run(&elsewhere, "", &["run", "scenario.yaml", "--twice"]).unwrap();
+    let (other, log) =
+        run(&elsewhere, "", &["run", "scenario.yaml", "--check-determinism"]).unwrap();
     assert_eq!(log.matches("unpacking").count(), 1, "{log}");
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
 
-/// An init container that writes, and a container that has files of a ConfigMap and a Secret, and a probe that runs inside.
+/// A Deployment with an init container, ConfigMap and Secret volumes, and an exec probe.
 const MANIFEST: &str = "apiVersion: v1
 kind: ConfigMap
 metadata: {name: page}
@@ -225,33 +227,36 @@ spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8000
 ";
 
 #[test]
-fn a_pod_runs_its_images_as_a_cluster_would() {
+fn pod_runs_images_like_kubernetes() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
-    let folder = project("pods");
-    fs::write(folder.join("web.yaml"), MANIFEST).unwrap();
+    let directory = project("pods");
+    fs::write(directory.join("web.yaml"), MANIFEST).unwrap();
     let scenario = "scenario: pods
 system: {kubernetes: web.yaml, images: [web.tar]}
-clients: [{name: visitor, get: 'http://localhost:30080/note', every: 100ms, timeout: 2s}]
+clients: [{name: visitor, get: 'http://localhost:30080/note', think_time: 100ms, timeout: 2s}]
 phases:
   - {phase: all is well, for: 5s, expect: {success: 100%}}
   - {phase: a pod is deleted, for: 10s, steps: [delete_pod: web], expect: {success: '> 90%'}}
 ";
-    fs::write(folder.join("pods.yaml"), scenario).unwrap();
-    let Some((text, log)) = run(&folder, "", &["run", "pods.yaml", "--logs", "--twice"]) else {
+    fs::write(directory.join("pods.yaml"), scenario).unwrap();
+    let Some((text, log)) =
+        run(&directory, "", &["run", "pods.yaml", "--logs", "--check-determinism"])
+    else {
         return;
     };
-    for said in ["app in /srv", "GREETING=config", "prepared", "secret"] {
-        assert!(log.contains(said), "no `{said}` in\n{log}{text}");
+    for output in ["app in /srv", "GREETING=config", "prepared", "secret"] {
+        assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    for said in ["the image itself", "of the cluster", "passed: pods"] {
-        assert!(text.contains(said), "no `{said}` in\n{text}");
+    for output in ["unmodified image", "of the cluster", "passed: pods"] {
+        assert!(text.contains(output), "no `{output}` in\n{text}");
     }
 }
 
-/// The reader may write to what is mounted inside of a folder that it only reads. What the machine has by itself, no
-/// container gets.
+/// A Compose file in which two containers bind-mount the same directory. `reader` mounts it
+/// read-only, with a writable volume inside it. Its mounts of system files such as `/etc/localtime`
+/// are not passed through.
 const SHARED: &str = "services:
   writer:
     image: acme/web:1
@@ -273,57 +278,60 @@ volumes: {state: {}}
 ";
 
 #[test]
-fn containers_share_a_folder_of_the_project() {
+fn containers_share_a_directory_of_the_project() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
-    let play = |name: &str| {
-        let folder = project(name);
-        fs::create_dir_all(folder.join("code/state")).unwrap();
-        fs::write(folder.join("code/first"), "of the project").unwrap();
-        fs::write(folder.join("docker-compose.yml"), SHARED).unwrap();
+    let run_in = |name: &str| {
+        let directory = project(name);
+        fs::create_dir_all(directory.join("code/state")).unwrap();
+        fs::write(directory.join("code/first"), "of the project").unwrap();
+        fs::write(directory.join("docker-compose.yml"), SHARED).unwrap();
         let scenario = "scenario: shared\nsystem: {compose: docker-compose.yml, images: [web.tar]}\nphases: [{phase: all, for: 10s}]\n";
-        fs::write(folder.join("scenario.yaml"), scenario).unwrap();
-        let said = run(&folder, "", &["run", "scenario.yaml", "--logs", "--twice"])?;
-        assert!(!folder.join("code/second").exists(), "the project stays as it is");
-        Some(said)
+        fs::write(directory.join("scenario.yaml"), scenario).unwrap();
+        let output =
+            run(&directory, "", &["run", "scenario.yaml", "--logs", "--check-determinism"])?;
+        assert!(!directory.join("code/second").exists(), "the project stays as it is");
+        Some(output)
     };
-    let Some((text, log)) = play("shared") else {
+    let Some((text, log)) = run_in("shared") else {
         return;
     };
-    for said in ["of the project", "news", "refused", "kept"] {
-        assert!(log.contains(said), "no `{said}` in\n{log}{text}");
+    for output in ["of the project", "news", "refused", "kept"] {
+        assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
-    let (other, _) = play("elsewhere/also-shared").unwrap();
+    let (other, _) = run_in("elsewhere/also-shared").unwrap();
     assert_eq!(trace(&text), trace(&other), "{text}{other}");
 }
 
 #[test]
-fn a_system_that_begins_warm_finds_what_it_had_written() {
+fn warm_start_preserves_volume_data() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
-    let folder = project("warm");
-    let warm = SCENARIO.replace("images: [web.tar]", "images: [web.tar], begin: warm");
-    fs::write(folder.join("warm.yaml"), warm).unwrap();
-    let Some((text, log)) = run(&folder, "", &["run", "warm.yaml", "--logs", "--twice"]) else {
+    let directory = project("warm");
+    let warm = SCENARIO.replace("images: [web.tar]", "images: [web.tar], start: warm");
+    fs::write(directory.join("warm.yaml"), warm).unwrap();
+    let Some((text, log)) =
+        run(&directory, "", &["run", "warm.yaml", "--logs", "--check-determinism"])
+    else {
         return;
     };
-    // It was started once the day before, and again after it was killed.
-    for said in ["start 2", "start 3", "kept: content"] {
-        assert!(log.contains(said), "no `{said}` in\n{log}{text}");
+    // The warm start counts as the first start, and the restart after the kill as the third.
+    for output in ["start 2", "start 3", "kept: content"] {
+        assert!(log.contains(output), "no `{output}` in\n{log}{text}");
     }
     assert!(!log.contains("start 1"), "{log}");
-    assert!(text.contains("it begins warm, so nothing is shown of a first start"), "{text}");
+    assert!(text.contains("warm start: the system's first startup is not tested"), "{text}");
 }
 
 #[test]
-fn an_image_comes_from_the_local_engine_or_the_run_says_how_to_get_it() {
+fn image_comes_from_local_engine_or_gets_pull_hint() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
-    let folder = project("engine");
-    let docker = folder.join("docker");
+    let directory = project("engine");
+    let docker = directory.join("docker");
     let script = r#"#!/bin/sh
 case "$*" in
     version) ;;
@@ -336,24 +344,24 @@ esac
     fs::write(&docker, script.replace("ID", &"0".repeat(64))).unwrap();
     fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
     let compose = "services: {web: {image: 'acme/web:1', ports: ['80:8000'], volumes: ['./note:/srv/note', './note:/srv/index.html']}, api: {build: ., volumes: ['./note:/srv/note']}, mail: {image: 'acme/mail:3'}}";
-    fs::write(folder.join("compose.yml"), compose).unwrap();
-    fs::write(folder.join("Dockerfile"), "FROM python\nCMD [\"serve\"]\n").unwrap();
-    let (text, log) = run(&folder, docker.to_str().unwrap(), &["run", "compose.yml"]).unwrap();
-    for said in [
-        "web, api: the image itself", // as the older docker-compose has named it
-        "mail: `app`, in the place of your service",
-        "not here: `docker pull acme/mail:3`",
+    fs::write(directory.join("compose.yml"), compose).unwrap();
+    fs::write(directory.join("Dockerfile"), "FROM python\nCMD [\"serve\"]\n").unwrap();
+    let (text, log) = run(&directory, docker.to_str().unwrap(), &["run", "compose.yml"]).unwrap();
+    for output in [
+        "web, api: unmodified image", // `api` is found under its docker-compose v1 name
+        "mail: stub, replacing your service",
+        "not found locally: `docker pull acme/mail:3`",
         "all is well",
     ] {
-        assert!(text.contains(said), "no `{said}` in\n{text}");
+        assert!(text.contains(output), "no `{output}` in\n{text}");
     }
-    assert!(log.contains("saving acme/web:1 (0 MB) from docker, once"), "{log}");
+    assert!(log.contains("saving acme/web:1 (0 MB) from docker, first use only"), "{log}");
 }
 
 #[test]
-fn no_engine_is_asked_for_what_a_double_knows_by_its_name() {
-    let folder = folder("known");
-    let docker = folder.join("docker");
+fn emulated_image_does_not_query_engine() {
+    let directory = directory("known");
+    let docker = directory.join("docker");
     fs::write(&docker, "#!/bin/sh\ntouch asked\n").unwrap();
     fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
     let compose = "services: {web: {image: 'nginx:1.27', build: ., ports: ['80:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}}";
@@ -365,9 +373,9 @@ fn no_engine_is_asked_for_what_a_double_knows_by_its_name() {
         ),
         ("nginx.conf", NGINX),
     ] {
-        fs::write(folder.join(file), content).unwrap();
+        fs::write(directory.join(file), content).unwrap();
     }
-    let (text, _) = run(&folder, docker.to_str().unwrap(), &["run", "."]).unwrap();
-    assert!(text.contains("web: Squall's double\n"), "{text}");
-    assert!(!folder.join("asked").exists());
+    let (text, _) = run(&directory, docker.to_str().unwrap(), &["run", "."]).unwrap();
+    assert!(text.contains("web: built-in emulator up after"), "{text}");
+    assert!(!directory.join("asked").exists());
 }

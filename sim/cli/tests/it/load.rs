@@ -1,6 +1,6 @@
-//! `squall load` as its users meet it: against a server on this machine, with a proxy's log beside.
+//! End-to-end tests of `squall load` against a local server with a proxy log.
 
-// A server of the test's own, on the real network, in a thread of its own.
+// The test server uses the real network and its own thread.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use std::io::{BufRead, BufReader, Read, Write};
@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::common::{command, err, folder, out, squall};
+use crate::common::{command, directory, err, out, squall};
 
-/// A record as `option tcplog` writes it, of a connection that was accepted `ago`.
+/// Returns an `option tcplog` line for a connection that was accepted `ago` before now.
 fn record(server: &str, ago: Duration) -> String {
     let since = (SystemTime::now() - ago).duration_since(UNIX_EPOCH).unwrap();
     let (s, ms) = (since.as_secs(), since.subsec_millis());
@@ -26,7 +26,8 @@ fn append(log: &Path, text: &str) {
     file.write_all(text.as_bytes()).unwrap();
 }
 
-/// Answers with what `answer` makes of the number of a request, and does what it says afterwards.
+/// Starts a server. For each request number, `answer` returns the response and a callback to run
+/// after sending it.
 fn serve(
     mut answer: impl FnMut(usize) -> (String, Box<dyn FnOnce()>) + Send + 'static,
 ) -> SocketAddr {
@@ -59,7 +60,7 @@ fn ok(number: usize) -> String {
     )
 }
 
-/// The line of a request without its time.
+/// Removes the timestamp from an output line.
 fn line(text: &str) -> String {
     let (number, rest) = text.split_once(' ').unwrap();
     let (time, rest) = rest.split_once(' ').unwrap();
@@ -69,13 +70,14 @@ fn line(text: &str) -> String {
 }
 
 fn log(name: &str) -> (PathBuf, PathBuf) {
-    let folder = folder(name);
-    let log = folder.join("haproxy.log");
+    let directory = directory(name);
+    let log = directory.join("haproxy.log");
     std::fs::write(&log, record("pg9", Duration::ZERO)).unwrap();
-    (folder, log)
+    (directory, log)
 }
 
-/// A server whose proxy logs each request some time after its answer, and that of another before.
+/// Starts a server that writes an outdated proxy log record before each response, and the request's
+/// own record after a delay.
 fn server_with_late_records(log: &Path) -> SocketAddr {
     let log = log.to_owned();
     serve(move |number| {
@@ -84,7 +86,7 @@ fn server_with_late_records(log: &Path) -> SocketAddr {
         let (log, server) = (log.clone(), format!("pg{}", number % 2 + 1));
         let then = move || {
             std::thread::sleep(Duration::from_millis(150));
-            // A line may come in pieces.
+            // Write the line in two parts.
             let text = record(&server, Duration::ZERO);
             append(&log, &text[..40]);
             std::thread::sleep(Duration::from_millis(30));
@@ -101,35 +103,35 @@ const ALTERNATING: [&str; 3] = [
 ];
 
 #[test]
-fn the_database_is_that_of_the_proxy_s_record_of_this_request() {
-    let (folder, log) = log("load-file");
+fn load_matches_proxy_record_to_request() {
+    let (directory, log) = log("load-file");
     let url = format!("http://{}/users", server_with_late_records(&log));
     let args = ["load", &url, "--attempts", "3", "--delay", "0", "--proxy-log", "haproxy.log"];
-    let output = squall(&folder, &args);
+    let output = squall(&directory, &args);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     let lines: Vec<String> = out(&output).lines().map(line).collect();
     assert_eq!(lines, ALTERNATING);
-    let said = err(&output);
-    assert!(said.contains("3 requests, 3 ok, 0 failed"), "{said}");
-    assert!(said.contains("pg1: 2   pg2: 1"), "{said}");
-    assert!(said.contains("3 records of the proxy were older"), "{said}");
+    let message = err(&output);
+    assert!(message.contains("3 requests, 3 ok, 0 failed"), "{message}");
+    assert!(message.contains("pg1: 2   pg2: 1"), "{message}");
+    assert!(message.contains("3 proxy log records predated"), "{message}");
 }
 
 #[test]
-fn a_command_may_begin_with_the_past() {
-    let (folder, log) = log("load-command");
+fn load_skips_old_lines_from_log_command() {
+    let (directory, log) = log("load-command");
     let url = format!("http://{}/users", server_with_late_records(&log));
     let follow = "tail -n 5 -f haproxy.log";
     let args = ["load", &url, "--attempts", "3", "--delay", "0", "--proxy-log-command", follow];
-    let output = squall(&folder, &args);
+    let output = squall(&directory, &args);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     let lines: Vec<String> = out(&output).lines().map(line).collect();
     assert_eq!(lines, ALTERNATING);
 }
 
 #[test]
-fn a_failed_request_is_a_line_and_exit_status_1() {
-    let folder = folder("load-failed");
+fn load_prints_failed_request_and_exits_1() {
+    let directory = directory("load-failed");
     let address = serve(|number| {
         let text = match number {
             0 => ok(0),
@@ -139,7 +141,7 @@ fn a_failed_request_is_a_line_and_exit_status_1() {
         (text, Box::new(|| {}))
     });
     let url = format!("http://{address}/");
-    let output = squall(&folder, &["load", &url, "--attempts", "3", "--delay", "10ms"]);
+    let output = squall(&directory, &["load", &url, "--attempts", "3", "--delay", "10ms"]);
     assert_eq!(output.status.code(), Some(1));
     let lines: Vec<String> = out(&output).lines().map(line).collect();
     assert_eq!(
@@ -148,29 +150,29 @@ fn a_failed_request_is_a_line_and_exit_status_1() {
     );
     let wanted = "[03] | backend=unknown | db=unknown | body=error: ";
     assert!(lines[2].starts_with(wanted), "{}", lines[2]);
-    let said = err(&output);
-    assert_eq!(said.matches("the database cannot be known").count(), 1, "{said}");
-    assert!(said.contains("200: 1   502: 1   no answer: 1"), "{said}");
+    let message = err(&output);
+    assert_eq!(message.matches("the database is not shown").count(), 1, "{message}");
+    assert!(message.contains("200: 1   502: 1   no response: 1"), "{message}");
 }
 
 #[test]
-fn a_request_that_never_had_a_database_says_so() {
-    let (folder, _) = log("load-none");
+fn load_prints_db_none_without_proxy_record() {
+    let (directory, _) = log("load-none");
     let address = serve(|_| {
         let text = "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n".to_owned();
         (text, Box::new(|| {}))
     });
     let url = format!("http://{address}/");
     let args = ["load", &url, "--attempts", "1", "--proxy-log", "haproxy.log"];
-    let output = squall(&folder, &args);
+    let output = squall(&directory, &args);
     assert_eq!(line(out(&output).trim_end()), "[01] | backend=unknown | db=none | body=");
 }
 
 #[test]
-fn an_interrupted_load_says_what_it_has() {
-    let folder = folder("load-interrupted");
+fn interrupted_load_prints_summary() {
+    let directory = directory("load-interrupted");
     let url = format!("http://{}/", serve(|number| (ok(number), Box::new(|| {}))));
-    let mut child = command(&folder, &["load", &url, "--delay", "600"])
+    let mut child = command(&directory, &["load", &url, "--delay", "600"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -183,25 +185,28 @@ fn an_interrupted_load_says_what_it_has() {
     std::process::Command::new("kill").args(["-INT", &id]).status().unwrap();
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0));
-    let said = err(&output);
-    assert!(said.contains("interrupted\n1 requests, 1 ok, 0 failed"), "{said}");
+    let message = err(&output);
+    assert!(message.contains("interrupted\n1 requests, 1 ok, 0 failed"), "{message}");
 }
 
 #[test]
-fn what_cannot_be_sent_or_read_is_bad_input() {
-    let folder = folder("load-bad");
-    std::fs::write(folder.join("no.json"), "{}").unwrap();
+fn load_rejects_invalid_input() {
+    let directory = directory("load-bad");
+    std::fs::write(directory.join("no.json"), "{}").unwrap();
     let cases: [(&[&str], &str); 7] = [
         (&["load"], "<URL>"),
         (&["load", "https://x/"], "HTTPS is not supported"),
         (&["load", "x"], "`http://HOST:PORT/PATH`"),
         (&["load", "http://x/", "--record", "run.json"], "cannot be used with"),
         (&["load", "http://127.0.0.1:1/", "--proxy-log", "absent"], "absent: No such file"),
-        (&["load", "--record", "no.json"], "no.json: no record of a run: missing field"),
-        (&["watch", "--record", "absent.json"], "absent.json: no record of a run: No such file"),
+        (&["load", "--record", "no.json"], "no.json: cannot read the record: missing field"),
+        (
+            &["watch", "--record", "absent.json"],
+            "absent.json: cannot read the record: No such file",
+        ),
     ];
     for (args, wanted) in cases {
-        let output = squall(&folder, args);
+        let output = squall(&directory, args);
         assert_eq!(output.status.code(), Some(254), "{args:?}");
         assert!(err(&output).contains(wanted), "{args:?}: {}", err(&output));
         assert_eq!(out(&output), "", "{args:?}");

@@ -1,4 +1,4 @@
-//! The command `squall`, as a person calls it.
+//! End-to-end tests of the `squall` binary.
 #![allow(clippy::unwrap_used)]
 
 mod command;
@@ -10,6 +10,7 @@ mod guests;
 mod history;
 mod images;
 mod load;
+mod output;
 mod recording;
 mod report;
 mod shell;

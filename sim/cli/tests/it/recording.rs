@@ -1,28 +1,29 @@
-//! The README shows a terminal, as a drawing that moves. It is made here, of what the command prints.
+//! Generates the README's animated terminal SVG from real command output, and checks that it is up
+//! to date.
 
 use std::fs;
 use std::path::Path;
 
 use crate::common::{command, out};
 
-const COLUMNS: usize = 100;
+const COLUMNS: usize = 120;
 const ROWS: usize = 38;
 const ROW_PX: usize = 18;
 
-/// What is typed, one after the other.
+/// The commands shown, in order.
 const TYPED: [&[&str]; 2] = [&["run", "."], &["why", ".", "--request", "slowest"]];
 
-/// Whoever wants nothing to move sees the end.
+/// Colours and fonts of the SVG. With reduced motion, only the final frame is shown.
 const STYLE: &str = "
-    .bg { fill: #f6f8fa } .fg { fill: #1f2328 } .fg-green { fill: #1a7f37 } .fg-red { fill: #cf222e } .fg-yellow { fill: #9a6700 }
+    .bg { fill: #f6f8fa } .fg { fill: #1f2328 } .fg-green { fill: #1a7f37 } .fg-red { fill: #cf222e } .fg-yellow { fill: #9a6700 } .fg-cyan { fill: #1b7c83 }
     @media (prefers-color-scheme: dark) {
-      .bg { fill: #161b22 } .fg { fill: #d1d7e0 } .fg-green { fill: #3fb950 } .fg-red { fill: #ff7b72 } .fg-yellow { fill: #d29922 }
+      .bg { fill: #161b22 } .fg { fill: #d1d7e0 } .fg-green { fill: #3fb950 } .fg-red { fill: #ff7b72 } .fg-yellow { fill: #d29922 } .fg-cyan { fill: #39c5cf }
     }
     tspan { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; white-space: pre }
     .bold { font-weight: bold } .dimmed { fill-opacity: 0.65 }
 ";
 
-/// Breaks lines where a terminal does. Colours have no width.
+/// Wraps lines at the terminal width, ignoring ANSI escape sequences.
 fn wrapped(text: &str) -> String {
     let (mut column, mut is_colour) = (0, false);
     let mut wrapped = String::new();
@@ -43,19 +44,19 @@ fn wrapped(text: &str) -> String {
     wrapped
 }
 
-/// The lines that do not change when the run is the same.
-fn story(drawing: &str) -> Vec<&str> {
-    let changes = |line: &&str| line.contains("of virtual time") || line.contains("  played:");
+/// Returns the lines that do not depend on real time or the build.
+fn stable_lines(drawing: &str) -> Vec<&str> {
+    let changes = |line: &&str| line.contains("of virtual time") || line.contains("  recorded:");
     drawing.lines().filter(|line| !changes(line)).collect()
 }
 
-/// Colours for light and dark, and how the text moves up; `rows` is how many there are after each command, and after what it
-/// prints.
+/// Returns the CSS with the scroll animation. `rows` holds the line count after each command and
+/// after its output.
 fn style(rows: &[usize]) -> String {
     let [_, run, second, why] = *rows else { unreachable!("two commands") };
-    // In hundredths of the whole time.
-    let moments =
-        [(0, ROWS), (10, ROWS), (35, run), (65, second), (75, second), (80, why), (100, why)];
+    // Keyframes, as (percentage of the animation, rows shown).
+    let [run, second, why] = [run, second, why].map(|rows| rows.max(ROWS));
+    let moments = [(0, run), (50, run), (52, second), (58, second), (65, why), (100, why)];
     let up = |rows: usize| (ROWS as isize - rows as isize) * ROW_PX as isize + 6;
     let mut style = format!(
         "{STYLE}    text {{ transform: translateY({}px) }}
@@ -74,7 +75,7 @@ fn style(rows: &[usize]) -> String {
 }
 
 #[test]
-fn the_readme_shows_what_a_terminal_does() {
+fn readme_terminal_svg_is_up_to_date() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let (mut text, mut rows) = (String::new(), Vec::new());
     for args in TYPED {
@@ -97,6 +98,7 @@ fn the_readme_shows_what_a_terminal_does() {
     let made = Path::new(env!("CARGO_TARGET_TMPDIR")).join("terminal.svg");
     fs::write(&made, &drawing).unwrap();
     let shown = root.join("docs/src/terminal.svg");
-    let is_same = fs::read_to_string(&shown).is_ok_and(|shown| story(&shown) == story(&drawing));
+    let is_same = fs::read_to_string(&shown)
+        .is_ok_and(|shown| stable_lines(&shown) == stable_lines(&drawing));
     assert!(is_same, "cp {} {}", made.display(), shown.display());
 }

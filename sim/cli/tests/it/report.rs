@@ -1,6 +1,6 @@
-//! `squall report` as its users meet it; `squall run` writes the same files.
+//! Tests that `squall report` and `squall run` write the same report files.
 
-use crate::common::{NGINX, err, folder, out, squall};
+use crate::common::{NGINX, directory, err, out, squall};
 
 const SCENARIO: &str = "scenario: steady
 system: {compose: docker-compose.yml}
@@ -15,12 +15,12 @@ const COMPOSE: &str = "services:
 ";
 
 #[test]
-fn a_run_and_its_record_give_the_same_files() {
-    let folder = folder("report");
+fn report_from_record_matches_run_output() {
+    let directory = directory("report");
     for (name, text) in
         [("steady.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)]
     {
-        std::fs::write(folder.join(name), text).unwrap();
+        std::fs::write(directory.join(name), text).unwrap();
     }
     let files = [
         ("--html", "run.html"),
@@ -31,35 +31,36 @@ fn a_run_and_its_record_give_the_same_files() {
     let mut args = vec!["run", "steady.yaml", "--record", "run.json"];
     let all = files.map(|(flag, file)| [flag, file]);
     args.extend(all.as_flattened());
-    let run = squall(&folder, &args);
+    let run = squall(&directory, &args);
     assert_eq!(run.status.code(), Some(0), "{}", err(&run));
-    let read = |file: &str| std::fs::read_to_string(folder.join(file)).unwrap();
+    let read = |file: &str| std::fs::read_to_string(directory.join(file)).unwrap();
     let first = files.map(|(_, file)| read(file));
     assert!(first[0].contains("squall run steady.yaml --seed 1"));
 
     for (_, file) in files {
-        std::fs::remove_file(folder.join(file)).unwrap();
+        std::fs::remove_file(directory.join(file)).unwrap();
     }
     let mut args = vec!["report", "run.json"];
     args.extend(all.as_flattened());
-    let report = squall(&folder, &args);
+    let report = squall(&directory, &args);
     assert_eq!(report.status.code(), Some(0), "{}", err(&report));
     assert_eq!(out(&report), "");
     for ((_, file), first) in files.iter().zip(first) {
         assert!(read(file) == first, "{file} differs");
     }
 
-    // Without a file, it is what the run printed.
-    let text = out(&squall(&folder, &["report", "run.json"]));
+    // Without an output option, `squall report` prints the text report.
+    assert_eq!(out(&squall(&directory, &["report", "run.json"])), out(&run));
+    let text = out(&squall(&directory, &["report", "run.json", "--verbose"]));
     assert!(text.contains("======= calm ========"), "{text}");
     assert!(text.contains("passed: steady"), "{text}");
 
-    let too_late = squall(&folder, &["run", "steady.yaml", "--junit", "no/such/junit.xml"]);
+    let too_late = squall(&directory, &["run", "steady.yaml", "--junit", "no/such/junit.xml"]);
     assert_eq!(too_late.status.code(), Some(254));
-    assert_eq!(out(&too_late), "", "nothing was played for it");
-    assert!(err(&too_late).contains("there is no folder no/such"), "{}", err(&too_late));
+    assert_eq!(out(&too_late), "", "the scenario must not run");
+    assert!(err(&too_late).contains("there is no directory no/such"), "{}", err(&too_late));
 
-    let nowhere = squall(&folder, &["report", "run.json", "--html", "no/such/run.html"]);
+    let nowhere = squall(&directory, &["report", "run.json", "--html", "no/such/run.html"]);
     assert_eq!(nowhere.status.code(), Some(254));
     assert!(err(&nowhere).contains("no/such/run.html: cannot write"), "{}", err(&nowhere));
 }

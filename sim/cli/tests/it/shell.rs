@@ -1,10 +1,10 @@
-//! `squall run FILE --shell HOST`, with the commands of a pipe.
+//! Tests of `squall run FILE --shell HOST` with piped commands.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use crate::common::{NGINX, command, err, folder, had_real_programs, out, squall};
+use crate::common::{NGINX, command, directory, err, had_real_programs, out, squall};
 
 const COMPOSE: &str = "services:
   web:
@@ -16,7 +16,7 @@ const COMPOSE: &str = "services:
     environment: {COLOUR: green}
 ";
 
-/// nginx is a double, and the box a real program that has written a file.
+/// nginx is emulated, and `box` is a guest that writes a file.
 const SCENARIO: &str = "scenario: web
 system:
   compose: docker-compose.yml
@@ -28,18 +28,19 @@ phases:
 ";
 
 fn system(name: &str) -> PathBuf {
-    let folder = folder(name);
+    let directory = directory(name);
     for (file, text) in
         [("nginx.conf", NGINX), ("docker-compose.yml", COMPOSE), ("scenario.yaml", SCENARIO)]
     {
-        std::fs::write(folder.join(file), text).unwrap();
+        std::fs::write(directory.join(file), text).unwrap();
     }
-    folder
+    directory
 }
 
-/// What a run prints in which a shell on `host` has these commands; nothing where there can be no real programs.
-fn typed(folder: &Path, host: &str, commands: &str) -> String {
-    let mut squall = command(folder, &["run", "scenario.yaml", "--shell", host])
+/// Runs `commands` in a shell on `host` and returns stdout, or an empty string if guests are
+/// unavailable.
+fn typed(directory: &Path, host: &str, commands: &str) -> String {
+    let mut squall = command(directory, &["run", "scenario.yaml", "--verbose", "--shell", host])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -56,62 +57,62 @@ fn typed(folder: &Path, host: &str, commands: &str) -> String {
     out(&output)
 }
 
-fn assert_says(text: &str, said: &[&str]) {
-    for said in said {
-        assert!(text.is_empty() || text.contains(said), "no `{said}` in\n{text}");
+fn assert_contains_all(text: &str, output: &[&str]) {
+    for output in output {
+        assert!(text.is_empty() || text.contains(output), "no `{output}` in\n{text}");
     }
 }
 
 #[test]
-fn a_shell_has_the_network_the_clock_and_the_files_of_its_machine() {
-    let folder = system("shell");
-    // Without curl; bash has a way of its own.
+fn shell_uses_host_network_clock_and_files() {
+    let directory = system("shell");
+    // Use bash's `/dev/tcp`, so that curl is not required.
     let get = "exec 3<>/dev/tcp/web/80; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3; echo\n";
     let text = typed(
-        &folder,
+        &directory,
         "box",
         &format!("{get}sleep 2; date\ncat /tmp/note; echo $COLOUR\nno-such-program\n"),
     );
-    assert_says(
+    assert_contains_all(
         &text,
         &[
             "\nhello\n",
             "Wed Jan  1 00:00:0",
-            " UTC 2025\nkept\ngreen\nno-such-program: this machine has no such program",
-            "box: a shell is opened here; a replay needs the same input",
+            " UTC 2025\nkept\ngreen\nno-such-program: command not found. A shell",
+            "box: shell opened; a replay requires the same input",
             "--seed 1 --shell box",
         ],
     );
-    let text = typed(&folder, "web", "hostname; head -n 1 /etc/nginx/nginx.conf");
-    assert_says(&text, &["\nshell-web-1\nevents {}\n"]);
+    let text = typed(&directory, "web", "hostname; head -n 1 /etc/nginx/nginx.conf");
+    assert_contains_all(&text, &["\nshell-web-1\nevents {}\n"]);
 }
 
 #[test]
-fn a_shell_on_a_clients_machine_sees_what_the_client_sees() {
-    let folder = system("shell-client");
+fn shell_on_client_host_reaches_published_ports() {
+    let directory = system("shell-client");
     let commands = "exec 3<>/dev/tcp/localhost/8080 && echo connected";
-    let text = typed(&folder, "load", commands);
-    assert_says(&text, &["\nconnected\n"]);
+    let text = typed(&directory, "load", commands);
+    assert_contains_all(&text, &["\nconnected\n"]);
     let trace = |text: &str| Some(text.split_once("trace ")?.1[..16].to_owned());
-    assert_eq!(trace(&text), trace(&typed(&folder, "load", commands)));
+    assert_eq!(trace(&text), trace(&typed(&directory, "load", commands)));
 }
 
 #[test]
-fn a_shell_that_cannot_be_is_told() {
-    let folder = system("shell-none");
+fn invalid_shell_options_are_reported() {
+    let directory = system("shell-none");
     let cases: [(&[&str], &str); 4] = [
-        (&["--shell", "bix"], "no machine `bix`\n    help: did you mean `box`?"),
-        (&["--shell", "box", "--twice"], "`--twice` cannot repeat"),
+        (&["--shell", "bix"], "no host `bix`\n    help: did you mean `box`?"),
+        (&["--shell", "box", "--check-determinism"], "`--check-determinism` cannot repeat"),
         (&["--shell", "box", "--on", "docker"], "use `docker exec -it`"),
         (&["--shell", "box", "--at", "soon"], "invalid value 'soon' for '--at <TIME>'"),
     ];
     for (options, wanted) in cases {
-        let output = squall(&folder, &[&["run", "scenario.yaml"], options].concat());
+        let output = squall(&directory, &[&["run", "scenario.yaml"], options].concat());
         assert_eq!(output.status.code(), Some(254), "{options:?}");
         assert!(err(&output).contains(wanted), "{options:?}: {}", err(&output));
     }
     let late = ["run", "scenario.yaml", "--shell", "box", "--at", "01:00"];
-    let output = squall(&folder, &late);
+    let output = squall(&directory, &late);
     assert_eq!(output.status.code(), Some(2), "{}", out(&output));
-    assert_says(&out(&output), &["the-shell-opens", "the run was over before"]);
+    assert_contains_all(&out(&output), &["the-shell-opens", "the run ended before"]);
 }

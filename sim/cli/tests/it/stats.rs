@@ -1,8 +1,9 @@
-//! HAProxy's statistics, asked for by a client inside the simulation.
+//! Tests HAProxy's stats page from a simulated client.
 
-use crate::common::{err, folder, out, squall};
+use crate::common::{directory, err, out, squall};
 
-/// As the published failover demo configures it: servers by name, and the page on a port of its own.
+/// The configuration of the published failover demo: servers resolved through DNS, and stats on a
+/// separate port.
 const HAPROXY: &str = "global
     log stdout format raw local0
 resolvers k8s
@@ -35,19 +36,19 @@ phases:
 ";
 
 #[test]
-fn the_statistics_are_served_inside_the_simulation() {
-    let folder = folder("stats");
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+fn haproxy_serves_stats_in_simulation() {
+    let directory = directory("stats");
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("haproxy.cfg", HAPROXY);
     write("scenario.yaml", SCENARIO);
     write(
         "docker-compose.yml",
         "services:\n  haproxy:\n    image: haproxy:2.9\n    container_name: haproxy\n    ports: ['8404:8404']\n    volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']\n",
     );
-    let run = squall(&folder, &["run", "scenario.yaml", "--record", "run.json"]);
+    let run = squall(&directory, &["run", "scenario.yaml", "--record", "run.json"]);
     assert!(matches!(run.status.code(), Some(0..=2)), "{}", err(&run));
     for (client, status) in [("csv", 200), ("page", 200), ("elsewhere", 503)] {
-        let load = squall(&folder, &["load", "--record", "run.json", "--client", client]);
+        let load = squall(&directory, &["load", "--record", "run.json", "--client", client]);
         let wanted = format!("(status {status})");
         let lines = out(&load).lines().filter(|line| line.ends_with(&wanted)).count();
         assert_eq!(lines, 10, "{client}: {}", out(&load));

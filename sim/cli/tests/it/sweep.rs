@@ -1,4 +1,4 @@
-//! `squall sweep` and `squall merge` as their users meet them.
+//! End-to-end tests of `squall sweep` and `squall merge`.
 
 use std::fs;
 use std::io::Read;
@@ -11,11 +11,11 @@ use serde_json::Value;
 
 use crate::common::{self, NGINX, command, err, out, squall};
 
-/// A folder for one test, fresh, with an nginx that answers by itself and scenarios that ask it:
-/// `fast` passes with every seed; `lossy` asks over a bad link, and some seeds fail.
-fn folder(name: &str) -> PathBuf {
-    let folder = common::folder(&format!("sweep-{name}"));
-    let write = |name: &str, text: &str| fs::write(folder.join(name), text).unwrap();
+/// Creates a directory with an nginx and two scenarios: `fast` passes with every seed, and `lossy`
+/// has packet loss and fails with some seeds.
+fn directory(name: &str) -> PathBuf {
+    let directory = common::directory(&format!("sweep-{name}"));
+    let write = |name: &str, text: &str| fs::write(directory.join(name), text).unwrap();
     write("nginx.conf", NGINX);
     write(
         "docker-compose.yml",
@@ -31,23 +31,23 @@ fn folder(name: &str) -> PathBuf {
         "lossy.yaml",
         &scenario(
             "lossy",
-            "for: 2s, steps: [{loss: {percent: 1%, of: web}}], expect: {longest_stall: < 150ms}",
+            "for: 2s, steps: [{loss: {percent: 1%, target: web}}], expect: {max_latency: < 150ms}",
         ),
     );
-    folder
+    directory
 }
 
-/// A scenario that takes long enough to be ended by hand, even on a fast machine.
-fn write_slow(folder: &Path) {
-    let text = fs::read_to_string(folder.join("fast.yaml")).unwrap();
+/// Writes a scenario that runs long enough to be interrupted, even on a fast machine.
+fn write_slow(directory: &Path) {
+    let text = fs::read_to_string(directory.join("fast.yaml")).unwrap();
     let text = text
         .replace("scenario: fast", "scenario: slow")
         .replace("rate: 10/s", "rate: 1000/s")
         .replace("for: 2s", "for: 3000s");
-    fs::write(folder.join("slow.yaml"), text).unwrap();
+    fs::write(directory.join("slow.yaml"), text).unwrap();
 }
 
-/// The runs and the summary in the output for programs, without what real time decides.
+/// Parses JSON output into runs and summary, with real times set to zero.
 fn lines(text: &str) -> (Vec<Value>, Value) {
     let mut lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -60,56 +60,58 @@ fn lines(text: &str) -> (Vec<Value>, Value) {
     (lines, summary)
 }
 
-fn sweep_json(folder: &Path, args: &[&str]) -> (Vec<Value>, Value) {
-    let output = squall(folder, &[&["sweep", "--format", "json"], args].concat());
+fn sweep_json(directory: &Path, args: &[&str]) -> (Vec<Value>, Value) {
+    let output = squall(directory, &[&["sweep", "--format", "json"], args].concat());
     assert!(matches!(output.status.code(), Some(0 | 1)), "{}", err(&output));
     lines(&out(&output))
 }
 
-/// `lossy`, which also has an invariant, and knows that a share of its runs fails in something.
-fn with_known_failure(name: &str, share: &str, judgement: &str) -> PathBuf {
-    let folder = folder(name);
-    let lossy = fs::read_to_string(folder.join("lossy.yaml")).unwrap();
+/// Adds an invariant and an `allow_failure` with this rate and check to `lossy`.
+fn with_known_failure(name: &str, share: &str, check: &str) -> PathBuf {
+    let directory = directory(name);
+    let lossy = fs::read_to_string(directory.join("lossy.yaml")).unwrap();
     let known = format!(
-        "invariants: [no-failed-request]\nmay_fail: {{share: {share}, in: '{judgement}', because: A lost packet is sent again late.}}\n"
+        "invariants: [no-failed-request]\nallow_failure: {{rate: {share}, checks: '{check}', reason: A lost packet is sent again late.}}\n"
     );
-    fs::write(folder.join("lossy.yaml"), lossy + &known).unwrap();
-    folder
+    fs::write(directory.join("lossy.yaml"), lossy + &known).unwrap();
+    directory
 }
 
-const STALL: &str = "longest stall in \"all\"";
+const STALL: &str = "max latency in \"all\"";
 
 #[test]
-fn a_known_failure_fails_its_run_and_not_the_sweep() {
-    let folder = with_known_failure("known", "90%", STALL);
+fn allowed_failure_fails_run_but_not_sweep() {
+    let directory = with_known_failure("known", "90%", STALL);
     let sweep = ["sweep", "lossy.yaml", "--seeds", "0..12"];
-    let swept = squall(&folder, &[&sweep[..], &["--output", "all.jsonl"]].concat());
-    let merged = squall(&folder, &["merge", "all.jsonl"]);
+    let swept = squall(&directory, &[&sweep[..], &["--output", "all.jsonl"]].concat());
+    let merged = squall(&directory, &["merge", "all.jsonl"]);
     for output in [&swept, &merged] {
         let text = out(output);
         assert_eq!(output.status.code(), Some(0), "{text}{}", err(output));
-        for said in
-            ["in which 90 % may", "A lost packet is sent again late.", "as `may_fail` allows"]
-        {
-            assert!(text.contains(said), "{text}");
+        for message in [
+            "up to 90 % are allowed to",
+            "A lost packet is sent again late.",
+            "as `allow_failure` allows",
+        ] {
+            assert!(text.contains(message), "{text}");
         }
     }
-    let (runs, _) = lines(&fs::read_to_string(folder.join("all.jsonl")).unwrap());
+    let (runs, _) = lines(&fs::read_to_string(directory.join("all.jsonl")).unwrap());
     let seed = runs.iter().find(|run| run["verdict"] == "failed").unwrap()["seed"].to_string();
-    assert_eq!(squall(&folder, &["run", "lossy.yaml", "--seed", &seed]).status.code(), Some(1));
-    let first = squall(&folder, &[&sweep[..], &["--until-failure"]].concat());
+    assert_eq!(squall(&directory, &["run", "lossy.yaml", "--seed", &seed]).status.code(), Some(1));
+    let first = squall(&directory, &[&sweep[..], &["--until-failure"]].concat());
     assert_eq!(first.status.code(), Some(1), "{}", out(&first));
 }
 
 #[test]
-fn a_sweep_fails_if_the_failure_is_another_one_or_too_frequent() {
-    for (name, share, judgement, is_too_often) in [
+fn sweep_fails_on_other_or_too_frequent_failure() {
+    for (name, share, check, is_too_often) in [
         ("known-other", "90%", "no-failed-request", false),
         ("known-often", "1%", STALL, true),
         ("known-none", "0%", STALL, false),
     ] {
-        let folder = with_known_failure(name, share, judgement);
-        let output = squall(&folder, &["sweep", "lossy.yaml", "--seeds", "0..12"]);
+        let directory = with_known_failure(name, share, check);
+        let output = squall(&directory, &["sweep", "lossy.yaml", "--seeds", "0..12"]);
         let text = out(&output);
         assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
         assert_eq!(text.contains("too often lossy.yaml"), is_too_often, "{text}");
@@ -117,35 +119,36 @@ fn a_sweep_fails_if_the_failure_is_another_one_or_too_frequent() {
 }
 
 #[test]
-fn a_known_failure_does_not_cover_a_step_that_was_not_done() {
-    let folder = with_known_failure("known-undone", "90%", STALL);
-    let file = folder.join("lossy.yaml");
+fn allow_failure_does_not_cover_incomplete_step() {
+    let directory = with_known_failure("known-undone", "90%", STALL);
+    let file = directory.join("lossy.yaml");
     let undone = fs::read_to_string(&file).unwrap().replace("steps: [", "steps: [{unpause: web}, ");
     fs::write(&file, undone).unwrap();
-    let output = squall(&folder, &["sweep", "lossy.yaml", "--seeds", "0..12", "--format", "json"]);
+    let output =
+        squall(&directory, &["sweep", "lossy.yaml", "--seeds", "0..12", "--format", "json"]);
     let (runs, _) = lines(&out(&output));
     assert!(runs.iter().any(|run| run["verdict"] == "failed"), "{runs:?}");
-    assert!(runs.iter().all(|run| run.get("may_fail").is_none()), "{runs:?}");
+    assert!(runs.iter().all(|run| run.get("allow_failure").is_none()), "{runs:?}");
     assert_eq!(output.status.code(), Some(1));
 }
 
 #[test]
-fn a_known_failure_names_something_that_is_judged_and_leaves_runs_that_pass() {
-    for (name, share, judgement, complaint) in [
+fn allow_failure_rejects_unknown_check_and_full_rate() {
+    for (name, share, check, diagnostic) in [
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
         ("known-all", "100%", STALL, "allows all runs to fail"),
     ] {
-        let output = squall(&with_known_failure(name, share, judgement), &["sweep", "lossy.yaml"]);
+        let output = squall(&with_known_failure(name, share, check), &["sweep", "lossy.yaml"]);
         assert_eq!(output.status.code(), Some(254));
-        assert!(err(&output).contains(complaint), "{}", err(&output));
+        assert!(err(&output).contains(diagnostic), "{}", err(&output));
     }
 }
 
 #[test]
-fn a_seed_in_a_sweep_is_the_seed_of_a_run() {
-    let folder = folder("run");
+fn sweep_seed_matches_single_run() {
+    let directory = directory("run");
     let (runs, _) =
-        sweep_json(&folder, &["fast.yaml", "lossy.yaml", "--seeds", "3..6", "--jobs", "2"]);
+        sweep_json(&directory, &["fast.yaml", "lossy.yaml", "--seeds", "3..6", "--jobs", "2"]);
     let order: Vec<_> = runs
         .iter()
         .map(|run| (run["seed"].as_u64().unwrap(), run["scenario"].as_str().unwrap()))
@@ -155,7 +158,7 @@ fn a_seed_in_a_sweep_is_the_seed_of_a_run() {
     for run in &runs {
         let seed = run["seed"].to_string();
         let file = run["file"].as_str().unwrap();
-        let alone = squall(&folder, &["run", file, "--seed", &seed, "--format", "json"]);
+        let alone = squall(&directory, &["run", file, "--seed", &seed, "--format", "json"]);
         let alone: Value = serde_json::from_slice(&alone.stdout).unwrap();
         for key in ["scenario", "seed", "verdict", "virtual_ms", "events", "trace_hash"] {
             assert_eq!(run[key], alone[key], "{file} {seed} {key}");
@@ -164,34 +167,34 @@ fn a_seed_in_a_sweep_is_the_seed_of_a_run() {
 }
 
 #[test]
-fn the_result_does_not_depend_on_the_number_of_jobs() {
-    let folder = folder("jobs");
+fn sweep_result_is_independent_of_job_count() {
+    let directory = directory("jobs");
     let args = ["lossy.yaml", "fast.yaml", "--seeds", "0..12", "--jobs"];
-    let one = sweep_json(&folder, &[&args[..], &["1"]].concat());
-    assert_eq!(sweep_json(&folder, &[&args[..], &["7"]].concat()), one);
+    let one = sweep_json(&directory, &[&args[..], &["1"]].concat());
+    assert_eq!(sweep_json(&directory, &[&args[..], &["7"]].concat()), one);
     let until = [&args[..], &["1", "--until-failure"]].concat();
-    let (runs, summary) = sweep_json(&folder, &until);
+    let (runs, summary) = sweep_json(&directory, &until);
     let last = runs.last().unwrap();
     assert_eq!((&last["verdict"], &summary["ended"]), (&"failed".into(), &"failure".into()));
     assert!(runs[..runs.len() - 1].iter().all(|run| run["verdict"] == "passed"), "{runs:?}");
     let many = [&args[..], &["7", "--until-failure"]].concat();
-    assert_eq!(sweep_json(&folder, &many), (runs, summary));
+    assert_eq!(sweep_json(&directory, &many), (runs, summary));
 }
 
 #[test]
-fn failures_are_told_with_the_command_that_replays_the_first() {
-    let folder = folder("failures");
-    let output = squall(&folder, &["sweep", ".", "--seeds", "0..12"]);
+fn sweep_failure_includes_replay_command() {
+    let directory = directory("failures");
+    let output = squall(&directory, &["sweep", ".", "--seeds", "0..12"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(1), "{text}{}", err(&output));
     let replay = text.lines().find_map(|line| line.trim().strip_prefix("replay: squall ")).unwrap();
     assert!(replay.starts_with("run ./lossy.yaml --seed "), "{replay}");
     let args: Vec<&str> = replay.split(' ').collect();
-    assert_eq!(squall(&folder, &args).status.code(), Some(1));
-    assert!(text.contains("failed lossy: expectation of longest stall in `all`"), "{text}");
+    assert_eq!(squall(&directory, &args).status.code(), Some(1));
+    assert!(text.contains("failed lossy: expectation of max latency in `all`"), "{text}");
     assert!(text.contains("\n    expected < 150ms, was "), "{text}");
     assert!(text.contains("seeds a minute") && !text.contains('\u{1b}'), "{text}");
-    let (_, summary) = sweep_json(&folder, &[".", "--seeds", "0..12"]);
+    let (_, summary) = sweep_json(&directory, &[".", "--seeds", "0..12"]);
     assert_eq!(summary["failures"][0]["replay"], format!("squall {replay}"));
     assert_eq!(summary["failures"].as_array().unwrap().len(), 1);
     assert_eq!(summary["runs"], 24);
@@ -199,84 +202,84 @@ fn failures_are_told_with_the_command_that_replays_the_first() {
 }
 
 #[test]
-fn shards_are_pieces_of_the_whole_and_merge_to_it() {
-    let folder = folder("shards");
+fn merged_shards_equal_whole_sweep() {
+    let directory = directory("shards");
     let whole = ["sweep", "fast.yaml", "lossy.yaml", "--seeds", "0..5", "--output"];
-    assert_eq!(squall(&folder, &[&whole[..], &["whole.jsonl"]].concat()).status.code(), Some(1));
+    assert_eq!(squall(&directory, &[&whole[..], &["whole.jsonl"]].concat()).status.code(), Some(1));
     let files = ["0.jsonl", "1.jsonl", "2.jsonl"];
     for (index, file) in files.iter().enumerate() {
-        let output = command(&folder, &[&whole[..], &[file, "--shard", "auto/3"]].concat())
+        let output = command(&directory, &[&whole[..], &[file, "--shard", "auto/3"]].concat())
             .env("JOB_COMPLETION_INDEX", index.to_string())
             .output()
             .unwrap();
         assert!(matches!(output.status.code(), Some(0 | 1)), "{}", err(&output));
     }
-    let read = |file: &str| lines(&fs::read_to_string(folder.join(file)).unwrap());
+    let read = |file: &str| lines(&fs::read_to_string(directory.join(file)).unwrap());
     let (runs, summary) = read("whole.jsonl");
     let pieces: Vec<Value> = files.iter().flat_map(|file| read(file).0).collect();
     assert_eq!(pieces, runs);
 
     let merged = |files: &[&str]| {
-        let output = squall(&folder, &[&["merge", "--format", "json"], files].concat());
+        let output = squall(&directory, &[&["merge", "--format", "json"], files].concat());
         (output.status.code(), lines(&out(&output)).1, err(&output))
     };
-    // In any order, and twice.
+    // Order and duplicates do not matter.
     assert_eq!(merged(&files), (Some(1), summary.clone(), String::new()));
     assert_eq!(merged(&["2.jsonl", "0.jsonl", "1.jsonl", "0.jsonl"]).1, summary);
-    // As a container's log: with standard error in between, one file after the other.
+    // Concatenated files with interleaved stderr, as in a container log.
     let cat: String = files
         .iter()
-        .map(|file| format!("2 of 10 runs\n{}", fs::read_to_string(folder.join(file)).unwrap()))
+        .map(|file| format!("2 of 10 runs\n{}", fs::read_to_string(directory.join(file)).unwrap()))
         .collect();
-    fs::write(folder.join("cat.jsonl"), &cat).unwrap();
+    fs::write(directory.join("cat.jsonl"), &cat).unwrap();
     assert_eq!(merged(&["cat.jsonl"]), (Some(1), summary, String::new()));
     let (_, lacking, warning) = merged(&["0.jsonl", "2.jsonl"]);
     assert_eq!(lacking["ended"], "interrupted");
-    assert!(warning.contains("shard 1/3 did not end, or its output is not here"), "{warning}");
+    assert!(warning.contains("shard 1/3 did not finish, or its output is missing"), "{warning}");
 }
 
 #[test]
-fn a_merge_without_all_parts_has_not_passed() {
-    let folder = folder("parts");
+fn merge_with_missing_shard_is_inconclusive() {
+    let directory = directory("parts");
     let part = |shard: &str, file: &str| {
         let args = ["sweep", "fast.yaml", "--seeds", "0..4", "--shard", shard, "--output", file];
-        assert_eq!(squall(&folder, &args).status.code(), Some(0));
+        assert_eq!(squall(&directory, &args).status.code(), Some(0));
     };
     part("0/2", "0.jsonl");
     part("1/2", "1.jsonl");
-    let merge = |files: &[&str]| squall(&folder, &[&["merge"], files].concat());
+    let merge = |files: &[&str]| squall(&directory, &[&["merge"], files].concat());
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(0));
     assert_eq!(merge(&["0.jsonl"]).status.code(), Some(2));
-    // A sweep that was killed has written no summary.
-    let text = fs::read_to_string(folder.join("1.jsonl")).unwrap();
+    // A killed sweep writes no summary.
+    let text = fs::read_to_string(directory.join("1.jsonl")).unwrap();
     let (runs, _) = text.trim_end().rsplit_once('\n').unwrap();
-    fs::write(folder.join("1.jsonl"), runs).unwrap();
+    fs::write(directory.join("1.jsonl"), runs).unwrap();
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(2));
-    // The same run with another trace.
-    fs::write(folder.join("2.jsonl"), text.replace(r#""trace_hash":""#, r#""trace_hash":"f"#))
+    // The same run with a different trace hash.
+    fs::write(directory.join("2.jsonl"), text.replace(r#""trace_hash":""#, r#""trace_hash":"f"#))
         .unwrap();
     let output = merge(&["0.jsonl", "1.jsonl", "2.jsonl"]);
     assert_eq!(output.status.code(), Some(255));
     assert!(err(&output).contains("fast.yaml with seed 2 has two traces"), "{}", err(&output));
-    fs::write(folder.join("3.jsonl"), "{\"seed\":").unwrap();
+    fs::write(directory.join("3.jsonl"), "{\"seed\":").unwrap();
     let output = merge(&["3.jsonl"]);
     assert_eq!(output.status.code(), Some(254));
-    assert!(err(&output).contains("3.jsonl:1: no result of a sweep"), "{}", err(&output));
+    assert!(err(&output).contains("3.jsonl:1: invalid sweep result"), "{}", err(&output));
 }
 
 #[test]
-fn runs_beyond_their_limits_are_results() {
-    let folder = folder("limits");
-    write_slow(&folder);
+fn sweep_reports_time_and_memory_limits() {
+    let directory = directory("limits");
+    write_slow(&directory);
     let output = squall(
-        &folder,
+        &directory,
         &[
             "sweep",
             "slow.yaml",
             "fast.yaml",
             "--seeds",
             "0..1",
-            "--run-time",
+            "--run-timeout",
             "10s",
             "--output",
             "o.jsonl",
@@ -285,35 +288,36 @@ fn runs_beyond_their_limits_are_results() {
     let text = out(&output);
     assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("hung: slow seed 0: no result within 10s"), "{text}");
-    let (runs, summary) = lines(&fs::read_to_string(folder.join("o.jsonl")).unwrap());
+    let (runs, summary) = lines(&fs::read_to_string(directory.join("o.jsonl")).unwrap());
     let verdicts: Vec<&str> = runs.iter().map(|run| run["verdict"].as_str().unwrap()).collect();
     assert_eq!(verdicts, ["hung", "passed"]);
-    assert_eq!(runs[0]["findings"][0]["kind"], "testbed");
+    assert_eq!(runs[0]["findings"][0]["kind"], "simulator");
     assert_eq!(summary["failures"][0]["runs"], 1);
 
-    // Its record of three million requests does not fit.
-    let output = squall(&folder, &["sweep", "slow.yaml", "--seeds", "7", "--run-memory", "64"]);
+    // The record of three million requests exceeds the limit.
+    let output =
+        squall(&directory, &["sweep", "slow.yaml", "--seeds", "7", "--memory-limit", "64"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(255), "{text}");
     assert!(text.contains("memory: slow seed 7: needs more than 64 MiB"), "{text}");
-    assert!(text.contains("it said: memory allocation of"), "{text}");
+    assert!(text.contains("output: memory allocation of"), "{text}");
 }
 
 #[test]
-fn time_ends_a_sweep_and_nothing_shown_is_unknown() {
-    let folder = folder("time");
+fn max_time_stops_sweep_and_empty_sweep_is_inconclusive() {
+    let directory = directory("time");
     let (runs, summary) = {
         let args = [
             "sweep",
             "fast.yaml",
             "--seeds",
             "0..=18446744073709551615",
-            "--time",
+            "--max-time",
             "1s",
             "--format",
             "json",
         ];
-        let output = squall(&folder, &args);
+        let output = squall(&directory, &args);
         assert_eq!(output.status.code(), Some(0), "{}", err(&output));
         lines(&out(&output))
     };
@@ -322,26 +326,26 @@ fn time_ends_a_sweep_and_nothing_shown_is_unknown() {
         (&"time".into(), Some(runs.len() as u64))
     );
     assert!(!runs.is_empty());
-    let output = squall(&folder, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "3/4"]);
+    let output = squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "3/4"]);
     assert_eq!(output.status.code(), Some(0), "one run for the last of four");
-    let output = squall(&folder, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "0/4"]);
+    let output = squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..2", "--shard", "0/4"]);
     assert_eq!(output.status.code(), Some(2), "{}", out(&output));
-    assert!(out(&output).contains("unknown: 0 runs"), "{}", out(&output));
+    assert!(out(&output).contains("inconclusive: 0 runs"), "{}", out(&output));
 }
 
 #[test]
-fn bad_input_starts_nothing() {
-    let folder = folder("input");
+fn sweep_rejects_invalid_input() {
+    let directory = directory("input");
     fs::write(
-        folder.join("typo.yaml"),
+        directory.join("typo.yaml"),
         "scenario: x\nsystem: {compose: docker-compose.yml}\nphazes: []\n",
     )
     .unwrap();
-    fs::create_dir(folder.join("empty")).unwrap();
+    fs::create_dir(directory.join("empty")).unwrap();
     let cases: [(&[&str], &str); 12] = [
         (&["."], "typo.yaml:3: phazes: unknown key"),
         (&["absent.yaml"], "absent.yaml: cannot read the scenario"),
-        (&["empty"], "empty: no scenario in this folder or below"),
+        (&["empty"], "empty: no scenario in this directory or below"),
         (&["fast.yaml", "--seeds", "9..3"], "9..3 runs backwards; write 3..9"),
         (&["fast.yaml", "--seeds", "3..3"], "write 3..=3 or 3 for one seed"),
         (&["fast.yaml", "--seeds", "0..18446744073709551617"], "too big for a seed"),
@@ -349,14 +353,14 @@ fn bad_input_starts_nothing() {
         (&["fast.yaml", "--shard", "4/4"], "counted from 0"),
         (&["fast.yaml", "--shard", "auto/4"], "JOB_COMPLETION_INDEX, which is not set"),
         (&["fast.yaml", "--jobs", "0"], "invalid value '0' for '--jobs <N>'"),
-        (&["fast.yaml", "--time", "soon"], "invalid value 'soon' for '--time <LIMIT>'"),
+        (&["fast.yaml", "--max-time", "soon"], "invalid value 'soon' for '--max-time <LIMIT>'"),
         (
-            &["fast.yaml", "--output", "no/such/folder"],
-            "no/such/folder: cannot write the file: there is no folder no/such",
+            &["fast.yaml", "--output", "no/such/directory"],
+            "no/such/directory: cannot write the file: there is no directory no/such",
         ),
     ];
     for (args, wanted) in cases {
-        let output = squall(&folder, &[&["sweep"], args].concat());
+        let output = squall(&directory, &[&["sweep"], args].concat());
         assert_eq!(output.status.code(), Some(254), "{args:?}: {}", err(&output));
         assert!(err(&output).contains(wanted), "{args:?}: {}", err(&output));
         assert_eq!(out(&output), "", "{args:?}");
@@ -364,17 +368,17 @@ fn bad_input_starts_nothing() {
 }
 
 #[test]
-fn results_that_cannot_be_kept_end_the_sweep() {
-    let folder = folder("full");
+fn output_write_error_stops_sweep() {
+    let directory = directory("full");
     let output =
-        squall(&folder, &["sweep", "fast.yaml", "--seeds", "0..3", "--output", "/dev/full"]);
+        squall(&directory, &["sweep", "fast.yaml", "--seeds", "0..3", "--output", "/dev/full"]);
     assert_eq!(output.status.code(), Some(255));
     assert!(err(&output).contains("No space left on device"), "{}", err(&output));
 }
 
-/// A sweep whose runs go on and on, with two of them at work.
-fn endless(folder: &Path) -> (Child, Vec<String>) {
-    write_slow(folder);
+/// Starts a long sweep and returns it with the pids of three running children.
+fn endless(directory: &Path) -> (Child, Vec<String>) {
+    write_slow(directory);
     let args = [
         "sweep",
         "fast.yaml",
@@ -383,36 +387,36 @@ fn endless(folder: &Path) -> (Child, Vec<String>) {
         "0..100",
         "--jobs",
         "3",
-        "--run-time",
+        "--run-timeout",
         "1h",
         "--output",
         "o.jsonl",
     ];
     let child =
-        command(folder, &args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        command(directory, &args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let pid = child.id();
     let children = format!("/proc/{pid}/task/{pid}/children");
-    // The slow ones hold every job in the end; until then, fast ones come and go. Three results are
-    // held back by the first slow run, so nothing but the first is written.
+    // Slow runs eventually occupy all jobs. The first slow run holds back later results, so only
+    // the first result is written.
     wait_for("three slow runs", || {
         let found = fs::read_to_string(&children).unwrap();
         let found: Vec<String> = found.split_whitespace().map(str::to_owned).collect();
-        let is_old = |pid: &String| ticks_of_work(pid).is_some_and(|ticks| ticks > 50);
+        let is_old = |pid: &String| cpu_ticks(pid).is_some_and(|ticks| ticks > 50);
         (found.len() == 3 && found.iter().all(is_old)).then_some(found)
     });
     let found = fs::read_to_string(&children).unwrap();
     (child, found.split_whitespace().map(str::to_owned).collect())
 }
 
-/// The processor time that a process has used, in hundredths of a second.
-fn ticks_of_work(pid: &str) -> Option<u64> {
+/// Returns a process's user CPU time, in hundredths of a second.
+fn cpu_ticks(pid: &str) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name in parentheses may hold spaces; the 12th field after it is `utime`.
+    // The command name in parentheses may contain spaces. `utime` is the 12th field after it.
     stat.rsplit_once(") ")?.1.split(' ').nth(11)?.parse().ok()
 }
 
 fn is_alive(pid: &str) -> bool {
-    // A dead process is there until whoever adopted it looks.
+    // A dead process remains a zombie until its new parent reaps it.
     fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
 }
 
@@ -423,7 +427,7 @@ fn wait_for<T>(what: &str, mut ready: impl FnMut() -> Option<T>) -> T {
             return value;
         }
         assert!(since.elapsed() < Duration::from_secs(120), "no {what}");
-        #[allow(clippy::disallowed_methods)] // real processes, in real time
+        #[allow(clippy::disallowed_methods)] // waits for real processes
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -434,28 +438,31 @@ fn send(signal: &str, pid: u32) {
 }
 
 #[test]
-fn a_sweep_that_is_interrupted_says_what_it_has_and_leaves_nothing() {
+fn interrupted_sweep_prints_results_and_kills_children() {
     for signal in ["-INT", "-TERM", "-HUP"] {
-        let folder = folder("interrupted");
-        let (mut sweep, runs) = endless(&folder);
+        let directory = directory("interrupted");
+        let (mut sweep, runs) = endless(&directory);
         assert_eq!(runs.len(), 3);
         send(signal, sweep.id());
         let status = sweep.wait().unwrap();
         let mut text = String::new();
         sweep.stdout.take().unwrap().read_to_string(&mut text).unwrap();
         assert_eq!(status.code(), Some(2), "{text}");
-        assert!(text.contains("unknown: ") && text.contains(" of 200: interrupted in "), "{text}");
+        assert!(
+            text.contains("inconclusive: ") && text.contains(" of 200: interrupted in "),
+            "{text}"
+        );
         assert!(runs.iter().all(|pid| !is_alive(pid)), "killed before the sweep ended");
-        let (done, summary) = lines(&fs::read_to_string(folder.join("o.jsonl")).unwrap());
+        let (done, summary) = lines(&fs::read_to_string(directory.join("o.jsonl")).unwrap());
         assert_eq!(summary["ended"], "interrupted");
         assert_eq!(summary["runs"].as_u64(), Some(done.len() as u64));
-        assert!(done.len() > 1, "what was held back is told, too");
+        assert!(done.len() > 1, "buffered results are reported too");
     }
 }
 
 #[test]
-fn a_sweep_that_is_killed_leaves_nothing() {
-    let (mut sweep, runs) = endless(&folder("killed"));
+fn killed_sweep_leaves_no_children() {
+    let (mut sweep, runs) = endless(&directory("killed"));
     assert_eq!(runs.len(), 3);
     send("-KILL", sweep.id());
     assert_eq!(sweep.wait().unwrap().code(), None);
@@ -463,7 +470,7 @@ fn a_sweep_that_is_killed_leaves_nothing() {
 }
 
 #[test]
-fn what_the_documentation_shows_is_understood() {
+fn documented_sweep_examples_are_valid() {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     for file in ["examples/sweep-job.yaml", "examples/sweep-ci.yaml"] {
         let text = fs::read_to_string(docs.join(file)).unwrap();
@@ -502,15 +509,15 @@ fn what_the_documentation_shows_is_understood() {
 }
 
 #[test]
-fn the_page_of_a_sweep_has_the_runs_that_failed() {
-    let folder = folder("page");
+fn sweep_html_includes_failed_runs() {
+    let directory = directory("page");
     let args = ["sweep", "lossy.yaml", "fast.yaml", "--seeds", "0..12", "--html", "sweep.html"];
-    let swept = squall(&folder, &args);
+    let swept = squall(&directory, &args);
     assert_eq!(swept.status.code(), Some(1), "{}", err(&swept));
     let text = out(&swept);
     let failed = text.lines().filter(|line| line.starts_with("failed: lossy seed")).count();
-    let page = fs::read_to_string(folder.join("sweep.html")).unwrap();
+    let page = fs::read_to_string(directory.join("sweep.html")).unwrap();
     assert!(page.contains(&format!("{failed} of 24 runs did not pass")), "{text}");
     assert_eq!(page.matches("<article").count(), failed);
-    assert!(page.contains("longest stall in <code>all</code>"));
+    assert!(page.contains("max latency in <code>all</code>"));
 }

@@ -1,29 +1,30 @@
-//! The book's tutorial is played as it is written: its files are made, its commands run, and they print what it says.
+//! Executes the book's tutorial: creates its files, runs its commands and compares their output.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::folder;
+use crate::common::directory;
 
 const PAGE: &str = include_str!("../../../../docs/src/tutorial.md");
 
-/// Where a page leaves something out.
+/// Marks omitted output in the tutorial.
 const LEFT_OUT: &str = "...";
 
-/// The blocks of code of a page, each with its language.
+/// Returns a page's code blocks with their languages.
 fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("\n```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'))
 }
 
-/// Whether a line is as the page has it.
+/// Returns true if a printed line matches the tutorial's line, which may contain `...`.
 fn is_same(shown: &str, printed: &str) -> bool {
     let Some((first, rest)) = shown.split_once(LEFT_OUT) else { return shown == printed };
     printed.strip_prefix(first).is_some_and(|printed| printed.ends_with(rest))
 }
 
-/// What is wrong with what a page shows of an output: its parts must be there, in this order.
+/// Returns the first part of the expected output that does not appear, in order, in the actual
+/// output.
 fn differs(shown: &str, printed: &str) -> Option<String> {
     let printed: Vec<&str> = printed.lines().map(str::trim_end).collect();
     let mut rest = &printed[..];
@@ -39,8 +40,8 @@ fn differs(shown: &str, printed: &str) -> Option<String> {
 }
 
 #[test]
-fn the_tutorial_goes_as_it_says() {
-    let project = folder("tutorial");
+fn tutorial_output_matches_book() {
+    let project = directory("tutorial");
     let squall = Path::new(env!("CARGO_BIN_EXE_squall")).parent().unwrap().display();
     let path = format!("{squall}:{}", std::env::var("PATH").unwrap());
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/tutorial");
@@ -69,6 +70,6 @@ fn the_tutorial_goes_as_it_says() {
             panic!("`{command}` does not print\n{missing}\nbut\n{printed}{errors}");
         }
     }
-    let (begun, cured) = ("docker-compose.yml", "nginx.conf");
-    assert!(written.contains(begun) && written.contains(cured), "{written:?}");
+    let (begun, fixed) = ("docker-compose.yml", "nginx.conf");
+    assert!(written.contains(begun) && written.contains(fixed), "{written:?}");
 }

@@ -1,13 +1,13 @@
-//! A run that is kept, and what is made of it: the lines of a load, the frames of a dashboard.
+//! Tests `squall load --record` and `squall watch` on a recorded run.
 
 use std::path::PathBuf;
 
-use crate::common::{NGINX, err, folder, out, squall};
+use crate::common::{NGINX, directory, err, out, squall};
 
-/// A server that is paused, killed and started.
+/// Creates a scenario in which a server is paused, killed and restarted.
 fn web(name: &str) -> PathBuf {
-    let folder = folder(name);
-    let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+    let directory = directory(name);
+    let write = |name: &str, text: &str| std::fs::write(directory.join(name), text).unwrap();
     write("nginx.conf", NGINX);
     write(
         "docker-compose.yml",
@@ -22,26 +22,27 @@ clients:
 phases:
   - {phase: calm, for: 10s}
   - {phase: paused, for: 10s, steps: [{pause: web}]}
-  - {phase: lost, for: 10s, steps: [{unpause: web}, {latency: {delay: 20ms, of: web}}]}
+  - {phase: lost, for: 10s, steps: [{unpause: web}, {latency: {delay: 20ms, target: web}}]}
   - {phase: dead, for: 10s, steps: [{kill: web}, {heal: all}]}
   - {phase: back, for: 10s, steps: [{start: web}]}
 ",
     );
-    folder
+    directory
 }
 
 #[test]
-fn a_run_that_is_kept_can_be_read_again() {
-    let folder = web("watch-record");
-    let run = squall(&folder, &["run", "scenario.yaml", "--record", "run.json"]);
+fn load_and_watch_read_saved_record() {
+    let directory = web("watch-record");
+    let run = squall(&directory, &["run", "scenario.yaml", "--record", "run.json"]);
     assert!(matches!(run.status.code(), Some(0..=2)), "{}", err(&run));
 
-    let load = squall(&folder, &["load", "--record", "run.json"]);
+    let load = squall(&directory, &["load", "--record", "run.json"]);
     assert_eq!(load.status.code(), Some(1), "some requests failed");
     let text = out(&load);
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 500, "{}", err(&load));
-    // The clocks of the simulation begin in the first second after midnight, and the container needs its time to start.
+    // Simulated clocks start within the first second after midnight, and the container takes time
+    // to start.
     for (line, at, end) in [
         (0, "[00] 00:00:0", " | backend=unknown | db=unknown | body=(status 200)"),
         (110, "[110] 00:00:1", " | backend=unknown | db=unknown | body=error: timeout"),
@@ -49,11 +50,11 @@ fn a_run_that_is_kept_can_be_read_again() {
         let line = lines[line];
         assert!(line.starts_with(at) && line.ends_with(end), "{line}");
     }
-    let none = squall(&folder, &["load", "--record", "run.json", "--client", "x"]);
+    let none = squall(&directory, &["load", "--record", "run.json", "--client", "x"]);
     assert_eq!(none.status.code(), Some(254));
-    assert!(err(&none).contains("no client `x` sent anything; there are load"));
+    assert!(err(&none).contains("no requests from client `x`; the record has: load"));
 
-    let watch = squall(&folder, &["watch", "--record", "run.json"]);
+    let watch = squall(&directory, &["watch", "--record", "run.json"]);
     assert_eq!(watch.status.code(), run.status.code());
     let text = out(&watch);
     assert!(!text.contains('\u{1b}'), "no colours in a pipe");
@@ -67,25 +68,25 @@ fn a_run_that_is_kept_can_be_read_again() {
     let none = "│none ";
     has(0, &["web, seed 1", "phase 1 of 5: calm", none, "running  "]);
     has(1, &["phase 2 of 5: paused", "│web: paused  for", "paused  "]);
-    has(2, &["10 without an answer", "│network: latency 20ms"]);
+    has(2, &["10 in flight", "│network: latency 20ms"]);
     has(3, &["phase 4 of 5: dead", "│web: killed  for", "ending  "]);
     has(4, &["phase 5 of 5: back", "│web: killed  for", "exited (137)"]);
     has(5, &["phase 5 of 5: back", none, "running  ", "verdict: "]);
-    let latency = "latency 20ms + 0ns: everybody and web  for";
+    let latency = "latency 20ms + 0ns: all hosts and web  for";
     for (frame, over) in [(2, "web: paused  for"), (3, latency)] {
         assert!(!frames[frame].contains(over), "{}", frames[frame]);
     }
 }
 
 #[test]
-fn a_scenario_is_run_and_shown_and_is_the_same_each_time() {
-    let folder = web("watch-scenario");
-    let first = squall(&folder, &["watch", "scenario.yaml", "--seed", "3"]);
+fn watch_output_is_deterministic() {
+    let directory = web("watch-scenario");
+    let first = squall(&directory, &["watch", "scenario.yaml", "--seed", "3"]);
     assert!(matches!(first.status.code(), Some(0..=2)), "{}", err(&first));
     assert!(out(&first).contains("web, seed 3"));
-    let second = squall(&folder, &["watch", "scenario.yaml", "--seed", "3"]);
+    let second = squall(&directory, &["watch", "scenario.yaml", "--seed", "3"]);
     assert_eq!(out(&first), out(&second));
-    let bad = squall(&folder, &["watch", "scenario.yaml", "--speed", "0"]);
+    let bad = squall(&directory, &["watch", "scenario.yaml", "--speed", "0"]);
     assert_eq!(bad.status.code(), Some(254));
     assert!(err(&bad).contains("a number from 0.25 to 100"), "{}", err(&bad));
 }

@@ -1,6 +1,6 @@
-//! `squall why` as its users meet it.
+//! End-to-end tests of `squall why`.
 
-use crate::common::{NGINX, err, folder, out, squall};
+use crate::common::{NGINX, directory, err, out, squall};
 
 const SCENARIO: &str = "
 scenario: dies
@@ -19,33 +19,33 @@ services:
 ";
 
 #[test]
-fn a_run_that_fails_tells_how_to_ask_why() {
-    let folder = folder("why");
+fn failed_run_prints_working_why_command() {
+    let directory = directory("why");
     let files = [("f.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)];
     for (name, text) in files {
-        std::fs::write(folder.join(name), text).unwrap();
+        std::fs::write(directory.join(name), text).unwrap();
     }
-    let run = squall(&folder, &["run", "f.yaml"]);
+    let run = squall(&directory, &["run", "f.yaml"]);
     assert_eq!(run.status.code(), Some(1), "{}", err(&run));
     let text = out(&run);
     let command = text.lines().find_map(|line| line.trim().strip_prefix("why: squall "));
     let command: Vec<&str> = command.unwrap_or_else(|| panic!("{text}")).split(' ').collect();
-    let why = squall(&folder, &command);
+    let why = squall(&directory, &command);
     assert_eq!(why.status.code(), Some(0), "{}", err(&why));
     let number = command.last().unwrap();
     let text = out(&why);
     assert!(text.starts_with(&format!("Request {number} failed")), "{text}");
-    assert!(text.contains("load asked web, which was killed at "), "{text}");
+    assert!(text.contains("load called web, which was killed at "), "{text}");
 
-    // Nobody need know the number.
+    // Without `--request`, the same request is selected.
     let args = ["why", "f.yaml", "--format", "json", "--svg", "why.svg"];
-    let json: serde_json::Value = serde_json::from_str(&out(&squall(&folder, &args))).unwrap();
+    let json: serde_json::Value = serde_json::from_str(&out(&squall(&directory, &args))).unwrap();
     assert_eq!(json["request"].to_string(), *number);
     assert_eq!(json["faults"][0]["what"], "killed");
-    let svg = std::fs::read_to_string(folder.join("why.svg")).unwrap();
+    let svg = std::fs::read_to_string(directory.join("why.svg")).unwrap();
     assert!(svg.starts_with("<svg") && svg.contains("killed"), "{svg}");
 
-    let none = squall(&folder, &["why", "f.yaml", "--request", "812"]);
+    let none = squall(&directory, &["why", "f.yaml", "--request", "812"]);
     assert_eq!(none.status.code(), Some(2));
     assert_eq!(out(&none), "");
     assert!(err(&none).contains("there is no request 812: 20 were sent"), "{}", err(&none));

@@ -1,6 +1,6 @@
-//! The work that the benchmarks share: threes of a client, a backend and a database, with real axum,
-//! hyper and tokio-postgres. Deliberately absent: any measuring.
-#![allow(dead_code)] // each benchmark takes what it needs
+//! The workload shared by the benchmarks: groups of a client, a backend and a database, using real
+//! axum, hyper and tokio-postgres. Out of scope: measurement.
+#![allow(dead_code)] // each benchmark uses only some of the items
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -19,16 +19,16 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(50);
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const LATENCY: Duration = Duration::from_micros(500);
 
-/// As `squall` has it.
+/// The allocator that the `squall` binary uses.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// What is done, and on how many hosts.
+/// Parameters of the workload.
 #[derive(Clone, Copy)]
 pub(crate) struct Work {
     pub(crate) hosts: u16,
     pub(crate) requests: u32,
-    /// Of each client, after each answer.
+    /// Time that each client waits after a response.
     pub(crate) pause: Duration,
     pub(crate) idle: Duration,
     pub(crate) cpu: Option<CpuModel>,
@@ -40,7 +40,7 @@ impl Work {
     }
 }
 
-/// The least that tokio-postgres calls a server: answers every simple query with 42.
+/// A minimal PostgreSQL server that responds to every simple query with 42.
 pub(crate) async fn postgres(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> io::Result<()> {
     let mut header = [0u8; 5];
     stream.read_exact(&mut header[1..]).await?;
@@ -79,7 +79,7 @@ pub(crate) async fn query(stream: impl AsyncRead + AsyncWrite + Unpin + Send + '
         .unwrap()
 }
 
-pub(crate) async fn ask(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+pub(crate) async fn send_request(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
     tokio::spawn(connection);
@@ -110,7 +110,7 @@ pub(crate) mod on_squall {
     pub(crate) fn simulate(work: Work) -> u64 {
         let config =
             Config { link: Link { latency: LATENCY, ..Link::default() }, ..Config::default() };
-        let story = async move |control: Control| {
+        let root_task = async move |control: Control| {
             let mut clients = Vec::new();
             let add = |number: u16, cpu| {
                 let [high, low] = number.to_be_bytes();
@@ -137,7 +137,7 @@ pub(crate) mod on_squall {
                     Box::pin(async move {
                         sleep(work.pause / u32::from(groups) * u32::from(group)).await;
                         for _ in 0..work.requests / u32::from(groups) {
-                            ask(host.net.connect(backend_address).await?).await;
+                            send_request(host.net.connect(backend_address).await?).await;
                             sleep(work.pause).await;
                         }
                         Ok(())
@@ -150,6 +150,6 @@ pub(crate) mod on_squall {
             }
             sleep(work.idle).await;
         };
-        run(config, story).unwrap().events
+        run(config, root_task).unwrap().events
     }
 }

@@ -1,4 +1,4 @@
-//! What is wrong with an operation: the rules of [`squall_fault::disk`], drawn for each.
+//! Applies the fault rules of [`squall_fault::disk`] to individual disk operations.
 
 use bytes::Bytes;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
@@ -6,8 +6,9 @@ use squall_host::pattern;
 
 use squall_fault::SeededRandom;
 
-/// What befalls one operation after another: delays add up, and the first failure is the end.
-pub(super) fn and(first: Option<DiskEffect>, next: Option<DiskEffect>) -> Option<DiskEffect> {
+/// Combines the effects of two consecutive operations: delays add up, and the first failure takes
+/// precedence.
+pub(super) fn combine(first: Option<DiskEffect>, next: Option<DiskEffect>) -> Option<DiskEffect> {
     match (first, next) {
         (Some(DiskEffect::Delay(one)), Some(DiskEffect::Delay(other))) => {
             Some(DiskEffect::Delay(one.saturating_add(other)))
@@ -17,8 +18,9 @@ pub(super) fn and(first: Option<DiskEffect>, next: Option<DiskEffect>) -> Option
     }
 }
 
-/// What the first rule does that concerns an operation on one of these paths and is drawn.
-pub(super) fn draw(
+/// Returns the effect of the first rule that matches the operation and one of `paths`, and that
+/// fires.
+pub(super) fn choose_effect(
     rules: &[DiskRule],
     operation: DiskOperation,
     paths: &[&str],
@@ -27,22 +29,23 @@ pub(super) fn draw(
     let concerned = |rule: &&DiskRule| {
         let has_bytes = matches!(operation, DiskOperation::Read | DiskOperation::Append);
         (rule.operations.is_empty() || rule.operations.contains(&operation))
-            && (has_bytes || !matches!(rule.effect, DiskEffect::Mistake { .. }))
+            && (has_bytes || !matches!(rule.effect, DiskEffect::Corrupt { .. }))
             && rule.path.as_deref().is_none_or(|wanted| {
                 let mut paths = paths.iter();
                 paths.any(|path| pattern::path(wanted, path))
             })
     };
     let concerned = rules.iter().filter(concerned);
-    let mut met = concerned.inspect(|rule| rule.met.note());
+    let mut met = concerned.inspect(|rule| rule.hit.set());
     let drawn = met.find(|rule| random.chance(rule.probability));
     drawn.map(|rule| rule.effect)
 }
 
-/// Replaces bytes at one to `occurrences_max` places, each one to `length_max` long and cut at the end, as Chaos Mesh's
-/// toda does (`mistake_injector.rs`), if the fault is of that kind.
-pub(super) fn spoil(fault: Option<DiskEffect>, data: &mut Bytes, random: &mut SeededRandom) {
-    let Some(DiskEffect::Mistake {
+/// If `fault` is a corruption, overwrites 1 to `occurrences_max` ranges of `data`, each 1 to
+/// `length_max` bytes long and truncated at the end of the data. Follows Chaos Mesh's toda
+/// (`mistake_injector.rs`).
+pub(super) fn corrupt(fault: Option<DiskEffect>, data: &mut Bytes, random: &mut SeededRandom) {
+    let Some(DiskEffect::Corrupt {
         filling,
         occurrences_max: occurrences @ 1..,
         length_max: longest @ 1..,

@@ -1,25 +1,26 @@
-//! One file: what processes see of it (the page cache), and what the platter has.
+//! The contents of one file: what processes read (the page cache) and what is durable.
 //!
-//! Deliberately absent: names, time.
+//! Out of scope: paths, timing.
 
 use std::ops::Range;
 
 use squall_fault::SeededRandom;
 
-/// The kernel writes whole pages, and a write that is interrupted ends between two.
+/// Page size in bytes. An interrupted write stops at a page boundary.
 pub(super) const PAGE: usize = 4_096;
 
-/// Of how many power losses one leaves a file longer than what was written of it.
+/// Probability that a power loss leaves a file's size larger than its durable data.
 const SIZE_FIRST: f64 = 0.25;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct DiskFile {
     pub(super) data: Vec<u8>,
-    /// So many bytes of it are not waiting to be written.
+    /// Length in bytes of the prefix of `data` that is not dirty.
     clean: usize,
-    /// What the platter has beyond `clean`: cut off by a `truncate` that is not durable yet.
+    /// Bytes beyond `clean` that are still on disk, because the `truncate` that removed them is not
+    /// yet durable.
     cut: Vec<u8>,
-    /// Parts of the clean bytes that the platter does not have, because a sync failed; ascending.
+    /// Ranges of clean bytes that a failed sync did not write, in ascending order.
     lost: Vec<Range<usize>>,
 }
 
@@ -28,10 +29,10 @@ impl DiskFile {
         self.data.extend_from_slice(data);
     }
 
-    /// Cuts off what is beyond `length`.
+    /// Truncates the file to `length` bytes.
     pub(super) fn truncate(&mut self, length: usize) {
         if length < self.clean {
-            let mut cut = self.platter(length..self.clean);
+            let mut cut = self.durable_bytes(length..self.clean);
             cut.append(&mut self.cut);
             self.cut = cut;
             self.clean = length;
@@ -43,14 +44,14 @@ impl DiskFile {
         self.data.truncate(length);
     }
 
-    /// All of it is on the platter now, but for what an earlier sync has failed to write.
+    /// Makes the file durable, except for ranges lost in an earlier failed sync.
     pub(super) fn sync(&mut self) {
         self.clean = self.data.len();
         self.cut.clear();
     }
 
-    /// The sync has failed. Some pages were written; none is written again, because the kernel holds
-    /// them all for clean from now on. Processes read them as before.
+    /// Simulates a failed sync. A random prefix of the dirty pages is written. The kernel marks all
+    /// of them clean, so the rest are never written, but reads still return them.
     pub(super) fn fail_sync(&mut self, random: &mut SeededRandom) {
         let pages = (self.data.len() - self.clean).div_ceil(PAGE) as u64;
         let first = (self.clean / PAGE + random.below(pages + 1) as usize) * PAGE;
@@ -61,25 +62,25 @@ impl DiskFile {
         }
     }
 
-    /// The power is gone: what was not synced has reached the platter from its beginning to any
-    /// point, even in the middle of a record.
+    /// Simulates power loss: a random prefix of the unsynced data survives, possibly ending in the
+    /// middle of a record.
     pub(super) fn lose_power(&mut self, random: &mut SeededRandom) {
         if !self.cut.is_empty() && random.chance(0.5) {
-            let mut data = self.platter(0..self.clean);
+            let mut data = self.durable_bytes(0..self.clean);
             data.append(&mut self.cut);
             self.data = data;
         } else {
             let unsynced = self.data.len() - self.clean;
-            let reached = self.clean + draw_prefix(random, unsynced);
-            // The size may be on the platter before the bytes are (ext4 without `data=ordered`, XFS).
+            let reached = self.clean + random_prefix_len(random, unsynced);
+            // The size may become durable before the data does (ext4 without `data=ordered`, XFS).
             let size = if random.chance(SIZE_FIRST) {
-                reached + draw_prefix(random, self.data.len() - reached)
+                reached + random_prefix_len(random, self.data.len() - reached)
             } else {
                 reached
             };
-            let mut data = self.platter(0..self.clean);
+            let mut data = self.durable_bytes(0..self.clean);
             data.extend_from_slice(&self.data[self.clean..reached]);
-            // What a failed sync has lost at the end never came to count in the file's size.
+            // A tail lost in a failed sync was never included in the durable file size.
             if size == self.clean
                 && let Some(last) = self.lost.last()
                 && last.end == self.clean
@@ -95,8 +96,9 @@ impl DiskFile {
         self.lost.clear();
     }
 
-    /// Clean bytes as the platter has them: zeros where a sync has failed.
-    fn platter(&self, range: Range<usize>) -> Vec<u8> {
+    /// Returns the on-disk contents of a range of clean bytes. Ranges lost in a failed sync read as
+    /// zeros.
+    fn durable_bytes(&self, range: Range<usize>) -> Vec<u8> {
         let mut data = self.data[range.clone()].to_vec();
         for lost in &self.lost {
             let (start, end) = (lost.start.max(range.start), lost.end.min(range.end));
@@ -108,8 +110,8 @@ impl DiskFile {
     }
 }
 
-/// How much of `length` is there: often nothing or everything, which are the cases that differ most.
-pub(super) fn draw_prefix(random: &mut SeededRandom, length: usize) -> usize {
+/// Returns a random prefix length up to `length`, biased towards the edge cases 0 and `length`.
+pub(super) fn random_prefix_len(random: &mut SeededRandom, length: usize) -> usize {
     match random.below(4) {
         0 => 0,
         1 => length,

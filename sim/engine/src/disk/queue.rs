@@ -1,70 +1,77 @@
-//! What is done to a disk: one operation at a time, each as long as [`DiskSpeed`] says, in the order in which they reach the
-//! disk.
+//! A disk's request queue. Operations run one at a time in arrival order, and [`DiskSpeed`] sets
+//! their duration.
 //!
-//! What they do happens when they are done. A process that dies leaves what was done; of the append that is under way,
-//! whole pages; nothing of what waits behind it. What a power loss leaves is drawn, see `file` and `folder`.
+//! An operation takes effect when it completes. If the process exits, completed operations remain,
+//! an append in progress keeps only whole pages, and queued operations are dropped. For power loss,
+//! see `file` and `directory`.
 
 use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule, DiskSpeed};
-use squall_host::disk::{AnnexAccess, DiskReply, DiskRequest};
+use squall_host::disk::{DiskReply, DiskRequest, ExternalAccess};
 use tokio::sync::oneshot;
 
+use super::directory::normalize;
 use super::fault;
-use super::file::{PAGE, draw_prefix};
-use super::folder::clean;
+use super::file::{PAGE, random_prefix_len};
 use super::{SharedFiles, paths};
 use crate::time::{S, ns};
-use crate::{boundary, errno};
+use crate::{errno, interpose};
 use squall_fault::SeededRandom;
 
-type Answer = oneshot::Sender<io::Result<DiskReply>>;
+type ReplySender = oneshot::Sender<io::Result<DiskReply>>;
 
 pub(super) struct DiskQueue {
     pub(super) files: SharedFiles,
-    /// The folder of the host that leads here, and to which folder; `None` for its own disk, which it has everywhere.
+    /// The mount point on the host and the mounted directory. `None` for the host's own disk.
     pub(super) place: Option<(String, String)>,
     pub(super) speed: Option<DiskSpeed>,
     pub(super) rules: Vec<DiskRule>,
     pub(super) may_lose_power: bool,
     random: SeededRandom,
-    /// By the time at which they reach the disk, and then in order.
+    /// Queued operations, keyed by arrival time and sequence number.
     waiting: BTreeMap<(u64, u64), Job>,
-    /// What is under way, and when it is done.
+    /// The operation in progress and its completion time.
     current: Option<(u64, Job)>,
     free_at_ns: u64,
     next_sequence: u64,
-    /// The earliest reminder that was asked for and has not come.
-    reminder_ns: Option<u64>,
+    /// The earliest timer that has been scheduled and has not fired.
+    timer_ns: Option<u64>,
 }
 
 struct Job {
     request: DiskRequest,
     fault: Option<DiskEffect>,
-    /// Whoever asked may have gone; it is done all the same, as a call that a thread of tokio's has
-    /// begun.
-    answer: Answer,
+    /// Receives the result. The operation completes even if the receiver is dropped, like a call on
+    /// tokio's blocking pool.
+    answer: ReplySender,
 }
 
 fn operation(request: &DiskRequest) -> DiskOperation {
     match request {
-        DiskRequest::Append(..) | DiskRequest::Pass(AnnexAccess::Append, ..) => {
+        DiskRequest::Append(..) | DiskRequest::SimulateAccess(ExternalAccess::Append, ..) => {
             DiskOperation::Append
         }
-        DiskRequest::Sync(..) | DiskRequest::Pass(AnnexAccess::Sync, ..) => DiskOperation::Sync,
-        DiskRequest::Read(_) | DiskRequest::Pass(AnnexAccess::Read, ..) => DiskOperation::Read,
-        DiskRequest::Truncate(..) | DiskRequest::Pass(AnnexAccess::Truncate, ..) => {
+        DiskRequest::Sync(..) | DiskRequest::SimulateAccess(ExternalAccess::Sync, ..) => {
+            DiskOperation::Sync
+        }
+        DiskRequest::Read(_) | DiskRequest::SimulateAccess(ExternalAccess::Read, ..) => {
+            DiskOperation::Read
+        }
+        DiskRequest::Truncate(..) | DiskRequest::SimulateAccess(ExternalAccess::Truncate, ..) => {
             DiskOperation::Truncate
         }
-        DiskRequest::Rename(..) | DiskRequest::Pass(AnnexAccess::Rename, ..) => {
+        DiskRequest::Rename(..) | DiskRequest::SimulateAccess(ExternalAccess::Rename, ..) => {
             DiskOperation::Rename
         }
-        DiskRequest::Remove(_) | DiskRequest::Pass(AnnexAccess::Remove, ..) => {
+        DiskRequest::Remove(_) | DiskRequest::SimulateAccess(ExternalAccess::Remove, ..) => {
             DiskOperation::Remove
         }
-        DiskRequest::List(_) | DiskRequest::Pass(AnnexAccess::List, ..) => DiskOperation::List,
+        DiskRequest::List(_) | DiskRequest::SimulateAccess(ExternalAccess::List, ..) => {
+            DiskOperation::List
+        }
     }
 }
 
@@ -86,23 +93,24 @@ impl DiskQueue {
             current: None,
             free_at_ns: 0,
             next_sequence: 0,
-            reminder_ns: None,
+            timer_ns: None,
         }
     }
 
-    /// What a clean path of the host is below the folder that leads here; `None` for one that is elsewhere.
-    pub(super) fn below<'p>(&self, path: &'p str) -> Option<&'p str> {
-        let Some((folder, _)) = &self.place else {
+    /// Returns a normalized host path relative to the mount point, or `None` if it is outside the
+    /// mount.
+    pub(super) fn strip_mount_point<'p>(&self, path: &'p str) -> Option<&'p str> {
+        let Some((directory, _)) = &self.place else {
             return Some(path);
         };
-        let rest = path.strip_prefix(folder.trim_end_matches('/'))?;
+        let rest = path.strip_prefix(directory.trim_end_matches('/'))?;
         (rest.is_empty() || rest.starts_with('/')).then_some(rest)
     }
 
-    /// Where a clean path of the host is here.
-    pub(super) fn inner(&self, path: String) -> String {
-        match (&self.place, self.below(&path)) {
-            (Some((_, inside)), Some(rest)) => clean(&format!("{inside}/{rest}")),
+    /// Translates a normalized host path to a path on this disk.
+    pub(super) fn to_disk_path(&self, path: String) -> String {
+        match (&self.place, self.strip_mount_point(&path)) {
+            (Some((_, inside)), Some(rest)) => normalize(&format!("{inside}/{rest}")),
             _ => path,
         }
     }
@@ -117,32 +125,31 @@ impl DiskQueue {
         self.rules = rules;
     }
 
-    pub(super) fn take_reminder(&mut self) -> Option<u64> {
+    pub(super) fn take_timer(&mut self) -> Option<u64> {
         let due_ns = self.due_ns()?;
-        let is_new = self.reminder_ns.is_none_or(|known_ns| known_ns > due_ns);
-        is_new.then(|| *self.reminder_ns.insert(due_ns))
+        let is_new = self.timer_ns.is_none_or(|known_ns| known_ns > due_ns);
+        is_new.then(|| *self.timer_ns.insert(due_ns))
     }
 
-    pub(super) fn remind(&mut self) {
-        let now_ns = boundary::now_ns();
-        self.reminder_ns = self.reminder_ns.filter(|at_ns| *at_ns > now_ns);
+    pub(super) fn on_timer(&mut self) {
+        let now_ns = interpose::now_ns();
+        self.timer_ns = self.timer_ns.filter(|at_ns| *at_ns > now_ns);
         self.advance(now_ns);
     }
 
-    /// The power is gone, and what was not synced with it, if chance will have it so. A sync that is
-    /// under way has not happened.
+    /// Simulates power loss, which may discard unsynced data. A sync in progress has no effect.
     pub(super) fn lose_power(&mut self) {
-        self.advance(boundary::now_ns());
+        self.advance(interpose::now_ns());
         let is_append = |(_, job): &mut (u64, Job)| matches!(job.request, DiskRequest::Append(..));
         self.current = self.current.take_if(is_append);
-        self.abandon();
+        self.cancel_pending();
         self.free_at_ns = 0;
         self.files.lock().lose_power(&mut self.random);
     }
 
-    /// Takes a request with the host's paths.
-    pub(super) fn submit(&mut self, mut request: DiskRequest, answer: Answer) {
-        let now_ns = boundary::now_ns();
+    /// Queues a request whose paths are host paths.
+    pub(super) fn submit(&mut self, mut request: DiskRequest, answer: ReplySender) {
+        let now_ns = interpose::now_ns();
         let mut fault = None;
         if !self.rules.is_empty() {
             let operation = operation(&request);
@@ -152,8 +159,8 @@ impl DiskQueue {
             };
             let paths: Vec<&str> = paths(&mut request).map(|path| path.as_str()).collect();
             for _ in 0..times {
-                let next = fault::draw(&self.rules, operation, &paths, &mut self.random);
-                fault = fault::and(fault, next);
+                let next = fault::choose_effect(&self.rules, operation, &paths, &mut self.random);
+                fault = fault::combine(fault, next);
             }
         }
         let at_ns = match fault {
@@ -161,7 +168,7 @@ impl DiskQueue {
             _ => now_ns,
         };
         for path in paths(&mut request) {
-            *path = self.inner(std::mem::take(path));
+            *path = self.to_disk_path(std::mem::take(path));
         }
         self.next_sequence += 1;
         let job = Job { request, fault, answer };
@@ -185,7 +192,7 @@ impl DiskQueue {
         }
     }
 
-    /// When the disk can begin with what waits, if it is idle.
+    /// Returns when the next queued operation can start, if the disk is idle.
     fn next_start_ns(&self) -> Option<u64> {
         match (&self.current, self.waiting.first_key_value()) {
             (None, Some(((at_ns, _), _))) => Some(self.free_at_ns.max(*at_ns)),
@@ -202,8 +209,8 @@ impl DiskQueue {
         let Some(speed) = self.speed else { return 0 };
         let (base, bytes) = match request {
             DiskRequest::Sync(_, times) => (speed.sync.saturating_mul(*times), 0),
-            DiskRequest::Pass(AnnexAccess::Sync, ..) => (speed.sync, 0),
-            DiskRequest::Pass(..) => return 0, // the page cache's
+            DiskRequest::SimulateAccess(ExternalAccess::Sync, ..) => (speed.sync, 0),
+            DiskRequest::SimulateAccess(..) => return 0, // served by the page cache
             DiskRequest::Append(_, data) => (speed.operation, data.len() as u64),
             DiskRequest::Read(path) => (speed.operation, self.files.lock().length(path)),
             _ => (speed.operation, 0),
@@ -223,19 +230,21 @@ impl DiskQueue {
             }
             Err(errno(number))
         } else {
-            if let DiskRequest::Append(_, data) | DiskRequest::Pass(_, _, data) = &mut request {
-                fault::spoil(fault, data, &mut self.random);
+            if let DiskRequest::Append(_, data) | DiskRequest::SimulateAccess(_, _, data) =
+                &mut request
+            {
+                fault::corrupt(fault, data, &mut self.random);
             }
             let is_read = matches!(request, DiskRequest::Read(_));
             let mut result = self.perform(request);
             if let Ok(DiskReply::Data(data)) = &mut result
                 && is_read
             {
-                fault::spoil(fault, data, &mut self.random);
+                fault::corrupt(fault, data, &mut self.random);
             }
             result
         };
-        let _ = job.answer.send(result); // whoever asked may have gone
+        let _ = job.answer.send(result); // the receiver may have been dropped
     }
 
     fn perform(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
@@ -250,16 +259,17 @@ impl DiskQueue {
             DiskRequest::Truncate(path, length) => files.truncate(&path, length)?,
             DiskRequest::Rename(from, to) => files.rename(from, to)?,
             DiskRequest::Remove(path) => files.remove(path)?,
-            DiskRequest::List(folder) => return files.list(&folder).map(DiskReply::Names),
-            DiskRequest::Pass(_, _, data) => return Ok(DiskReply::Data(data)),
+            DiskRequest::List(directory) => return files.list(&directory).map(DiskReply::Names),
+            DiskRequest::SimulateAccess(_, _, data) => return Ok(DiskReply::Data(data)),
         }
         Ok(DiskReply::Done)
     }
 
-    /// The process is gone. An append ends between two pages, because the kernel looks for a fatal
-    /// signal there (mm/filemap.c, `generic_perform_write`); anything else that has begun is finished.
-    pub(super) fn abandon(&mut self) {
-        self.advance(boundary::now_ns());
+    /// Drops queued operations because the process has exited. An append in progress stops at a
+    /// page boundary, where the kernel checks for fatal signals (mm/filemap.c,
+    /// `generic_perform_write`). Any other operation in progress completes.
+    pub(super) fn cancel_pending(&mut self) {
+        self.advance(interpose::now_ns());
         self.waiting.clear();
         let Some((end_ns, mut job)) = self.current.take() else {
             return;
@@ -268,7 +278,7 @@ impl DiskQueue {
         if let DiskRequest::Append(path, data) = &mut job.request {
             let length = self.files.lock().length(path) as usize;
             let pages = (length + data.len()).div_ceil(PAGE) - length / PAGE;
-            let end = (length / PAGE + draw_prefix(&mut self.random, pages)) * PAGE;
+            let end = (length / PAGE + random_prefix_len(&mut self.random, pages)) * PAGE;
             data.truncate(end.saturating_sub(length));
         }
         self.finish(job);

@@ -1,11 +1,11 @@
-//! What the story asks for, carried out between events.
+//! Executes the commands queued through `Control`, between events.
 
 use std::net::IpAddr;
 
-use super::{Engine, STORY};
-use crate::broken::TestbedFailure;
+use super::{Engine, ROOT_HOST};
 use crate::control::{HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 use crate::disk;
+use crate::failure::SimulatorError;
 use crate::host::{SimulatedHost, SimulatedProcess};
 use crate::observe::NetworkEventKind;
 use crate::trace::TraceKind;
@@ -14,36 +14,39 @@ use squall_fault::SeededRandom;
 const HOSTS_MAX: usize = 65_536;
 
 impl Engine {
-    /// Carries out what was asked for during the last event.
-    pub(super) fn obey(&mut self) -> Result<(), TestbedFailure> {
+    /// Executes the commands that were queued during the last event.
+    pub(super) fn execute_commands(&mut self) -> Result<(), SimulatorError> {
         while let Some(command) = self.control.pop() {
             let id = command.host;
             let host = self.hosts.get(id.0 as usize);
             let name = host.map_or("", |host| &host.name);
             self.trace.text(TraceKind::Command, (id, name), &command.text);
-            (command.carry_out)(self)?;
-            self.note_lines();
+            (command.execute)(self)?;
+            self.flush_log_lines();
             self.collect_all_wakeups();
         }
         Ok(())
     }
 
-    pub(crate) fn add_host(&mut self, id: HostId, spec: HostSpec) -> Result<(), TestbedFailure> {
+    pub(crate) fn add_host(&mut self, id: HostId, spec: HostSpec) -> Result<(), SimulatorError> {
         debug_assert_eq!(id.0 as usize, self.hosts.len(), "hosts are added in order");
         if self.hosts.len() == HOSTS_MAX {
-            return Err(self.broken(STORY, &format!("more than {HOSTS_MAX} hosts")));
+            return Err(self.simulator_error(
+                ROOT_HOST,
+                &format!("cannot create more than {HOSTS_MAX} hosts"),
+            ));
         }
         for address in &spec.addresses {
-            self.claim(*address, id)?;
+            self.assign_address(*address, id)?;
         }
         self.progress.names.lock().push(spec.name.clone());
         let random = self.random_for(&spec.name);
         let disk_of = spec.disk_of.clone();
         let mut host = SimulatedHost::new(id, spec, random, self.lines.clone());
-        host.uses = self.control.uses.of(id);
-        if let Some((other, folders)) = disk_of {
+        host.uses = self.control.uses.for_host(id);
+        if let Some((other, directories)) = disk_of {
             host.disk.take_over(&self.hosts[other].disk);
-            host.disk.keep(&folders);
+            host.disk.retain_directories(&directories);
         }
         if self.trace.is_observed() {
             host.kernel.lock().io.calls = Some(Vec::new());
@@ -55,15 +58,16 @@ impl Engine {
         Ok(())
     }
 
-    fn push(&mut self, host: SimulatedHost) {
+    fn push(&mut self, mut host: SimulatedHost) {
+        host.handle.preemptions = self.preemptions.clone();
         if !self.may_lose_power {
-            host.disk.rely_on_power();
+            host.disk.disable_power_loss();
         }
         self.hosts.push(host);
     }
 
     pub(crate) fn join(&mut self, id: HostId, host: HostId, spec: JoinSpec) {
-        let host = self.network_of(host);
+        let host = self.network_owner(host);
         self.progress.names.lock().push(spec.name.clone());
         let random = self.random_for(&spec.name);
         let of = &mut self.hosts[host];
@@ -71,17 +75,22 @@ impl Engine {
         self.push(machine);
     }
 
-    /// What a new host draws from. It depends on nothing but its name, so that one host more changes nobody's luck.
+    /// Returns the random generator for a new host. It depends only on the seed and the host's
+    /// name, so adding a host does not change the random streams of the others.
     fn random_for(&mut self, name: &str) -> SeededRandom {
         let name = name.strip_prefix(&self.trace.prefix).unwrap_or(name);
-        let before = self.namesakes.entry(name.to_owned()).or_default();
+        let before = self.name_counts.entry(name.to_owned()).or_default();
         *before += 1;
         SeededRandom::new(self.seed, &format!("{name} {before}"))
     }
 
-    pub(crate) fn readdress(&mut self, id: HostId, address: IpAddr) -> Result<(), TestbedFailure> {
+    pub(crate) fn set_address(
+        &mut self,
+        id: HostId,
+        address: IpAddr,
+    ) -> Result<(), SimulatorError> {
         self.by_address.retain(|_, owner| *owner != id);
-        self.claim(address, id)?;
+        self.assign_address(address, id)?;
         let host = &mut self.hosts[id];
         host.addresses = vec![address];
         host.kernel.lock().addresses = vec![address];
@@ -89,14 +98,17 @@ impl Engine {
         Ok(())
     }
 
-    /// Packets to this address go to this host from now on. One that is off the wire loses it.
-    fn claim(&mut self, address: IpAddr, id: HostId) -> Result<(), TestbedFailure> {
+    /// Assigns `address` to a host. Fails if its previous owner is still online.
+    fn assign_address(&mut self, address: IpAddr, id: HostId) -> Result<(), SimulatorError> {
         let owner = self.by_address.insert(address, id);
         let owner = owner.and_then(|owner| self.hosts.get(owner.0 as usize));
-        match owner.filter(|owner| owner.is_on_the_wire()) {
+        match owner.filter(|owner| owner.is_online()) {
             Some(owner) => {
-                let message = format!("{address} belongs to {} and to host {}", owner.name, id.0);
-                Err(self.broken(STORY, &message))
+                let message = format!(
+                    "address {address} is assigned to both {} and host {}",
+                    owner.name, id.0
+                );
+                Err(self.simulator_error(ROOT_HOST, &message))
             }
             None => Ok(()),
         }
@@ -106,17 +118,22 @@ impl Engine {
         &mut self,
         id: HostId,
         spawn: impl FnOnce(&SimulatedProcess),
-    ) -> Result<(), TestbedFailure> {
+    ) -> Result<(), SimulatorError> {
         self.enter(id);
-        let is_powered = self.hosts[self.network_of(id)].is_powered;
+        let is_powered = self.hosts[self.network_owner(id)].is_powered;
         let host = &mut self.hosts[id];
         if host.process.is_some() || !is_powered {
-            return Err(self.broken(id, "started on a host that has a process or no power"));
+            return Err(self.simulator_error(
+                id,
+                "cannot start a process: the host already has one or is powered off",
+            ));
         }
         host.incarnation += 1;
         let process = match SimulatedProcess::new(host.random.next(), host.cpu.is_some()) {
             Ok(process) => process,
-            Err(error) => return Err(self.broken(id, &format!("no runtime: {error}"))),
+            Err(error) => {
+                return Err(self.simulator_error(id, &format!("cannot create a runtime: {error}")));
+            }
         };
         spawn(&process);
         host.process = Some(process);
@@ -124,23 +141,27 @@ impl Engine {
         Ok(())
     }
 
-    /// The process is gone: every task is dropped, and the kernel closes its sockets.
-    pub(crate) fn end(&mut self, id: HostId, exit: &ProcessExit) -> Result<(), TestbedFailure> {
+    /// Ends a host's process: drops all its tasks and closes its sockets.
+    pub(crate) fn end_process(
+        &mut self,
+        id: HostId,
+        exit: &ProcessExit,
+    ) -> Result<(), SimulatorError> {
         self.enter(id);
         let host = &mut self.hosts[id];
         let Some(process) = host.process.take() else {
             return Ok(());
         };
         if let Some(cpu) = &mut host.cpu {
-            cpu.abandon(self.now_ns);
+            cpu.cancel_polls(self.now_ns);
         }
         if host.kernel.lock().has_listened(id.0) {
-            host.uses.server_ended();
+            host.uses.record_server_exit();
         }
         host.kernel.lock().close_all(id.0);
-        host.disk.abandon();
+        host.disk.cancel_pending();
         drop(process);
-        // A dead process says nothing, whatever its destructors think.
+        // Discard lines logged by destructors, because a dead process writes no output.
         self.lines.lock().clear();
         host.wakers.clear();
         host.set_exit(exit);
@@ -151,16 +172,16 @@ impl Engine {
             ProcessExit::Killed => "killed",
         };
         self.trace.text(TraceKind::Exit, (id, &self.hosts[id].name), text);
-        self.note_reminders(id);
-        self.settle(id);
+        self.schedule_disk_timers(id);
+        self.flush_kernel(id);
         Ok(())
     }
 
-    /// The network of a host is gone, and all who share it with it.
-    fn end_joined(&mut self, id: HostId) -> Result<(), TestbedFailure> {
+    /// Kills the processes of all hosts that share this host's network stack.
+    fn end_joined(&mut self, id: HostId) -> Result<(), SimulatorError> {
         for other in (0..self.hosts.len() as u32).map(HostId) {
             if self.hosts[other].joined == Some(id) {
-                self.end(other, &ProcessExit::Killed)?;
+                self.end_process(other, &ProcessExit::Killed)?;
             }
         }
         Ok(())
@@ -175,18 +196,19 @@ impl Engine {
         }
     }
 
-    pub(crate) fn power_off(&mut self, id: HostId) -> Result<(), TestbedFailure> {
+    pub(crate) fn power_off(&mut self, id: HostId) -> Result<(), SimulatorError> {
         if !self.may_lose_power {
             return Err(
-                self.broken(id, "it is switched off in a run that was to leave the power on")
+                self.simulator_error(id, "cannot power off a host when `may_lose_power` is false")
             );
         }
-        // What they had under way on folders of this disk ends before the disk does.
-        self.joined(id).for_each(|host| host.disk.abandon());
+        // Joined hosts may have operations in progress on bind mounts of this disk. End those
+        // first.
+        self.joined(id).for_each(|host| host.disk.cancel_pending());
         let host = &mut self.hosts[id];
         host.is_powered = false;
         host.disk.lose_power();
-        self.end(id, &ProcessExit::Killed)?;
+        self.end_process(id, &ProcessExit::Killed)?;
         self.end_joined(id)?;
         self.joined(id).for_each(|host| host.disk.lose_power());
         let host = &mut self.hosts[id];
@@ -195,12 +217,12 @@ impl Engine {
         Ok(())
     }
 
-    /// The hosts that share the network of this one.
+    /// Returns the hosts that share this host's network stack.
     fn joined(&self, id: HostId) -> impl Iterator<Item = &SimulatedHost> {
         self.hosts.iter().filter(move |host| host.joined == Some(id))
     }
 
-    pub(crate) fn unplug(&mut self, id: HostId) -> Result<(), TestbedFailure> {
+    pub(crate) fn unplug(&mut self, id: HostId) -> Result<(), SimulatorError> {
         self.hosts[id].is_plugged = false;
         if self.hosts[id].process.is_none() {
             self.end_joined(id)?;
@@ -210,21 +232,25 @@ impl Engine {
     }
 
     pub(crate) fn mount(&mut self, id: HostId, mount: HostMount) {
-        let new = || disk::files(mount.speed, true);
+        let new = || disk::new_shared_files(mount.speed, true);
         let share = self.volumes.entry(mount.volume).or_insert_with(new);
         let host = &mut self.hosts[id];
         let random = host.random.branch();
-        host.disk.mount(&mount.folder, share, &mount.inside, mount.speed, random);
+        host.disk.mount(&mount.directory, share, &mount.inside, mount.speed, random);
     }
 
-    pub(crate) fn bind(&mut self, id: HostId, folder: &str, of: HostId, inside: &str) {
-        let (share, speed) = self.hosts[of].disk.own();
+    pub(crate) fn bind(&mut self, id: HostId, directory: &str, of: HostId, inside: &str) {
+        let (share, speed) = self.hosts[of].disk.own_disk();
         let host = &mut self.hosts[id];
         let random = host.random.branch();
-        host.disk.mount(folder, &share, inside, speed, random);
+        host.disk.mount(directory, &share, inside, speed, random);
     }
 
-    pub(crate) fn reset(&mut self, on: HostId, peer: HostId) -> Result<(), TestbedFailure> {
+    pub(crate) fn reset_connections(
+        &mut self,
+        on: HostId,
+        peer: HostId,
+    ) -> Result<(), SimulatorError> {
         let peers = &self.hosts[peer].addresses;
         self.hosts[on].kernel.lock().reset_connections(peers);
         self.run_if_woken(on)

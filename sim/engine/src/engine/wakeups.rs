@@ -4,12 +4,13 @@
 //! event would make the cost of an event grow with the number of hosts. The engine therefore reads the counters that
 //! are likely to have changed immediately, and all others before virtual time enters the next millisecond.
 
-use super::{Engine, STORY};
+use super::{Engine, ROOT_HOST};
 use crate::control::HostId;
 use crate::time::MS;
 
 impl Engine {
-    /// Schedules a host at the current instant if it has a new remote wakeup.
+    /// Schedules a host at the current instant if one of its tasks was woken from outside its
+    /// runtime.
     pub(super) fn collect_wakeup(&mut self, id: HostId) {
         if self.hosts[id].process.as_ref().is_some_and(|process| process.take_remote_wakeup()) {
             self.wake(id, self.now_ns);
@@ -22,24 +23,27 @@ impl Engine {
         }
     }
 
-    /// The root task shares channels with every host. Other hosts rarely share a channel with each other.
+    /// Checks for cross-host wakeups after `polled` has run: on all hosts if it runs the root task,
+    /// and otherwise only on the root task's host. Other hosts rarely share a channel with each
+    /// other.
     pub(super) fn collect_wakeups_after_poll(&mut self, polled: HostId) {
-        if polled == STORY {
+        if polled == ROOT_HOST {
             self.collect_all_wakeups();
         } else {
-            self.collect_wakeup(STORY);
+            self.collect_wakeup(ROOT_HOST);
         }
     }
 
-    /// Bounds the delay of a wakeup through a channel between two hosts to 1 ms of virtual time.
+    /// Checks all hosts for cross-host wakeups before virtual time enters the next millisecond, so
+    /// that no such wakeup is delayed by more than 1 ms.
     pub(super) fn collect_wakeups_before_advancing(&mut self) {
-        if self.queue.next().is_none_or(|(at_ns, _)| at_ns / MS > self.now_ns / MS) {
+        if self.queue.peek().is_none_or(|(at_ns, _)| at_ns / MS > self.now_ns / MS) {
             self.collect_all_wakeups();
         }
     }
 
-    /// Wakes the tasks that wait on a shared network stack. A waker does not identify its host, so each is followed by a
-    /// check of all hosts that share the stack.
+    /// Wakes the tasks that wait on a shared network stack. A waker does not identify its host, so
+    /// after each wakeup all hosts that share the stack are checked for ready tasks.
     pub(super) fn wake_members(&mut self, id: HostId) {
         let mut wakers = std::mem::take(&mut self.hosts[id].wakers);
         for waker in wakers.drain(..) {

@@ -1,21 +1,22 @@
-//! One end of a TCP connection: the state machine, with Linux's timers.
+//! One endpoint of a TCP connection: the state machine, with Linux's timers.
 //!
-//! Loss is repaired here, by the sender, as on Linux: a SYN is retried on its own schedule, a lone
-//! lost segment after about 208 ms and then doubling, a segment followed by others as soon as the
-//! gap shows, and when nothing was acknowledged for as long as `tcp_retries2` says, the connection
-//! has timed out. The network only delays and drops.
+//! The network only delays and drops packets, and the sender recovers from loss as on Linux. A SYN
+//! is retried on its own schedule. A single lost segment is retransmitted after about 208 ms, with
+//! exponential backoff. A segment followed by others is retransmitted as soon as the gap is
+//! detected. The connection times out when nothing has been acknowledged for the duration that
+//! `tcp_retries2` implies.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | `incoming`, `outgoing` | segments that arrive, and that leave |
-//! | `timers` | what a connection waits for, and what it does when it has waited in vain |
-//! | `flight` | what was sent and is not acknowledged, and which of it is lost |
-//! | `congestion`, `rtt` | how much may be under way, and how long an answer takes |
-//! | `delayed` | when data is acknowledged |
-//! | `liveness` | keep-alive and the user's timeout |
+//! | `incoming`, `outgoing` | receiving and sending segments |
+//! | `timers` | retransmission, probe and linger timers |
+//! | `flight` | unacknowledged segments and loss detection |
+//! | `congestion`, `rtt` | congestion control and round-trip time estimation |
+//! | `delayed` | delayed ACKs |
+//! | `liveness` | keepalive and `TCP_USER_TIMEOUT` |
 //!
-//! Deliberately absent: Nagle's algorithm (every service here sets TCP_NODELAY),
-//! simultaneous open, urgent data.
+//! Out of scope: Nagle's algorithm (every service here sets `TCP_NODELAY`), simultaneous open,
+//! urgent data.
 
 mod congestion;
 mod delayed;
@@ -50,7 +51,7 @@ const SEND_MAX: usize = 256 * 1024;
 /// The socket's receive buffer in bytes (a moderate `tcp_rmem`).
 const RECEIVE_MAX: usize = 256 * 1024;
 
-/// With the numbers of Linux (`include/net/tcp_states.h`).
+/// TCP states, numbered as in Linux (`include/net/tcp_states.h`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum TcpState {
     Established = 1,
@@ -70,15 +71,15 @@ pub(crate) enum TcpState {
 pub(crate) struct TcpConnection {
     pub(crate) id: SocketId,
     pub(crate) ends: SocketPair,
-    /// The address that the process asked for, where a published port leads elsewhere.
-    pub(crate) asked: Option<SocketAddr>,
+    /// The address passed to `connect`, which differs from the peer's if a route translated it.
+    pub(crate) requested_peer: Option<SocketAddr>,
     pub(crate) state: TcpState,
-    /// The listener that made it, until it is accepted.
+    /// The listener that created this connection, until it is accepted.
     pub(crate) listener: Option<SocketId>,
     pub(crate) open: bool,
     pub(crate) reset_on_close: bool,
 
-    /// Written and not yet acknowledged; starts at sequence number `unacknowledged`.
+    /// Data that is written and not yet acknowledged, starting at sequence number `unacknowledged`.
     unsent: VecDeque<Bytes>,
     unacknowledged: u64,
     next: u64,
@@ -86,79 +87,80 @@ pub(crate) struct TcpConnection {
     written: u64,
     fin_queued: bool,
     peer_window: u32,
-    /// The sequence number of the segment that told the peer's window last.
+    /// The sequence number of the segment that last updated the peer's window.
     peer_window_from: u64,
-    /// The longest segment that passes.
+    /// Maximum segment size for the path, in bytes.
     mss: u16,
     flight: InFlightSegments,
     congestion: CongestionControl,
     rtt: RttEstimate,
-    /// One lost segment goes out whatever the congestion window says.
-    is_repair_due: bool,
-    /// When the first segment of this episode of loss was sent again.
-    repairing_since_ns: Option<u64>,
+    /// If true, one lost segment is retransmitted regardless of the congestion window.
+    is_retransmit_due: bool,
+    /// Time of the first retransmission in the current loss episode.
+    first_retransmit_ns: Option<u64>,
     tail_probe: Option<TailProbe>,
-    /// RACK's leeway, in quarters of a round trip; grows when it proves too short.
-    leeway_steps: u32,
+    /// RACK's reordering window, in quarters of the minimum RTT. It grows after spurious
+    /// retransmissions.
+    reorder_window_steps: u32,
     sent_last_ns: u64,
 
     received: VecDeque<Bytes>,
     received_length: usize,
     receive_next: u64,
-    /// Segments beyond a gap, by sequence number; the flag is their FIN.
-    beyond_gap: BTreeMap<u64, (Bytes, bool)>,
+    /// Out-of-order segments by sequence number, each with its FIN flag.
+    out_of_order: BTreeMap<u64, (Bytes, bool)>,
     peer_finished: bool,
     ack_due: bool,
     delayed: DelayedAck,
-    /// What is acknowledged next had arrived before.
+    /// If true, the next ACK reports a duplicate segment (D-SACK).
     is_duplicate_due: bool,
     window_advertised: u32,
-    /// When the segment was sent that moved `receive_next` last; acknowledgements echo it.
+    /// Send time of the segment that last advanced `receive_next`. ACKs echo it (RFC 7323).
     recent_ns: u64,
-    heard_ns: u64,
+    last_received_ns: u64,
 
-    /// Handshakes sent again, or window probes unanswered.
+    /// Number of handshake retransmissions or unanswered window probes.
     attempts: u32,
-    /// How often the retransmission timeout was doubled.
+    /// Number of times that the retransmission timeout has been doubled.
     doublings: u32,
-    /// Since when nothing at all was acknowledged, after the first timeout.
+    /// Time of the first timeout since data was last acknowledged.
     unanswered_since_ns: Option<u64>,
     deadline: Option<(u64, TcpWait)>,
     timer_ns: Option<u64>,
     keepalive: Option<KeepaliveSettings>,
-    /// When the keep-alive timer fires; one is on its way at most.
+    /// Expiry time of the current keepalive timer.
     keepalive_timer_ns: Option<u64>,
-    /// Probes that nobody has answered.
+    /// Number of unanswered keepalive probes.
     probes: u32,
     user_timeout_ns: Option<u64>,
-    /// The error of which the process must be told.
+    /// The pending errno, returned by the next socket call.
     failure: Option<i32>,
     is_unreachable: bool,
     read_waker: Option<Waker>,
     write_waker: Option<Waker>,
 }
 
-/// What happened to a connection, for the table that holds it.
+/// The result of processing a segment, for the kernel to act on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectionEvent {
     Nothing,
     /// The handshake of an incoming connection is complete.
     Accepted,
-    /// The peer was heard: it is alive on the wire.
+    /// The segment confirms that the peer is reachable.
     Progress,
 }
 
 impl TcpConnection {
-    /// An outgoing connection; its SYN goes out at once.
+    /// Creates an outgoing connection and sends its SYN.
     pub(crate) fn connect(id: SocketId, ends: SocketPair, io: &mut StackOutput) -> Self {
         let mut connection = Self::new(id, ends, TcpState::SynSent);
         connection.open = true;
-        io.note(ends, SocketOperation::Connect);
-        connection.begin(io);
+        io.record_call(ends, SocketOperation::Connect);
+        connection.start_handshake(io);
         connection
     }
 
-    /// An incoming connection, from a SYN that a listener got.
+    /// Creates an incoming connection for a SYN that a listener received.
     pub(crate) fn accept(
         id: SocketId,
         ends: SocketPair,
@@ -171,7 +173,7 @@ impl TcpConnection {
         connection.receive_next = syn.sequence + 1;
         connection.peer_window = syn.window;
         connection.recent_ns = syn.sent_ns;
-        connection.begin(io);
+        connection.start_handshake(io);
         connection
     }
 
@@ -183,7 +185,7 @@ impl TcpConnection {
             next: 1,
             written: 1,
             mss: MSS as u16,
-            leeway_steps: 1,
+            reorder_window_steps: 1,
             window_advertised: RECEIVE_MAX as u32,
             ..Self::default()
         }
@@ -204,7 +206,8 @@ impl TcpConnection {
         Poll::Ready(Ok(()))
     }
 
-    /// Data that arrived before an error is read before the error, as `tcp_recvmsg` does.
+    /// Reads received data. Buffered data is returned before any pending error, as in Linux's
+    /// `tcp_recvmsg`.
     pub(crate) fn poll_read(
         &mut self,
         cx: &Context<'_>,
@@ -216,13 +219,13 @@ impl TcpConnection {
                 return Poll::Ready(Err(error));
             }
             if self.peer_finished || self.state == TcpState::Closed {
-                io.note(self.ends, SocketOperation::ReadEnd);
+                io.record_call(self.ends, SocketOperation::ReadEnd);
                 return Poll::Ready(Ok(()));
             }
             park(&mut self.read_waker, cx);
             return Poll::Pending;
         }
-        io.note(self.ends, SocketOperation::Read);
+        io.record_call(self.ends, SocketOperation::Read);
         while buf.remaining() > 0
             && let Some(chunk) = self.received.front_mut()
         {
@@ -233,8 +236,9 @@ impl TcpConnection {
                 self.received.pop_front();
             }
         }
-        // A window that was nearly shut and is half open again must be told (RFC 9293, 3.8.6.2.2).
-        if (self.window_advertised as usize) < MSS && self.room() >= RECEIVE_MAX / 2 {
+        // Send a window update when a nearly closed window is half open again (RFC 9293,
+        // 3.8.6.2.2).
+        if (self.window_advertised as usize) < MSS && self.receive_window() >= RECEIVE_MAX / 2 {
             self.ack_due = true;
             io.mark_dirty(self.id);
         }
@@ -257,17 +261,18 @@ impl TcpConnection {
         let length = buf.len().min(space);
         if length == 0 {
             park(&mut self.write_waker, cx);
-            // Who writes nothing still hears when the connection breaks.
+            // Even an empty write registers the waker, so the task is woken if the connection
+            // fails.
             return if buf.is_empty() { Poll::Ready(Ok(0)) } else { Poll::Pending };
         }
-        io.note(self.ends, SocketOperation::Write);
+        io.record_call(self.ends, SocketOperation::Write);
         self.unsent.push_back(Bytes::copy_from_slice(&buf[..length]));
         self.written += length as u64;
         io.mark_dirty(self.id);
         Poll::Ready(Ok(length))
     }
 
-    /// `shutdown(SHUT_WR)`: FIN after what is written.
+    /// Implements `shutdown(SHUT_WR)`: queues a FIN after the written data.
     pub(crate) fn shut_write(&mut self, io: &mut StackOutput) {
         if self.fin_queued {
             return;
@@ -281,18 +286,18 @@ impl TcpConnection {
         io.mark_dirty(self.id);
     }
 
-    /// `close`: RST if data was left unread or the process asked for it, FIN otherwise
-    /// (`tcp_close` in net/ipv4/tcp.c).
+    /// Implements `close`: sends RST if data is unread or `reset_on_close` is set, and FIN
+    /// otherwise (`tcp_close` in net/ipv4/tcp.c).
     pub(crate) fn close(&mut self, io: &mut StackOutput) {
         self.open = false;
-        io.note(self.ends, SocketOperation::Close);
+        io.record_call(self.ends, SocketOperation::Close);
         self.read_waker = None;
         self.write_waker = None;
         match self.state {
             TcpState::SynSent | TcpState::Closed => self.state = TcpState::Closed,
             TcpState::TimeWait => {}
             _ if self.reset_on_close || !self.received.is_empty() => {
-                // What was written is on its way. A FIN that is not has to stay.
+                // Send the written data before the RST, but not a FIN that is still queued.
                 self.fin_queued = false;
                 if self.next < self.written {
                     self.flush(io);
@@ -308,7 +313,7 @@ impl TcpConnection {
         }
     }
 
-    /// Sends RST and is gone.
+    /// Sends RST and closes the connection.
     pub(crate) fn abort(&mut self, io: &mut StackOutput) {
         self.reset(io);
         self.state = TcpState::Closed;
@@ -320,19 +325,19 @@ impl TcpConnection {
         self.transmit(self.next, flags, Bytes::new(), io);
     }
 
-    /// The peer's address as the process knows it.
-    pub(crate) fn remote_shown(&self) -> SocketAddr {
-        self.asked.unwrap_or(self.ends.1)
+    /// Returns the peer address as the process sees it, before route translation.
+    pub(crate) fn visible_peer(&self) -> SocketAddr {
+        self.requested_peer.unwrap_or(self.ends.1)
     }
 
-    /// Whether nothing is left to remember.
+    /// Returns true if the connection is closed and no process holds it, so it can be removed.
     pub(crate) fn is_gone(&self) -> bool {
         self.state == TcpState::Closed && !self.open
     }
 
     fn take_failure(&mut self, io: &mut StackOutput) -> Option<io::Error> {
         let error = errno(self.failure.take()?);
-        io.note(self.ends, SocketOperation::Fail(error.kind()));
+        io.record_call(self.ends, SocketOperation::Fail(error.kind()));
         Some(error)
     }
 
@@ -340,7 +345,7 @@ impl TcpConnection {
         self.written.saturating_sub(self.unacknowledged) as usize
     }
 
-    fn room(&self) -> usize {
+    fn receive_window(&self) -> usize {
         RECEIVE_MAX - self.received_length.min(RECEIVE_MAX)
     }
 
@@ -349,7 +354,7 @@ impl TcpConnection {
         io.mark_dirty(self.id);
     }
 
-    fn wait_out(&mut self, io: &mut StackOutput) {
+    fn enter_time_wait(&mut self, io: &mut StackOutput) {
         self.state = TcpState::TimeWait;
         self.linger(io);
     }
@@ -364,7 +369,7 @@ impl TcpConnection {
     }
 }
 
-/// The task of `cx` is woken next; most often it was the last time, too.
+/// Stores the waker of `cx`, avoiding a clone if it is unchanged.
 fn park(waker: &mut Option<Waker>, cx: &Context<'_>) {
     match waker {
         Some(waker) => waker.clone_from(cx.waker()),

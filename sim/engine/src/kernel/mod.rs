@@ -1,12 +1,12 @@
-//! One host's network stack: its sockets, its neighbour table, its published ports.
+//! A host's network stack: sockets, neighbour table and routes.
 //!
-//! It does no input or output of its own. Calls of the process and packets of the network go in;
-//! packets, timers and wake-ups come out in [`StackOutput`], which the event loop empties after each event.
+//! It performs no I/O. Its inputs are socket calls and packets. Its outputs are packets, timers and
+//! wakers in [`StackOutput`], which the event loop drains after each event.
 
-mod asked;
 mod connection;
 pub(crate) mod neighbour;
 pub(crate) mod packet;
+mod port_history;
 pub(crate) mod ports;
 mod process;
 mod redirect;
@@ -22,22 +22,23 @@ use bytes::Bytes;
 use rustc_hash::FxHashMap;
 use slab::Slab;
 
-use crate::agenda::EventQueue;
+use crate::event_queue::EventQueue;
 use crate::observe::{SocketCall, SocketOperation};
-use crate::{boundary, errno};
-pub use asked::WrongPort;
+use crate::{errno, interpose};
 pub(crate) use connection::{ConnectionEvent, TcpConnection, TcpState};
 use neighbour::NeighbourEntry;
 use packet::Packet;
+pub use port_history::WrongPort;
 use ports::EPHEMERAL;
 use squall_fault::SeededRandom;
 
-/// A socket's place in the table, and a number that no other socket of this host ever has.
+/// A socket's slot in the socket table, plus a serial number that is never reused on this host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SocketId {
     slot: usize,
     serial: u64,
-    /// The host whose process has it; hosts that share a network share its kernel.
+    /// The host whose process owns the socket. Hosts that share a network namespace share one
+    /// kernel.
     owner: u32,
 }
 
@@ -54,7 +55,7 @@ pub(crate) struct StackOutput {
     pub(crate) timers: EventQueue<KernelTimer>,
     pub(crate) wakers: Vec<Waker>,
     dirty: Vec<SocketId>,
-    /// What processes did, where somebody observes it.
+    /// A log of socket calls, if a network observer is installed.
     pub(crate) calls: Option<Vec<SocketCall>>,
 }
 
@@ -65,18 +66,18 @@ impl StackOutput {
         }
     }
 
-    fn note(&mut self, SocketPair(local, remote): SocketPair, does: SocketOperation) {
+    fn record_call(&mut self, SocketPair(local, remote): SocketPair, does: SocketOperation) {
         if let Some(calls) = &mut self.calls {
             let task = tokio::task::try_id();
-            calls.push(SocketCall { task, local, remote, does });
+            calls.push(SocketCall { task, local, remote, operation: does });
         }
     }
 }
 
-/// Open files that a process may have; more is EMFILE.
+/// Maximum number of open sockets. Opening more fails with `EMFILE`.
 const SOCKETS_MAX: usize = 65_536;
 
-/// The own address of a connection, and its peer's.
+/// The local and remote address of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SocketPair(pub(crate) SocketAddr, pub(crate) SocketAddr);
 
@@ -87,14 +88,14 @@ impl Default for SocketPair {
     }
 }
 
-/// Looked up, never iterated, so its order cannot show.
+/// Socket slots by address pair. Never iterated, so the order does not matter.
 type ConnectionTable = FxHashMap<SocketPair, usize>;
 
 /// Listeners or UDP sockets by their addresses.
 type BoundSockets = BTreeMap<(u16, IpAddr), SocketId>;
 
-/// Who has this address, be it together with all others.
-fn bound(sockets: &BoundSockets, at: SocketAddr) -> Option<SocketId> {
+/// Returns the socket bound to `at`, or else to the wildcard address with the same port.
+fn find_bound(sockets: &BoundSockets, at: SocketAddr) -> Option<SocketId> {
     let exact = sockets.get(&(at.port(), at.ip()));
     let any = || sockets.get(&(at.port(), Ipv4Addr::UNSPECIFIED.into()));
     exact.or_else(any).copied()
@@ -111,7 +112,7 @@ enum KernelSocket {
 struct ListeningSocket {
     id: SocketId,
     local: SocketAddr,
-    /// 0 if it has only taken its address.
+    /// The listen backlog, or 0 if the socket is bound but not listening.
     backlog: usize,
     pending: usize,
     ready: VecDeque<SocketId>,
@@ -135,14 +136,14 @@ pub(crate) struct Kernel {
     listeners: BoundSockets,
     udp: BoundSockets,
     neighbours: BTreeMap<IpAddr, NeighbourEntry>,
-    /// Published ports and virtual addresses: what the process asks for, and where it leads.
+    /// Published ports and virtual addresses, each with its real destinations.
     routes: Vec<(SocketAddr, Vec<SocketAddr>)>,
-    /// Which of several ways a route goes.
+    /// The random generator that selects one of a route's destinations.
     choice: SeededRandom,
-    /// The longest TCP segment that passes to an address; those that take an Ethernet frame are absent.
+    /// The discovered MSS per destination. Destinations with the full Ethernet MSS have no entry.
     segments_max: BTreeMap<IpAddr, u16>,
     redirects: redirect::PortRedirects,
-    asked: asked::PortHistory,
+    port_history: port_history::PortHistory,
     pub(crate) caller: u32,
     random: u64,
     next_port: u16,
@@ -151,7 +152,8 @@ pub(crate) struct Kernel {
 }
 
 impl Kernel {
-    /// `random` decides what differs between hosts: the first port, how long neighbours are believed.
+    /// Creates a kernel. `random` seeds the values that differ between hosts: the first ephemeral
+    /// port and the ARP reachable time.
     pub(crate) fn new(addresses: Vec<IpAddr>, random: u64) -> Self {
         let span = u64::from(EPHEMERAL.end() - EPHEMERAL.start());
         Self {
@@ -165,7 +167,7 @@ impl Kernel {
             choice: SeededRandom::new(random, "routes"),
             segments_max: BTreeMap::new(),
             redirects: redirect::PortRedirects::default(),
-            asked: asked::PortHistory::default(),
+            port_history: port_history::PortHistory::default(),
             caller: 0,
             random,
             next_port: EPHEMERAL.start() + (random % span) as u16,
@@ -174,13 +176,13 @@ impl Kernel {
         }
     }
 
-    /// Makes `from` lead to one of `to`; `None` takes the route away.
+    /// Routes `from` to one of the addresses in `to`. `None` removes the route.
     pub(crate) fn set_route(&mut self, from: SocketAddr, to: Option<Vec<SocketAddr>>) {
         self.routes.retain(|(known, _)| *known != from);
         self.routes.extend(to.map(|to| (from, to)));
     }
 
-    /// Power is lost: nothing remains, and nobody is told.
+    /// Discards all sockets and neighbour state without notifying peers, as on power loss.
     pub(crate) fn wipe(&mut self) {
         self.sockets.clear();
         self.connections.clear();
@@ -192,8 +194,8 @@ impl Kernel {
         self.io = StackOutput { calls: self.io.calls.take(), ..StackOutput::default() };
     }
 
-    fn begin(&mut self) {
-        self.io.now_ns = boundary::now_ns();
+    fn update_time(&mut self) {
+        self.io.now_ns = interpose::now_ns();
     }
 
     fn connection(&mut self, id: SocketId) -> Option<&mut TcpConnection> {
@@ -203,8 +205,11 @@ impl Kernel {
         }
     }
 
-    /// The connection between two addresses, with what comes out of it.
-    fn between(&mut self, ends: SocketPair) -> Option<(&mut TcpConnection, &mut StackOutput)> {
+    /// Returns the connection with these endpoints, and the output buffer.
+    fn find_connection(
+        &mut self,
+        ends: SocketPair,
+    ) -> Option<(&mut TcpConnection, &mut StackOutput)> {
         let slot = self.connections.get(&ends)?;
         match self.sockets.get_mut(*slot) {
             Some(KernelSocket::Connection(connection)) => Some((connection, &mut self.io)),
@@ -213,7 +218,7 @@ impl Kernel {
     }
 
     fn add(&mut self, mut connection: TcpConnection) {
-        // What earlier ones found out about the path.
+        // Apply the path MTU that earlier connections discovered.
         if let Some(&mss) = self.segments_max.get(&connection.ends.1.ip()) {
             connection.on_too_big(mss, &mut self.io);
         }

@@ -1,25 +1,25 @@
-//! Who is on the wire: Linux's neighbour table (net/core/neighbour.c), because what a client of a
-//! vanished host sees is decided here.
+//! Linux's neighbour (ARP) table (net/core/neighbour.c), which determines the errors that a client
+//! sees when a host disappears.
 //!
-//! An entry that TCP confirmed lately is believed for 15 to 45 s, and packets to it go out into
-//! silence. Then it is doubted: 5 s of waiting for a confirmation, three probes a second apart, and
-//! it has failed. A packet to a failed or unknown neighbour waits for three broadcast requests, a
-//! second apart, and comes back as "host unreachable". So a connect to a dead address fails after
-//! 3 s at the earliest, and after the retransmission that first finds the entry failed otherwise.
+//! An entry that TCP recently confirmed stays reachable for 15 to 45 s, and packets to it are
+//! silently lost. It then waits 5 s for a confirmation, sends three probes one second apart, and
+//! fails. A packet to a failed or unknown neighbour is queued during three broadcast requests, one
+//! second apart, and then fails with "host unreachable". So a connect to a dead address fails after
+//! 3 s at the earliest, and otherwise after the first retransmission that finds the entry failed.
 
 use super::packet::Packet;
 use crate::time::{MS, S};
 
-/// `delay_first_probe_time`.
+/// Time before the first probe of a stale entry (`delay_first_probe_time`).
 const DELAY_NS: u64 = 5 * S;
-/// `retrans_time_ms`, and the timer wheel's rounding as measured.
+/// Interval between probes: `retrans_time_ms` plus the measured rounding of the timer wheel.
 const RETRANSMIT_NS: u64 = 1_024 * MS;
-/// `ucast_solicit` and `mcast_solicit`.
+/// Number of probes before an entry fails (`ucast_solicit` and `mcast_solicit`).
 const PROBES: u32 = 3;
-/// `base_reachable_time`; the one in force is drawn between half and one and a half of it.
+/// `base_reachable_time`. The effective value is random, between 0.5 and 1.5 times this.
 const BASE_REACHABLE_NS: u64 = 30 * S;
 const REDRAW_NS: u64 = 300 * S;
-/// How many packets wait for an answer; `unres_qlen` in packets.
+/// Maximum number of packets queued for an unresolved neighbour (`unres_qlen`).
 const WAITING_MAX: usize = 101;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,30 +37,31 @@ enum State {
 #[derive(Debug, Default)]
 pub(crate) struct NeighbourEntry {
     state: State,
-    /// Also when TCP saw progress, which proves that the neighbour hears us (`neigh_confirm`).
+    /// Time of the last confirmation, by an ARP reply or by TCP progress (`neigh_confirm`).
     pub(crate) confirmed_ns: u64,
     used_ns: u64,
     probes: u32,
-    /// Counts timers, so that an old one is known when it fires.
+    /// Incremented for each timer, so that stale timers can be ignored.
     pub(crate) generation: u32,
     waiting: Vec<Packet>,
 }
 
-/// What the kernel has to do after a step.
+/// Actions that the kernel must perform after a neighbour entry changes state.
 #[derive(Debug, Default)]
 pub(crate) struct NeighbourActions {
     pub(crate) send: Vec<Packet>,
-    /// Ask for the neighbour's address.
-    pub(crate) ask: bool,
-    /// Fire the timer at this time; the number tells it from older ones.
+    /// If true, send an ARP request.
+    pub(crate) send_request: bool,
+    /// A timer to schedule: its expiry time and generation.
     pub(crate) timer: Option<(u64, u32)>,
     /// Packets that cannot be delivered: host unreachable.
     pub(crate) unreachable: Vec<Packet>,
 }
 
 impl NeighbourEntry {
-    /// Whether a packet may go out at once with nothing else to do; the common case.
-    /// Sending to a reachable neighbour takes the cached header and does not count as use.
+    /// Returns true if a packet can be sent immediately without changing the entry's state, which
+    /// is the common case. Sending to a reachable neighbour uses the cached header and does not
+    /// mark the entry as used.
     pub(crate) fn is_usable(&mut self, now_ns: u64) -> bool {
         if self.state == State::Reachable {
             return true;
@@ -69,7 +70,7 @@ impl NeighbourEntry {
         matches!(self.state, State::Delay | State::Probe)
     }
 
-    /// A packet wants to go out and [`NeighbourEntry::is_usable`] said no.
+    /// Handles an outgoing packet after [`NeighbourEntry::is_usable`] returned false.
     pub(crate) fn send(&mut self, packet: Packet, now_ns: u64) -> NeighbourActions {
         let mut todo = NeighbourActions::default();
         match self.state {
@@ -81,7 +82,7 @@ impl NeighbourEntry {
             State::Unknown | State::Failed => {
                 self.state = State::Incomplete;
                 self.probes = 1;
-                todo.ask = true;
+                todo.send_request = true;
                 todo.timer = self.timer(now_ns + RETRANSMIT_NS);
                 self.waiting.push(packet);
             }
@@ -96,7 +97,7 @@ impl NeighbourEntry {
         todo
     }
 
-    /// The timer fired (`neigh_timer_handler`).
+    /// Handles the entry's timer (`neigh_timer_handler`).
     pub(crate) fn on_timer(&mut self, now_ns: u64, reachable_ns: u64) -> NeighbourActions {
         let mut todo = NeighbourActions::default();
         match self.state {
@@ -115,12 +116,12 @@ impl NeighbourEntry {
             State::Delay => {
                 self.state = State::Probe;
                 self.probes = 1;
-                todo.ask = true;
+                todo.send_request = true;
                 todo.timer = self.timer(now_ns + RETRANSMIT_NS);
             }
             State::Probe | State::Incomplete if self.probes < PROBES => {
                 self.probes += 1;
-                todo.ask = true;
+                todo.send_request = true;
                 todo.timer = self.timer(now_ns + RETRANSMIT_NS);
             }
             State::Probe | State::Incomplete => {
@@ -132,7 +133,7 @@ impl NeighbourEntry {
         todo
     }
 
-    /// The neighbour answered a request.
+    /// Handles an ARP reply from the neighbour.
     pub(crate) fn on_reply(&mut self, now_ns: u64, reachable_ns: u64) -> NeighbourActions {
         self.state = State::Reachable;
         self.confirmed_ns = now_ns;
@@ -143,7 +144,8 @@ impl NeighbourEntry {
         }
     }
 
-    /// The neighbour asked for us, so its address is known, but nothing says that it hears us.
+    /// Handles an ARP request from the neighbour. It provides the neighbour's address but does not
+    /// confirm reachability.
     pub(crate) fn on_request(&mut self) -> NeighbourActions {
         if matches!(self.state, State::Unknown | State::Incomplete | State::Failed) {
             self.state = State::Stale;
@@ -158,7 +160,7 @@ impl NeighbourEntry {
     }
 }
 
-/// How long an entry is believed: drawn for each host, and drawn again every 300 s
+/// Returns how long an entry stays reachable. The value is random per host and changes every 300 s
 /// (`neigh_rand_reach_time`).
 pub(crate) fn reachable_ns(random: u64, now_ns: u64) -> u64 {
     let draw = xxhash_rust::xxh3::xxh3_64_with_seed(&(now_ns / REDRAW_NS).to_le_bytes(), random);

@@ -1,13 +1,14 @@
-//! What travels between hosts: TCP segments, UDP datagrams, ARP. Typed, not byte-encoded.
+//! The packets exchanged between hosts: TCP segments, UDP datagrams and ARP. They are typed values,
+//! not encoded bytes.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 
-/// IP's, TCP's and the timestamp's bytes.
+/// Size in bytes of the IP and TCP headers, including the timestamp option.
 pub(crate) const SEGMENT_HEADERS: u64 = 52;
-/// The payload of one Ethernet frame of TCP.
+/// Maximum TCP payload of one Ethernet frame, in bytes.
 pub(crate) const MSS: usize = 1_500 - SEGMENT_HEADERS as usize;
 
 #[derive(Clone, Debug)]
@@ -30,25 +31,25 @@ pub(crate) enum ArpOperation {
     Reply,
 }
 
-/// Sequence numbers are offsets from the initial one, 64 bits wide, so they never wrap.
+/// A TCP segment. Sequence numbers are 64-bit offsets from the initial one, so they never wrap.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TcpSegment {
     pub(crate) flags: TcpFlags,
     pub(crate) sequence: u64,
     pub(crate) acknowledged: u64,
     pub(crate) window: u32,
-    /// What has arrived beyond `acknowledged`, lowest first (SACK). A real header has room for the
-    /// three latest ranges; a few acknowledgements tell the same.
+    /// SACK ranges, in ascending order. A real header holds only the three latest ranges, but a few
+    /// ACKs convey the same information.
     pub(crate) sacked: Option<Box<[SequenceRange]>>,
-    /// This answers a segment that had arrived before (D-SACK, RFC 2883).
+    /// True if this acknowledges a duplicate segment (D-SACK, RFC 2883).
     pub(crate) is_duplicate: bool,
-    /// When it was sent, and when that was sent which it acknowledges (RFC 7323's timestamps).
+    /// Send time of this segment, and of the segment that it acknowledges (RFC 7323 timestamps).
     pub(crate) sent_ns: u64,
     pub(crate) echo_ns: u64,
     pub(crate) data: Bytes,
 }
 
-/// Sequence numbers from the first to before the last.
+/// A half-open range of sequence numbers.
 pub(crate) type SequenceRange = std::ops::Range<u64>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,7 +61,7 @@ pub(crate) struct TcpFlags {
 }
 
 impl TcpSegment {
-    /// The sequence number after this segment: SYN and FIN count for one.
+    /// Returns the sequence number after this segment. SYN and FIN each count as one.
     pub(crate) fn end(&self) -> u64 {
         self.sequence
             + self.data.len() as u64
@@ -68,7 +69,7 @@ impl TcpSegment {
             + u64::from(self.flags.fin)
     }
 
-    /// The size of its IP packet.
+    /// Returns the size of the segment's IP packet in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         SEGMENT_HEADERS + self.data.len() as u64
     }

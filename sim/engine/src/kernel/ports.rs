@@ -1,4 +1,4 @@
-//! Addresses and ports: which are this host's, which are free, where a route leads.
+//! Local addresses, port allocation and route lookup.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -6,14 +6,14 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use super::{BoundSockets, Kernel, SocketPair};
 use crate::errno;
 
-/// The range of `ip_local_port_range`.
+/// The default `ip_local_port_range`.
 pub(crate) const EPHEMERAL: std::ops::RangeInclusive<u16> = 32_768..=60_999;
 
 impl Kernel {
-    /// Where an address leads. One that leads to nobody refuses, as kube-proxy has it: REJECT, of
-    /// which Linux makes ECONNREFUSED.
+    /// Translates `target` through the routes. A route without destinations fails with
+    /// `ECONNREFUSED`, like kube-proxy's REJECT rule.
     pub(super) fn route(&mut self, mut target: SocketAddr) -> io::Result<SocketAddr> {
-        // Nobody has this address. Linux takes it for the machine itself.
+        // Linux treats the unspecified address as localhost.
         if target.ip() == Ipv4Addr::UNSPECIFIED {
             target.set_ip(Ipv4Addr::LOCALHOST.into());
         }
@@ -41,7 +41,8 @@ impl Kernel {
         own.copied().ok_or_else(|| errno(libc::ENETUNREACH))
     }
 
-    /// The address that a socket gets that asks for this one, beside others of its kind; port 0 is a free one.
+    /// Returns the address to bind for `local`, avoiding conflicts with `others`, the bound sockets
+    /// of the same protocol. Port 0 selects a free port.
     pub(super) fn bind(&self, local: SocketAddr, others: &BoundSockets) -> io::Result<SocketAddr> {
         let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
         if !local.ip().is_unspecified() && !self.is_local(local.ip()) {
@@ -80,7 +81,7 @@ impl Kernel {
     }
 }
 
-/// All ports that are given out, from this one on and then from the first.
+/// Returns all ephemeral ports, starting at `start` and wrapping around.
 fn ports_from(start: u16) -> impl Iterator<Item = u16> {
     (start..=*EPHEMERAL.end()).chain(*EPHEMERAL.start()..start)
 }

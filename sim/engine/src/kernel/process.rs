@@ -1,4 +1,4 @@
-//! What a process does to its sockets.
+//! The socket calls that a process makes.
 
 use std::collections::VecDeque;
 use std::io;
@@ -36,13 +36,13 @@ impl Kernel {
         self.sockets.insert(KernelSocket::Listener(listener));
         self.listeners.insert((local.port(), local.ip()), id);
         if backlog > 0 {
-            self.asked.listens(local, self.caller);
+            self.port_history.record_listener(local, self.caller);
         }
         Ok((id, local))
     }
 
-    /// Whether a socket has more than its address.
-    pub(super) fn listens(&self, id: SocketId) -> bool {
+    /// Returns true if the socket is listening, not merely bound.
+    pub(super) fn is_listening(&self, id: SocketId) -> bool {
         let socket = self.sockets.get(id.slot);
         matches!(socket, Some(KernelSocket::Listener(listener)) if listener.backlog > 0)
     }
@@ -61,7 +61,7 @@ impl Kernel {
                     connection.open = true;
                     connection.listener = None;
                     let ends = connection.ends;
-                    self.io.note(ends, SocketOperation::Accept);
+                    self.io.record_call(ends, SocketOperation::Accept);
                 }
                 Poll::Ready(Ok(child))
             }
@@ -73,24 +73,25 @@ impl Kernel {
     }
 
     pub(crate) fn connect(&mut self, target: SocketAddr) -> io::Result<SocketId> {
-        self.begin();
+        self.update_time();
         let remote = self.route(target)?;
         let source = self.source_for(remote)?;
         let local = self.free_port(source, remote)?;
         let id = self.next_id()?;
         let mut connection = TcpConnection::connect(id, SocketPair(local, remote), &mut self.io);
-        connection.asked = Some(target);
+        connection.requested_peer = Some(target);
         self.add(connection);
         Ok(id)
     }
 
-    /// Runs `f` on a connection; `None` if the host was wiped under the process.
+    /// Runs `f` on a connection. Returns `None` if the kernel's state was wiped after the
+    /// connection was opened.
     pub(crate) fn with_connection<R>(
         &mut self,
         id: SocketId,
         f: impl FnOnce(&mut TcpConnection, &mut StackOutput) -> R,
     ) -> Option<R> {
-        self.begin();
+        self.update_time();
         match self.sockets.get_mut(id.slot) {
             Some(KernelSocket::Connection(connection)) if connection.id == id => {
                 Some(f(connection, &mut self.io))
@@ -114,7 +115,7 @@ impl Kernel {
         data: &[u8],
         target: SocketAddr,
     ) -> io::Result<usize> {
-        self.begin();
+        self.update_time();
         let Some(KernelSocket::Udp(socket)) = self.sockets.get(id.slot) else {
             return Err(errno(libc::EBADF));
         };
@@ -124,7 +125,7 @@ impl Kernel {
             source.set_ip(self.source_for(target)?);
         }
         let body = PacketBody::Udp(Bytes::copy_from_slice(data));
-        self.io.note(SocketPair(source, target), SocketOperation::Write);
+        self.io.record_call(SocketPair(source, target), SocketOperation::Write);
         self.io.packets.push(Packet { source, target, body });
         Ok(data.len())
     }
@@ -147,9 +148,9 @@ impl Kernel {
                 {
                     local.set_ip(*own);
                 }
-                self.io.note(SocketPair(local, from), SocketOperation::Read);
+                self.io.record_call(SocketPair(local, from), SocketOperation::Read);
                 buf.put_slice(&data[..data.len().min(buf.remaining())]);
-                // An answer from where a route led shows the address that was asked.
+                // A response from a route's destination appears to come from the routed address.
                 let shown = self
                     .routes
                     .iter()
@@ -164,9 +165,9 @@ impl Kernel {
         }
     }
 
-    /// `close` of any socket.
+    /// Closes a socket of any type.
     pub(crate) fn close(&mut self, id: SocketId) {
-        self.begin();
+        self.update_time();
         match self.sockets.get_mut(id.slot) {
             Some(KernelSocket::Connection(connection)) if connection.id == id => {
                 connection.close(&mut self.io);
@@ -179,15 +180,15 @@ impl Kernel {
             Some(KernelSocket::Listener(listener)) if listener.id == id => {
                 self.listeners.remove(&(listener.local.port(), listener.local.ip()));
                 self.sockets.remove(id.slot);
-                self.abandon_children(id);
+                self.reset_unaccepted(id);
             }
             _ => {}
         }
     }
 
-    /// A host's process is gone: everything that it had open is closed, oldest first, as a real kernel goes
-    /// through a dead process's file descriptors. The runtime that is dropped after this would close in
-    /// an order that depends on task ids, and those count on from run to run.
+    /// Closes all sockets of an exited process, oldest first, as Linux closes a process's file
+    /// descriptors. Dropping the runtime would close them in an order that depends on task ids,
+    /// which differ between runs.
     pub(crate) fn close_all(&mut self, owner: u32) {
         let open = self.sockets.iter().filter_map(|(_, socket)| match socket {
             KernelSocket::Connection(connection) => connection.open.then_some(connection.id),
@@ -201,8 +202,8 @@ impl Kernel {
         }
     }
 
-    /// Connections that were never accepted are reset, as `inet_csk_listen_stop` does.
-    fn abandon_children(&mut self, listener: SocketId) {
+    /// Resets the connections that the listener never accepted, as `inet_csk_listen_stop` does.
+    fn reset_unaccepted(&mut self, listener: SocketId) {
         let children = self.sockets.iter().filter_map(|(_, socket)| match socket {
             KernelSocket::Connection(child) => {
                 (child.listener == Some(listener)).then_some(child.id)
@@ -216,7 +217,7 @@ impl Kernel {
         }
     }
 
-    /// The TCP sockets of all processes, as tools list them.
+    /// Returns the TCP sockets of all processes, as `netstat` would list them.
     pub(crate) fn listed(&self) -> Vec<ListedSocket> {
         const LISTENS: u8 = 10; // `TCP_LISTEN`
         let sockets = self.sockets.iter().filter_map(|(_, socket)| match socket {
@@ -224,7 +225,7 @@ impl Kernel {
                 (listener.backlog > 0).then_some((listener.local, None, LISTENS))
             }
             KernelSocket::Connection(connection) if connection.state != TcpState::Closed => {
-                let remote = Some(connection.remote_shown());
+                let remote = Some(connection.visible_peer());
                 Some((connection.ends.0, remote, connection.state as u8))
             }
             KernelSocket::Connection(_) | KernelSocket::Udp(_) => None,

@@ -1,10 +1,10 @@
-//! Ports whose connections lead to another port of the same host, as iptables' REDIRECT does it.
+//! Redirects incoming connections to another port on the same host, like the iptables REDIRECT
+//! target.
 //!
-//! The address of each packet of such a connection is translated on its way in and out: the peer
-//! talks to the port that it asked for, and the process that accepts sees the port that it listens on
-//! (on Linux `getsockname` shows that one, too; SO_ORIGINAL_DST tells the other). Connections that
-//! were there before stay where they are, as connection tracking has it, and those of the host with
-//! itself are not concerned, because they do not pass PREROUTING.
+//! Packets are translated in both directions: the peer sees the port that it connected to, and the
+//! accepting process sees the port that it listens on (as `getsockname` does on Linux, where
+//! `SO_ORIGINAL_DST` returns the original). As with connection tracking, existing connections are
+//! not affected. Neither are connections from the host to itself, which do not traverse PREROUTING.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,21 +17,22 @@ use super::{ConnectionTable, Kernel, SocketPair};
 #[derive(Debug, Default)]
 pub(super) struct PortRedirects {
     ports: BTreeMap<u16, u16>,
-    /// By the address that was asked for and the peer: the port that it leads to.
+    /// Maps (original destination, peer) to the redirected port.
     inward: FxHashMap<SocketPair, u16>,
-    /// By the address that it leads to and the peer: the port that was asked for.
+    /// Maps (redirected address, peer) to the original port.
     outward: FxHashMap<SocketPair, u16>,
 }
 
 impl PortRedirects {
-    /// Where a connection that is known leads.
-    fn known(&self, asked: SocketAddr, peer: SocketAddr) -> Option<SocketAddr> {
+    /// Returns the redirected address of a tracked connection.
+    fn lookup(&self, asked: SocketAddr, peer: SocketAddr) -> Option<SocketAddr> {
         let port = self.inward.get(&SocketPair(asked, peer))?;
         Some(SocketAddr::new(asked.ip(), *port))
     }
 
-    /// A new connection; those that are gone are forgotten on the occasion.
-    fn note(&mut self, asked: SocketAddr, peer: SocketAddr, open: &ConnectionTable) -> SocketAddr {
+    /// Tracks a new connection and returns its redirected address. Also drops the entries of closed
+    /// connections.
+    fn track(&mut self, asked: SocketAddr, peer: SocketAddr, open: &ConnectionTable) -> SocketAddr {
         self.outward.retain(|here, _| open.contains_key(here));
         let outward = &self.outward;
         self.inward.retain(|SocketPair(asked, peer), port| {
@@ -46,7 +47,7 @@ impl PortRedirects {
         here
     }
 
-    /// The peer sees the port that it asked for.
+    /// Rewrites the source port of outgoing packets to the port that the peer connected to.
     pub(super) fn translate(&self, packets: &mut [Packet]) {
         if self.outward.is_empty() {
             return;
@@ -62,7 +63,8 @@ impl PortRedirects {
 }
 
 impl Kernel {
-    /// Makes connections that come to `port` from elsewhere lead to another; `None` ends that.
+    /// Redirects other hosts' connections from `port` to the port `to`. `None` removes the
+    /// redirect.
     pub(crate) fn set_redirect(&mut self, port: u16, to: Option<u16>) {
         match to {
             Some(to) => drop(self.redirects.ports.insert(port, to)),
@@ -70,7 +72,7 @@ impl Kernel {
         }
     }
 
-    /// Which address here a segment that came for `asked` leads to.
+    /// Returns the local address for a segment whose original destination is `asked`.
     pub(super) fn redirected(
         &mut self,
         peer: SocketAddr,
@@ -81,15 +83,15 @@ impl Kernel {
             return asked;
         }
         let is_first = segment.flags.syn && !segment.flags.ack;
-        let known = self.redirects.known(asked, peer);
+        let known = self.redirects.lookup(asked, peer);
         if is_first && let Some(here) = known {
-            self.forget_waiting(SocketPair(here, peer));
+            self.evict_time_wait(SocketPair(here, peer));
         }
         let is_open = |here| self.connections.contains_key(&SocketPair(here, peer));
         match known {
             Some(here) if is_open(here) => here,
             _ if is_first && !is_open(asked) && !self.is_local(peer.ip()) => {
-                self.redirects.note(asked, peer, &self.connections)
+                self.redirects.track(asked, peer, &self.connections)
             }
             _ => asked,
         }

@@ -1,24 +1,25 @@
-//! When a kernel timer fires: never early, and later by up to an eighth of what was asked.
+//! Models Linux's timer wheel: a timer never fires early, and fires late by up to an eighth of its
+//! delay.
 //!
-//! Linux counts time in jiffies and keeps its timers in a wheel whose rings grow coarser with
-//! distance (kernel/time/timer.c). So a second becomes anything from 1.000 to 1.032 s, and timers
-//! that follow one another fall into step: the next second is 1.024 s. This is what a lost SYN and
-//! a lost segment cost, measured; see docs, "The network model".
+//! Linux counts time in jiffies, and the levels of its timer wheel get coarser for longer delays
+//! (kernel/time/timer.c). A 1 s timer therefore takes 1.000 to 1.032 s, and each consecutive one
+//! takes 1.024 s. This matches the measured delays for a lost SYN and a lost segment; see "The
+//! network model" in the docs.
 
 use crate::time::MS;
 
-/// `CONFIG_HZ=250`, as Debian and most cloud kernels have it.
+/// One jiffy at `CONFIG_HZ=250`, the setting of Debian and most cloud kernels.
 pub(super) const JIFFY_NS: u64 = 4 * MS;
-/// log2 of the timers in one ring, and of how much coarser the next ring is.
+/// log2 of the number of buckets per level, and of the granularity ratio between levels.
 const RING_BITS: u32 = 6;
 const RING_SHIFT: u32 = 3;
 
-/// When a timer fires that is set at `now_ns` for `delay_ns` later.
+/// Returns the expiry time of a timer set at `now_ns` with a delay of `delay_ns`.
 pub(super) fn expiry_ns(now_ns: u64, delay_ns: u64) -> u64 {
     let delay = delay_ns.div_ceil(JIFFY_NS);
     let expires = (now_ns / JIFFY_NS).saturating_add(delay);
     let mut shift = 0;
-    // `LVL_START`: a ring begins where the one before it ends, less one timer.
+    // `LVL_START`: a level starts one bucket before the previous level ends.
     while delay >> shift >= (1 << RING_BITS) - 1 {
         shift += RING_SHIFT;
     }
@@ -31,7 +32,7 @@ mod tests {
     use crate::time::{MS, S};
 
     #[test]
-    fn a_second_is_a_little_more_and_seconds_in_a_row_are_1024_ms() {
+    fn consecutive_one_second_timers_take_1024_ms() {
         for phase_ns in (0..32 * MS).step_by(777_777) {
             let first_ns = expiry_ns(phase_ns, S);
             assert!((S..=S + 32 * MS).contains(&(first_ns - phase_ns)));

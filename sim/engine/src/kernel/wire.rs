@@ -1,4 +1,5 @@
-//! What the network does to a host: packets and timers in, packets out past the neighbour table.
+//! The kernel's network side: handles incoming packets and timers, and sends packets through the
+//! neighbour table.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -8,17 +9,17 @@ use super::neighbour::{self, NeighbourActions};
 use super::packet::{ArpOperation, Packet, PacketBody, SEGMENT_HEADERS, TcpFlags, TcpSegment};
 use super::{
     ConnectionEvent, Kernel, KernelSocket, KernelTimer, SOCKETS_MAX, SocketId, SocketPair,
-    StackOutput, TcpConnection, TcpState, bound,
+    StackOutput, TcpConnection, TcpState, find_bound,
 };
 
-/// `rmem_default`: bytes of datagrams that wait for a reader; more are lost.
+/// Size in bytes of a UDP receive buffer (`rmem_default`). Datagrams that do not fit are dropped.
 const UDP_QUEUE_MAX: usize = 212_992;
-/// The shortest segment that a path's MTU can force: what the smallest IPv4 packet holds (68 bytes).
+/// The smallest MSS that a path MTU can force: the payload of the minimum IPv4 MTU (68 bytes).
 const SEGMENT_MIN: u16 = 16;
 
 impl Kernel {
     pub(crate) fn deliver(&mut self, packet: Packet) {
-        self.begin();
+        self.update_time();
         match packet.body {
             PacketBody::Tcp(segment) => {
                 self.deliver_segment(packet.source, packet.target, &segment)
@@ -30,10 +31,10 @@ impl Kernel {
 
     fn deliver_segment(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
         if segment.flags.syn && !segment.flags.ack {
-            self.forget_waiting(SocketPair(target, source));
+            self.evict_time_wait(SocketPair(target, source));
         }
         let target = self.redirected(source, target, segment);
-        if let Some((connection, io)) = self.between(SocketPair(target, source)) {
+        if let Some((connection, io)) = self.find_connection(SocketPair(target, source)) {
             let outcome = connection.on_segment(segment, io);
             let (id, listener) = (connection.id, connection.listener);
             if outcome != ConnectionEvent::Nothing
@@ -42,19 +43,20 @@ impl Kernel {
                 neighbour.confirmed_ns = self.io.now_ns;
             }
             if outcome == ConnectionEvent::Accepted {
-                self.offer(id, listener);
+                self.queue_for_accept(id, listener);
             }
             self.reap(id);
         } else if segment.flags.syn && !segment.flags.ack {
             self.deliver_syn(source, target, segment);
         } else if !segment.flags.rst {
-            self.refuse(source, target, segment);
+            self.send_reset(source, target, segment);
         }
     }
 
-    /// A SYN may take the place of a connection in TIME_WAIT (`tcp_timewait_state_process`).
-    pub(super) fn forget_waiting(&mut self, ends: SocketPair) {
-        if let Some((connection, _)) = self.between(ends)
+    /// Removes a connection in TIME_WAIT, which a new SYN may replace
+    /// (`tcp_timewait_state_process`).
+    pub(super) fn evict_time_wait(&mut self, ends: SocketPair) {
+        if let Some((connection, _)) = self.find_connection(ends)
             && connection.state == TcpState::TimeWait
         {
             connection.state = TcpState::Closed;
@@ -64,17 +66,17 @@ impl Kernel {
     }
 
     fn deliver_syn(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
-        let listener_id = bound(&self.listeners, target).filter(|id| self.listens(*id));
+        let listener_id = find_bound(&self.listeners, target).filter(|id| self.is_listening(*id));
         let Some(listener_id) = listener_id else {
-            self.asked.refused(target);
-            return self.refuse(source, target, segment);
+            self.port_history.record_refusal(target);
+            return self.send_reset(source, target, segment);
         };
         let is_full = self.sockets.len() >= SOCKETS_MAX;
         let Some(KernelSocket::Listener(listener)) = self.sockets.get_mut(listener_id.slot) else {
             return;
         };
-        // A full backlog drops the SYN; the client tries again. It is full when there is one more than
-        // was asked for (`sk_acceptq_is_full`, include/net/sock.h).
+        // A full accept queue drops the SYN, and the client retries. The queue holds one more
+        // connection than the backlog (`sk_acceptq_is_full`, include/net/sock.h).
         if is_full || listener.pending + listener.ready.len() > listener.backlog {
             return;
         }
@@ -95,8 +97,8 @@ impl Kernel {
         self.add(connection);
     }
 
-    /// Nobody has this connection: RST (RFC 9293, 3.5.2).
-    fn refuse(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
+    /// Responds with RST to a segment that matches no connection (RFC 9293, 3.5.2).
+    fn send_reset(&mut self, source: SocketAddr, target: SocketAddr, segment: &TcpSegment) {
         let answer = TcpSegment {
             flags: TcpFlags { rst: true, ack: !segment.flags.ack, ..TcpFlags::default() },
             sequence: if segment.flags.ack { segment.acknowledged } else { 0 },
@@ -112,8 +114,8 @@ impl Kernel {
         });
     }
 
-    /// A handshake is complete: the listener gets the connection.
-    fn offer(&mut self, id: SocketId, listener: Option<SocketId>) {
+    /// Adds a connection whose handshake is complete to its listener's accept queue.
+    fn queue_for_accept(&mut self, id: SocketId, listener: Option<SocketId>) {
         let Some(listener_id) = listener else { return };
         if let Some(KernelSocket::Listener(listener)) = self.sockets.get_mut(listener_id.slot) {
             listener.pending = listener.pending.saturating_sub(1);
@@ -123,7 +125,7 @@ impl Kernel {
     }
 
     fn deliver_datagram(&mut self, source: SocketAddr, target: SocketAddr, data: Bytes) {
-        if let Some(id) = bound(&self.udp, target)
+        if let Some(id) = find_bound(&self.udp, target)
             && let Some(KernelSocket::Udp(socket)) = self.sockets.get_mut(id.slot)
             && socket.queued + data.len() <= UDP_QUEUE_MAX
         {
@@ -145,23 +147,23 @@ impl Kernel {
                 neighbour.on_reply(now_ns, neighbour::reachable_ns(self.random, now_ns))
             }
         };
-        self.follow(source, todo);
+        self.apply_neighbour_actions(source, todo);
     }
 
-    /// A TCP segment did not fit: path MTU discovery (RFC 1191) without the way that ICMP takes. Every
-    /// connection to that address sends shorter segments from now on.
+    /// Handles a TCP segment that exceeded the path MTU (RFC 1191), without simulating the ICMP
+    /// packet. Connections to that address use a smaller MSS from now on.
     pub(crate) fn on_too_big(&mut self, source: SocketAddr, target: SocketAddr, mtu: u16) {
-        self.begin();
+        self.update_time();
         let mss = mtu.saturating_sub(SEGMENT_HEADERS as u16).max(SEGMENT_MIN);
         self.segments_max.insert(target.ip(), mss);
-        if let Some((connection, io)) = self.between(SocketPair(source, target)) {
+        if let Some((connection, io)) = self.find_connection(SocketPair(source, target)) {
             connection.on_too_big(mss, io);
         }
     }
 
-    /// Every connection with one of `peers` is reset, as a fault.
+    /// Resets every connection to one of `peers`, as an injected fault.
     pub(crate) fn reset_connections(&mut self, peers: &[IpAddr]) {
-        self.begin();
+        self.update_time();
         let ids: Vec<SocketId> = self
             .sockets
             .iter()
@@ -178,9 +180,9 @@ impl Kernel {
         }
     }
 
-    /// Timers have fired: all that are due.
+    /// Handles all timers that are due.
     pub(crate) fn on_timers(&mut self) {
-        self.begin();
+        self.update_time();
         while let Some(timer) = self.io.timers.pop_due(self.io.now_ns) {
             self.on_timer(timer);
         }
@@ -199,16 +201,16 @@ impl Kernel {
                     && neighbour.generation == generation
                 {
                     let todo = neighbour.on_timer(now_ns, reachable_ns);
-                    self.follow(address, todo);
+                    self.apply_neighbour_actions(address, todo);
                 }
             }
         }
     }
 
-    /// Sends what the sockets want to send now that the host has run; then takes every packet that
-    /// can leave the host into `out`.
+    /// Flushes the sockets after the host has run, and moves every packet that is ready to send
+    /// into `out`.
     pub(crate) fn flush(&mut self, out: &mut Vec<Packet>) {
-        self.begin();
+        self.update_time();
         let mut dirty = std::mem::take(&mut self.io.dirty);
         for id in dirty.drain(..) {
             self.with_connection(id, TcpConnection::flush);
@@ -219,16 +221,16 @@ impl Kernel {
         }
         let mut packets = std::mem::take(&mut self.io.packets);
         for packet in packets.drain(..) {
-            self.leave(packet, out);
+            self.output_packet(packet, out);
         }
-        // What neighbour discovery adds goes out as it is.
+        // Packets added by neighbour discovery are sent without another lookup.
         out.append(&mut self.io.packets);
         self.io.packets = packets;
         self.redirects.translate(out);
     }
 
-    /// One packet to the wire, if its neighbour is known.
-    fn leave(&mut self, packet: Packet, out: &mut Vec<Packet>) {
+    /// Moves a packet to `out` if its neighbour is resolved, and otherwise starts resolution.
+    fn output_packet(&mut self, packet: Packet, out: &mut Vec<Packet>) {
         let now_ns = self.io.now_ns;
         let target = packet.target.ip();
         if matches!(packet.body, PacketBody::Arp(_)) || self.is_local(target) {
@@ -239,22 +241,24 @@ impl Kernel {
             return out.push(packet);
         }
         let todo = neighbour.send(packet, now_ns);
-        self.follow(target, todo);
+        self.apply_neighbour_actions(target, todo);
     }
 
-    fn follow(&mut self, address: IpAddr, todo: NeighbourActions) {
+    fn apply_neighbour_actions(&mut self, address: IpAddr, todo: NeighbourActions) {
         let StackOutput { timers, packets, .. } = &mut self.io;
         if let Some((at_ns, generation)) = todo.timer {
-            timers.set(at_ns, KernelTimer::Neighbour(address, generation));
+            timers.schedule(at_ns, KernelTimer::Neighbour(address, generation));
         }
-        if todo.ask
+        if todo.send_request
             && let Some(&own) = self.addresses.first()
         {
             packets.push(Packet::arp(own, address, ArpOperation::Request));
         }
         packets.extend(todo.send);
         for packet in todo.unreachable {
-            if let Some((connection, io)) = self.between(SocketPair(packet.source, packet.target)) {
+            if let Some((connection, io)) =
+                self.find_connection(SocketPair(packet.source, packet.target))
+            {
                 connection.on_unreachable(io);
                 let id = connection.id;
                 self.reap(id);

@@ -1,8 +1,9 @@
-//! A bottleneck: a token bucket with a bounded queue in front of it, as tc-tbf(8).
+//! A rate limiter: a token bucket with a bounded queue, like tc-tbf(8).
 //!
-//! The bucket is one number. Tokens come at the link's rate, so "empty at this time" says how many
-//! there are at any other. A time in the future is a debt: that many bytes wait in the queue, and the
-//! next packet leaves when its own tokens have come. Nothing is kept for a packet.
+//! The only state is the time at which the bucket is empty. Tokens accrue at the link's rate, so
+//! this determines the token count at any other time. A time in the future means that bytes are
+//! queued, and the next packet leaves once its own tokens have accrued. There is no per-packet
+//! state.
 
 use squall_fault::link::LinkRate;
 
@@ -14,8 +15,8 @@ pub(super) struct LinkBucket {
 }
 
 impl LinkBucket {
-    /// When a packet of this size has passed; `None` if the queue has no room for it (tail drop).
-    /// A packet larger than the burst waits for its tokens, where tbf would drop it.
+    /// Returns when a packet of `bytes` leaves the bucket, or `None` if the queue is full (tail
+    /// drop). A packet larger than the burst size waits for its tokens, whereas tbf would drop it.
     pub(super) fn pass(&mut self, rate: LinkRate, bytes: u64, now_ns: u64) -> Option<u64> {
         let full_ns = now_ns.saturating_sub(time_ns(rate, rate.burst_bytes));
         let empty_ns = self.empty_ns.max(full_ns);

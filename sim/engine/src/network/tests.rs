@@ -1,4 +1,4 @@
-//! What a link does to many packets, for a fixed seed.
+//! Statistical tests of link behaviour over many packets, with a fixed seed.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -6,11 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use proptest::prelude::*;
 use squall_fault::link::{
-    GilbertElliott, JitterDistribution, Link, LinkRate, PacketChance, PacketLoss, PacketReorder,
+    GilbertElliott, JitterDistribution, Link, LinkRate, PacketLoss, PacketProbability,
+    PacketReorder,
 };
 
-use super::draw::quantile;
-use super::{LinkTraffic, NetworkLinks, PacketFate};
+use super::sampling::quantile;
+use super::{LinkTraffic, NetworkLinks, PacketOutcome};
 use crate::HostId;
 use crate::kernel::packet::{Packet, PacketBody};
 use crate::time::{MS, S};
@@ -30,24 +31,24 @@ fn network(link: Link) -> NetworkLinks {
     network
 }
 
-/// The fates of `count` packets of 100 bytes, a millisecond apart.
-fn fates(link: Link, count: u64) -> Vec<PacketFate> {
+/// Returns the outcomes of `count` 100-byte packets sent 1 ms apart.
+fn outcomes(link: Link, count: u64) -> Vec<PacketOutcome> {
     let mut network = network(link);
     let packet = datagram(100 - HEADERS);
-    (0..count).map(|index| network.fate(HERE, THERE, &packet, S + index * MS)).collect()
+    (0..count).map(|index| network.transmit(HERE, THERE, &packet, S + index * MS)).collect()
 }
 
-fn share(fates: &[PacketFate], of: impl Fn(&PacketFate) -> bool) -> f64 {
-    fates.iter().filter(|fate| of(fate)).count() as f64 / fates.len() as f64
+fn share(outcomes: &[PacketOutcome], of: impl Fn(&PacketOutcome) -> bool) -> f64 {
+    outcomes.iter().filter(|outcome| of(outcome)).count() as f64 / outcomes.len() as f64
 }
 
-/// How long packets took, in milliseconds.
-fn delays(fates: &[PacketFate]) -> Vec<f64> {
-    let delay = |(index, fate): (usize, &PacketFate)| match fate {
-        PacketFate::Arrives { at_ns } => Some((*at_ns - S) as f64 / MS as f64 - index as f64),
+/// Returns the delays of the delivered packets, in milliseconds.
+fn delays(outcomes: &[PacketOutcome]) -> Vec<f64> {
+    let delay = |(index, outcome): (usize, &PacketOutcome)| match outcome {
+        PacketOutcome::Arrives { at_ns } => Some((*at_ns - S) as f64 / MS as f64 - index as f64),
         _ => None,
     };
-    fates.iter().enumerate().filter_map(delay).collect()
+    outcomes.iter().enumerate().filter_map(delay).collect()
 }
 
 fn mean(values: &[f64]) -> f64 {
@@ -60,61 +61,62 @@ fn spread(values: &[f64]) -> f64 {
     (squares / values.len() as f64).sqrt()
 }
 
-fn is_lost(fate: &PacketFate) -> bool {
-    *fate == PacketFate::Lost
+fn is_lost(outcome: &PacketOutcome) -> bool {
+    *outcome == PacketOutcome::Lost
 }
 
 #[test]
-fn independent_loss_and_corruption_happen_as_often_as_they_say() {
+fn independent_loss_and_corruption_match_their_probability() {
     for probability in [0.01, 0.25, 0.5] {
         let loss = Link { loss: PacketLoss::independent(probability), ..Link::default() };
-        let corrupt = Link { corrupt: PacketChance::independent(probability), ..Link::default() };
+        let corrupt =
+            Link { corrupt: PacketProbability::independent(probability), ..Link::default() };
         for link in [loss, corrupt] {
-            let lost = share(&fates(link, 40_000), is_lost);
+            let lost = share(&outcomes(link, 40_000), is_lost);
             assert!((lost - probability).abs() < 0.01, "{lost}");
         }
     }
 }
 
 #[test]
-fn correlated_losses_come_together() {
+fn correlated_packet_losses_occur_in_bursts() {
     let runs = |correlation| {
-        let chance = PacketChance { probability: 0.3, correlation };
+        let chance = PacketProbability { probability: 0.3, correlation };
         let link = Link { loss: PacketLoss::Random(chance), ..Link::default() };
-        let fates = fates(link, 40_000);
-        let after_loss: Vec<PacketFate> =
-            fates.windows(2).filter(|pair| is_lost(&pair[0])).map(|pair| pair[1]).collect();
-        share(&after_loss, is_lost) / share(&fates, is_lost)
+        let outcomes = outcomes(link, 40_000);
+        let after_loss: Vec<PacketOutcome> =
+            outcomes.windows(2).filter(|pair| is_lost(&pair[0])).map(|pair| pair[1]).collect();
+        share(&after_loss, is_lost) / share(&outcomes, is_lost)
     };
     assert!((runs(0.0) - 1.0).abs() < 0.05, "{}", runs(0.0));
     assert!(runs(0.7) > 1.5, "{}", runs(0.7));
 }
 
 #[test]
-fn gilbert_and_elliott_lose_in_bursts() {
+fn gilbert_elliott_loss_is_bursty() {
     let model =
         GilbertElliott { to_bad: 0.02, to_good: 0.25, loss_when_bad: 1.0, loss_when_good: 0.0 };
     let link = Link { loss: PacketLoss::GilbertElliott(model), ..Link::default() };
-    let fates = fates(link, 100_000);
-    let lost = share(&fates, is_lost);
-    // p / (p + r), and bursts of 1 / r.
+    let outcomes = outcomes(link, 100_000);
+    let lost = share(&outcomes, is_lost);
+    // Expect a loss rate of p / (p + r) and a mean burst length of 1 / r.
     assert!((lost - 0.02 / 0.27).abs() < 0.01, "{lost}");
-    let bursts = fates.windows(2).filter(|pair| is_lost(&pair[0]) && !is_lost(&pair[1])).count();
-    let length = lost * fates.len() as f64 / bursts as f64;
+    let bursts = outcomes.windows(2).filter(|pair| is_lost(&pair[0]) && !is_lost(&pair[1])).count();
+    let length = lost * outcomes.len() as f64 / bursts as f64;
     assert!((length - 4.0).abs() < 0.3, "{length}");
 }
 
 #[test]
-fn duplicates_arrive_twice() {
-    let link = Link { duplicate: PacketChance::independent(0.2), ..Link::default() };
-    let fates = fates(link, 20_000);
-    let twice = share(&fates, |fate| matches!(fate, PacketFate::Twice { .. }));
+fn duplicated_packets_are_delivered_twice() {
+    let link = Link { duplicate: PacketProbability::independent(0.2), ..Link::default() };
+    let outcomes = outcomes(link, 20_000);
+    let twice = share(&outcomes, |outcome| matches!(outcome, PacketOutcome::Duplicated { .. }));
     assert!((twice - 0.2).abs() < 0.01, "{twice}");
-    assert_eq!(share(&fates, is_lost), 0.0);
+    assert_eq!(share(&outcomes, is_lost), 0.0);
 }
 
 #[test]
-fn distributions_are_netems() {
+fn jitter_distributions_match_netem() {
     let sample = |distribution| {
         let link = Link {
             latency: Duration::from_millis(100),
@@ -122,13 +124,13 @@ fn distributions_are_netems() {
             distribution,
             ..Link::default()
         };
-        delays(&fates(link, 40_000))
+        delays(&outcomes(link, 40_000))
     };
     let uniform = sample(JitterDistribution::Uniform);
     assert!((mean(&uniform) - 100.0).abs() < 0.2 && (spread(&uniform) - 5.77).abs() < 0.2);
     let normal = sample(JitterDistribution::Normal);
     assert!((mean(&normal) - 100.0).abs() < 0.3 && (spread(&normal) - 10.0).abs() < 0.3);
-    // Iproute2's tables end at four sigmas, so Pareto's mean is a little low.
+    // iproute2's tables are clipped at four sigmas, so the Pareto mean is slightly low.
     for distribution in [JitterDistribution::Pareto, JitterDistribution::ParetoNormal] {
         let tailed = sample(distribution);
         assert!((mean(&tailed) - 100.0).abs() < 1.0, "{}", mean(&tailed));
@@ -166,7 +168,7 @@ fn correlated_jitter_changes_slowly() {
         ..Link::default()
     };
     let steps = |correlation| {
-        let delays = delays(&fates(link(correlation), 10_000));
+        let delays = delays(&outcomes(link(correlation), 10_000));
         let steps: Vec<f64> = delays.windows(2).map(|two| (two[0] - two[1]).abs()).collect();
         mean(&steps) / spread(&delays)
     };
@@ -174,13 +176,13 @@ fn correlated_jitter_changes_slowly() {
 }
 
 #[test]
-fn one_in_five_overtakes() {
+fn reorder_gap_of_five_reorders_every_fifth_packet() {
     let link = Link {
         latency: Duration::from_millis(10),
-        reorder: PacketReorder { chance: PacketChance::independent(1.0), gap: 5 },
+        reorder: PacketReorder { chance: PacketProbability::independent(1.0), gap: 5 },
         ..Link::default()
     };
-    let early: Vec<usize> = delays(&fates(link, 20))
+    let early: Vec<usize> = delays(&outcomes(link, 20))
         .iter()
         .enumerate()
         .filter(|(_, delay)| **delay < 1.0)
@@ -190,46 +192,47 @@ fn one_in_five_overtakes() {
 }
 
 #[test]
-fn a_bottleneck_passes_its_rate_and_drops_what_its_queue_cannot_hold() {
+fn rate_limit_drops_packets_when_its_queue_is_full() {
     let rate = LinkRate { bytes_per_second: 114_000, burst_bytes: 1_140, queue_bytes: 5_700 };
     let link = Link { latency: Duration::ZERO, rate: Some(rate), ..Link::default() };
-    // 114 bytes with their frame, one a millisecond, just fit.
-    let fitting = fates(link, 5_000);
+    // One 114-byte frame per millisecond exactly matches the rate.
+    let fitting = outcomes(link, 5_000);
     assert_eq!(share(&fitting, is_lost), 0.0);
-    assert!(mean(&delays(&fitting)) < 0.01, "nobody waits");
-    // All at once: ten in the burst, fifty in the queue, the rest is lost.
+    assert!(mean(&delays(&fitting)) < 0.01, "no packet is queued");
+    // Of 100 simultaneous packets, 10 fit in the burst, 50 are queued and the rest are dropped.
     let mut network = network(link);
     let packet = datagram(100 - HEADERS);
-    let at_once: Vec<PacketFate> =
-        (0..100).map(|_| network.fate(HERE, THERE, &packet, S)).collect();
-    assert_eq!(at_once.iter().filter(|fate| !is_lost(fate)).count(), 60);
-    assert_eq!(at_once[9], PacketFate::Arrives { at_ns: S });
-    assert_eq!(at_once[59], PacketFate::Arrives { at_ns: S + 50 * MS });
-    // The same parameters again leave the queue as it is.
+    let at_once: Vec<PacketOutcome> =
+        (0..100).map(|_| network.transmit(HERE, THERE, &packet, S)).collect();
+    assert_eq!(at_once.iter().filter(|outcome| !is_lost(outcome)).count(), 60);
+    assert_eq!(at_once[9], PacketOutcome::Arrives { at_ns: S });
+    assert_eq!(at_once[59], PacketOutcome::Arrives { at_ns: S + 50 * MS });
+    // Setting the same parameters again does not reset the queue.
     network.set(HERE, THERE, link);
-    assert_eq!(network.fate(HERE, THERE, &packet, S), PacketFate::Lost);
+    assert_eq!(network.transmit(HERE, THERE, &packet, S), PacketOutcome::Lost);
 }
 
 #[test]
-fn a_long_datagram_goes_in_fragments_and_is_lost_with_any_of_them() {
+fn fragmented_datagram_is_lost_if_any_fragment_is() {
     let link = Link { loss: PacketLoss::independent(0.1), ..Link::default() };
     let mut network = network(link);
     let packet = datagram(6_000); // five fragments
-    let fates: Vec<PacketFate> =
-        (0..20_000).map(|index| network.fate(HERE, THERE, &packet, index * MS)).collect();
-    let lost = share(&fates, is_lost);
+    let outcomes: Vec<PacketOutcome> =
+        (0..20_000).map(|index| network.transmit(HERE, THERE, &packet, index * MS)).collect();
+    let lost = share(&outcomes, is_lost);
     assert!((lost - (1.0 - 0.9_f64.powi(5))).abs() < 0.02, "{lost}");
 }
 
 #[test]
-fn a_usual_link_that_needs_state_has_it_for_each_pair() {
+fn stateful_default_link_has_state_per_host_pair() {
     let usual = Link { jitter: Duration::from_millis(5), ..Link::default() };
     let mut network = NetworkLinks::new(1, usual, LinkTraffic::default());
     let packet = datagram(10);
     let mut last = [0, 0];
     for now_ns in (0..200).map(|step| step * MS / 10) {
         for (pair, to) in [HostId(2), HostId(3)].into_iter().enumerate() {
-            let PacketFate::Arrives { at_ns } = network.fate(HERE, to, &packet, now_ns) else {
+            let PacketOutcome::Arrives { at_ns } = network.transmit(HERE, to, &packet, now_ns)
+            else {
                 panic!("nothing is lost here");
             };
             assert!(at_ns >= last[pair], "jitter of this kind keeps the order");
@@ -241,9 +244,9 @@ fn a_usual_link_that_needs_state_has_it_for_each_pair() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Over any stretch no more passes than the burst and the rate allow, and in order.
+    /// Throughput never exceeds the burst plus the rate, and packets stay in order.
     #[test]
-    fn a_bucket_never_passes_more_than_its_rate(
+    fn token_bucket_never_exceeds_its_rate(
         bytes_per_second in 1_000_u64..10_000_000,
         burst_bytes in 1_500_u64..100_000,
         queue_bytes in 1_500_u64..1_000_000,
@@ -254,7 +257,7 @@ proptest! {
         let (mut now_ns, mut last_ns, mut passed) = (0, 0, 0);
         for (wait_ns, length) in packets {
             now_ns += wait_ns;
-            if let PacketFate::Arrives { at_ns } = network.fate(HERE, THERE, &datagram(length), now_ns) {
+            if let PacketOutcome::Arrives { at_ns } = network.transmit(HERE, THERE, &datagram(length), now_ns) {
                 prop_assert!(at_ns >= now_ns && at_ns >= last_ns);
                 last_ns = at_ns;
                 passed += length as u64 + 42;

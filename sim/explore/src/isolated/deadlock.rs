@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::process::Pid;
 
-/// Compares consecutive samples of a process's threads.
+/// Detects a deadlocked process by comparing consecutive samples of its threads' syscalls.
 pub(super) struct Detector {
     pid: Pid,
     previous: Option<Vec<String>>,
@@ -15,10 +15,10 @@ impl Detector {
         Self { pid, previous: None }
     }
 
-    /// Returns true if all threads are in the same `futex` calls as at the previous call.
+    /// Returns true if all threads are blocked in the same `futex` calls as in the previous sample.
     ///
-    /// One sample is not enough, because the threads are not read atomically. Returns false where `/proc` does not show
-    /// the syscalls of the process.
+    /// One sample is not enough, because the threads are not read atomically. Returns false if
+    /// `/proc` does not expose the process's syscalls.
     pub(super) fn is_deadlocked(&mut self) -> bool {
         let current = futex_calls(self.pid);
         let previous = std::mem::replace(&mut self.previous, current);

@@ -1,4 +1,4 @@
-//! Several children at once: started, waited for without spinning, killed when their time is over.
+//! A pool of child processes: starts them, waits with `poll`, and kills them at their deadline.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -18,37 +18,37 @@ use squall_host::Mutex;
 
 use super::{ChildFailure, ChildLimits, ChildOutcome, ForkError, sys};
 
-/// How much of what a child says is kept: its end, where the reason is.
-const SAID_BYTES_MAX: usize = 4096;
+/// Number of output bytes retained per child. The tail is retained, because it holds the failure
+/// reason.
+const OUTPUT_BYTES_MAX: usize = 4096;
 
-/// Held by a test from making a child's pipes until the child alone has their other ends: a child that another
-/// test starts meanwhile would have them, too, and the first could not be seen to end.
-static FORKING: Mutex<()> = Mutex::new(()); // process-wide: it keeps nothing
+/// Held in tests from creating a child's pipes until the parent has closed their write ends.
+/// Otherwise a child forked by another test would inherit them, and the parent would never read
+/// EOF.
+static FORKING: Mutex<()> = Mutex::new(()); // process-wide: holds no data
 
-/// The exit status of a child whose result cannot be passed on.
-const MUTE: i32 = 102;
+/// Exit status of a child that cannot return its result.
+const EXIT_NO_RESULT: i32 = 102;
 
-/// What the standard library says before it aborts because there is no memory left
-/// (`std::alloc::handle_alloc_error`).
+/// The message that `std::alloc::handle_alloc_error` prints before it aborts.
 const NO_MEMORY: &str = "memory allocation of ";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PoolEvent<K, T> {
-    /// The child with this key has ended.
+    /// The child with this key has exited.
     Ended(K, ChildOutcome<T>),
-    /// The time until which was waited has come.
-    Time,
-    /// There is something to read from the interrupt.
+    /// The deadline passed to `wait` was reached.
+    Timeout,
+    /// The interrupt file descriptor is readable.
     Interrupt,
-    Nobody,
+    Empty,
 }
 
-/// Children that work, each with the key under which it was started. Those that are left when the
-/// pool is dropped are killed.
+/// Running child processes, each identified by a key. Dropping the pool kills them.
 #[derive(Debug)]
 pub struct ChildPool<K, T> {
     limits: ChildLimits,
-    /// Whether this process is a test's: it has other threads, and a place for what is printed.
+    /// Whether this is a test process, which has other threads and captures output itself.
     is_in_test: bool,
     children: Vec<Child<K>>,
     value: PhantomData<T>,
@@ -59,9 +59,10 @@ struct Child<K> {
     key: K,
     pid: Pid,
     deadline: Instant,
-    /// Its result. Nobody else has the other end, so it ends when the child does.
+    /// The pipe that carries the result. Only the child holds the write end, so EOF means that the
+    /// child has exited.
     value: Source,
-    said: Source,
+    output: Source,
 }
 
 impl<K, T> ChildPool<K, T> {
@@ -86,11 +87,11 @@ impl<K, T> ChildPool<K, T> {
 }
 
 impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
-    /// Starts a child that does this work.
+    /// Starts a child process that runs `work`.
     ///
     /// # Errors
     ///
-    /// [`ForkError`] if there can be no child.
+    /// Returns [`ForkError`] if the child cannot be started.
     pub fn start(&mut self, key: K, work: impl FnOnce() -> T) -> Result<(), ForkError> {
         self.spawn(key, work).map(drop)
     }
@@ -99,24 +100,24 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
     pub(super) fn spawn(&mut self, key: K, work: impl FnOnce() -> T) -> Result<Pid, ForkError> {
         let _alone =
             if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
-        // What waits in a buffer of ours would be in the child's, too.
+        // The child would inherit unflushed output and write it again.
         io::stdout().flush().map_err(system("write"))?;
         let (value, value_in) = pipe()?;
-        let (said, said_in) = pipe()?;
+        let (message, output_writer) = pipe()?;
         let deadline = Instant::now() + self.limits.real_time;
-        let said_by = (!self.is_in_test).then_some(said_in.as_fd());
-        let pid = sys::fork(said_by, self.limits.memory_bytes, || {
+        let output_fd = (!self.is_in_test).then_some(output_writer.as_fd());
+        let pid = sys::fork(output_fd, self.limits.memory_bytes, || {
             let value = work();
             let mut out = io::BufWriter::new(File::from(value_in));
             let passed_on = serde_json::to_writer(&mut out, &value)
                 .map_err(io::Error::from)
                 .and_then(|()| out.flush());
-            // The pipe stays open to the very end: its end is the child's.
+            // Keep the pipe open until exit, because the parent treats EOF as the child's exit.
             std::mem::forget(out);
             passed_on.map_or_else(
                 |error| {
-                    eprintln!("the result cannot be passed on: {error}");
-                    MUTE
+                    eprintln!("cannot send the result to the parent: {error}");
+                    EXIT_NO_RESULT
                 },
                 |()| 0,
             )
@@ -127,17 +128,16 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
             pid,
             deadline,
             value: Source::new(value, usize::MAX),
-            said: Source::new(said, SAID_BYTES_MAX),
+            output: Source::new(message, OUTPUT_BYTES_MAX),
         });
         Ok(pid)
     }
 
-    /// Waits until a child has ended, until there is something to read from `interrupt`, or until a
-    /// time has come.
+    /// Blocks until a child exits, `interrupt` becomes readable, or `until` is reached.
     ///
     /// # Errors
     ///
-    /// [`ForkError`] if the operating system does not let us wait.
+    /// Returns [`ForkError`] if polling, reading or reaping fails.
     pub fn wait(
         &mut self,
         until: Option<Instant>,
@@ -150,47 +150,48 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
                 return self.kill(child);
             }
             if until.is_some_and(|until| until <= now) {
-                return Ok(PoolEvent::Time);
+                return Ok(PoolEvent::Timeout);
             }
             let deadlines = self.children.iter().map(|child| child.deadline);
             let next = deadlines.chain(until).min().unwrap_or(now);
             let (ended, is_interrupted) = self.poll(next - now, interrupt)?;
             if let Some(index) = ended {
                 let child = self.children.remove(index);
-                return self.bury(child);
+                return self.collect_exited(child);
             }
             if is_interrupted {
                 return Ok(PoolEvent::Interrupt);
             }
         }
-        Ok(PoolEvent::Nobody)
+        Ok(PoolEvent::Empty)
     }
 
-    /// Kills the children whose key is not wanted any more; nothing more is heard of them.
+    /// Kills the children whose keys fail the predicate. They produce no further events.
     pub fn retain(&mut self, is_wanted: impl Fn(&K) -> bool) {
         self.children.retain(|child| {
             let is_wanted = is_wanted(&child.key);
             if !is_wanted {
-                end(child.pid);
+                kill_and_reap(child.pid);
             }
             is_wanted
         });
     }
 
-    /// Reads what children write; the first that has ended, and whether there was an interrupt.
+    /// Reads the children's output. Returns the index of the first child that exited, and whether
+    /// `interrupt` is readable.
     fn poll(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         interrupt: Option<BorrowedFd<'_>>,
     ) -> Result<(Option<usize>, bool), ForkError> {
         let mut fds: Vec<PollFd<'_>> = Vec::with_capacity(2 * self.children.len() + 1);
         for child in &self.children {
             fds.push(child.value.poll_fd());
-            fds.push(child.said.poll_fd());
+            fds.push(child.output.poll_fd());
         }
         fds.extend(interrupt.map(|fd| PollFd::from_borrowed_fd(fd, PollFlags::IN)));
-        let patience = Timespec::try_from(patience).ok();
-        match poll(&mut fds, patience.as_ref()) {
+        let timeout = Timespec::try_from(timeout).ok();
+        match poll(&mut fds, timeout.as_ref()) {
             Ok(_) | Err(Errno::INTR) => {}
             Err(errno) => return Err(system("wait for children")(errno.into())),
         }
@@ -198,7 +199,7 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
         drop(fds);
         for (index, child) in self.children.iter_mut().enumerate() {
             if ready[2 * index + 1] {
-                child.said.read().map_err(system("read from a child"))?;
+                child.output.read().map_err(system("read from a child"))?;
             }
             if ready[2 * index] {
                 child.value.read().map_err(system("read from a child"))?;
@@ -210,36 +211,37 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
         Ok((None, ready.get(2 * self.children.len()) == Some(&true)))
     }
 
-    /// Ends a child whose time is over.
+    /// Kills a child that has exceeded its time limit.
     fn kill(&self, child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
-        end(child.pid);
-        let mut said = child.said;
-        said.read().map_err(system("read from a child"))?;
+        kill_and_reap(child.pid);
+        let mut message = child.output;
+        message.read().map_err(system("read from a child"))?;
         let why = ChildFailure::Hung(self.limits.real_time);
-        Ok(PoolEvent::Ended(child.key, ChildOutcome::Without(why, said.text())))
+        Ok(PoolEvent::Ended(child.key, ChildOutcome::Failed(why, message.text())))
     }
 
-    /// Says how a child ended that has.
-    fn bury(&self, mut child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
+    /// Reaps an exited child and returns its outcome.
+    fn collect_exited(&self, mut child: Child<K>) -> Result<PoolEvent<K, T>, ForkError> {
         let status = reap(child.pid).map_err(system("wait for a child"))?;
-        child.said.read().map_err(system("read from a child"))?;
-        let said = child.said.text();
+        child.output.read().map_err(system("read from a child"))?;
+        let message = child.output.text();
         let bytes: Vec<u8> = child.value.kept.into();
         let ended = match (status.exit_status(), status.terminating_signal()) {
             (Some(0), _) => match serde_json::from_slice(&bytes) {
                 Ok(value) => ChildOutcome::Value(value),
                 Err(error) => {
-                    let said = format!("{said}the result cannot be read: {error}");
-                    ChildOutcome::Without(ChildFailure::Exited(MUTE), said)
+                    let message = format!("{message}cannot parse the child's result: {error}");
+                    ChildOutcome::Failed(ChildFailure::Exited(EXIT_NO_RESULT), message)
                 }
             },
-            (_, Some(libc::SIGABRT)) if said.contains(NO_MEMORY) => {
-                ChildOutcome::Without(ChildFailure::Memory(self.limits.memory_bytes), said)
+            (_, Some(libc::SIGABRT)) if message.contains(NO_MEMORY) => {
+                ChildOutcome::Failed(ChildFailure::Memory(self.limits.memory_bytes), message)
             }
-            (_, Some(signal)) => ChildOutcome::Without(ChildFailure::Aborted(signal), said),
-            (status, None) => {
-                ChildOutcome::Without(ChildFailure::Exited(status.unwrap_or(MUTE)), said)
-            }
+            (_, Some(signal)) => ChildOutcome::Failed(ChildFailure::Aborted(signal), message),
+            (status, None) => ChildOutcome::Failed(
+                ChildFailure::Exited(status.unwrap_or(EXIT_NO_RESULT)),
+                message,
+            ),
         };
         Ok(PoolEvent::Ended(child.key, ended))
     }
@@ -248,14 +250,14 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
 impl<K, T> Drop for ChildPool<K, T> {
     fn drop(&mut self) {
         for child in &self.children {
-            end(child.pid);
+            kill_and_reap(child.pid);
         }
     }
 }
 
-/// Kills a child that may be gone already, and waits for its end.
-fn end(pid: Pid) {
-    // It is ours and not yet waited for, so its number is not another's.
+/// Kills and reaps a child, which may already have exited.
+fn kill_and_reap(pid: Pid) {
+    // The child has not been reaped yet, so its pid cannot have been reused.
     let _ = kill_process(pid, Signal::KILL);
     let _ = reap(pid);
 }
@@ -270,7 +272,7 @@ fn reap(pid: Pid) -> io::Result<WaitStatus> {
     }
 }
 
-/// What comes from a child, without waiting for it.
+/// The non-blocking read end of a pipe from a child, with its buffered data.
 #[derive(Debug)]
 struct Source {
     file: File,
@@ -313,27 +315,27 @@ impl Source {
     }
 }
 
-/// A pipe: the end that is read from, which never blocks, and the end that is written to.
+/// Creates a pipe and returns its non-blocking read end and its write end.
 fn pipe() -> Result<(OwnedFd, OwnedFd), ForkError> {
     let make = || {
         let (out, into) = pipe_with(PipeFlags::CLOEXEC)?;
         fcntl_setfl(&out, OFlags::NONBLOCK)?;
         Ok::<_, Errno>((out, into))
     };
-    make().map_err(|errno| system("make a pipe")(errno.into()))
+    make().map_err(|errno| system("create a pipe")(errno.into()))
 }
 
-/// A thread that has just ended is listed for a moment longer.
+/// How long to wait for an exited thread to disappear from `/proc/self/task`.
 const ENDING_MAX: Duration = Duration::from_millis(200);
 
-/// A process with other threads must not fork.
+/// Returns an error if the process has more than one thread.
 fn check_threads() -> Result<(), ForkError> {
-    let patience = Instant::now();
+    let started = Instant::now();
     loop {
         let tasks = std::fs::read_dir("/proc/self/task").map_err(system("read /proc/self/task"))?;
         match tasks.count() {
             1 => return Ok(()),
-            count if patience.elapsed() >= ENDING_MAX => return Err(ForkError::Threads { count }),
+            count if started.elapsed() >= ENDING_MAX => return Err(ForkError::Threads { count }),
             _ => {
                 let millisecond = Timespec { tv_sec: 0, tv_nsec: 1_000_000 };
                 let _ = poll(&mut [], Some(&millisecond));

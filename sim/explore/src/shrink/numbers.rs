@@ -1,18 +1,19 @@
-//! Times, rates and shares: shorter, fewer, rounder.
+//! Reduces and rounds durations, rates and percentages.
 
 use std::time::Duration;
 
-use squall_story::file::link::network;
-use squall_story::file::{LoadChange, PhaseLength, RequestPace, Scenario, ScenarioClient};
+use squall_scenario::file::link::network;
+use squall_scenario::file::{LoadChange, PhaseLength, RequestPace, Scenario, ScenarioClient};
 
-use super::{ShrinkSearch, act, structure};
+use super::{ShrinkSearch, action, structure};
 
-/// No fault is made shorter than this: `docker kill` has not even returned by then.
+/// Minimum fault duration after shrinking. Shorter faults are unrealistic: even `docker kill` takes
+/// longer to return.
 const FAULT_MIN: Duration = Duration::from_millis(100);
 
 pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     for phase in 0..search.best.phases.len() {
-        together(search, phase);
+        shift_steps_earlier(search, phase);
     }
     for phase in 0..search.best.phases.len() {
         search.simplify(
@@ -20,18 +21,18 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
             |scenario| shorter_length(&scenario.phases[phase].length),
             |scenario, length| scenario.phases[phase].length = length,
         );
-        search.keep("load as declared", |scenario| scenario.phases[phase].load.clear());
+        search.try_change("load as declared", |scenario| scenario.phases[phase].load.clear());
     }
     clients(search);
-    for (phase, step) in structure::places(&search.best) {
+    for (phase, step) in structure::step_indices(&search.best) {
         search.simplify(
             "faults shortened",
             |scenario| {
-                let lasts = scenario.phases[phase].steps[step].lasts;
+                let lasts = scenario.phases[phase].steps[step].duration;
                 let shorter = lasts.map(shorter).unwrap_or_default().into_iter();
                 shorter.filter(|lasts| *lasts >= FAULT_MIN).collect()
             },
-            |scenario, lasts| scenario.phases[phase].steps[step].lasts = Some(lasts),
+            |scenario, lasts| scenario.phases[phase].steps[step].duration = Some(lasts),
         );
         search.simplify(
             "steps moved forward",
@@ -40,17 +41,17 @@ pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
         );
         search.simplify(
             "faults weakened",
-            |scenario| act::weaker(&scenario.phases[phase].steps[step].act),
-            |scenario, act| scenario.phases[phase].steps[step].act = act,
+            |scenario| action::weaker(&scenario.phases[phase].steps[step].action),
+            |scenario, act| scenario.phases[phase].steps[step].action = act,
         );
     }
-    search.keep("usual network", |scenario| {
+    search.try_change("default network", |scenario| {
         scenario.network = network();
         scenario.links.clear();
     });
 }
 
-/// A shorter time, or fewer requests.
+/// Returns shorter phase lengths, in time or in requests.
 fn shorter_length(length: &PhaseLength) -> Vec<PhaseLength> {
     match *length {
         PhaseLength::For(lasts) => shorter(lasts).into_iter().map(PhaseLength::For).collect(),
@@ -65,8 +66,8 @@ fn shorter_length(length: &PhaseLength) -> Vec<PhaseLength> {
     }
 }
 
-/// Moves all steps of a phase forward by the same time, which leaves their order and overlaps.
-fn together(search: &mut ShrinkSearch<'_>, phase: usize) {
+/// Moves all steps of a phase earlier by the same amount, preserving their order and overlaps.
+fn shift_steps_earlier(search: &mut ShrinkSearch<'_>, phase: usize) {
     let first = |scenario: &Scenario| {
         let steps = scenario.phases[phase].steps.iter();
         steps.map(|step| step.at).min().unwrap_or_default()
@@ -86,15 +87,15 @@ fn together(search: &mut ShrinkSearch<'_>, phase: usize) {
 fn clients(search: &mut ShrinkSearch<'_>) {
     for at in 0..search.best.clients.len() {
         let mut change = |change: fn(&mut ScenarioClient)| {
-            search.keep("clients simplified", |scenario| change(&mut scenario.clients[at]));
+            search.try_change("clients simplified", |scenario| change(&mut scenario.clients[at]));
         };
         change(|client| {
             client.headers.clear();
-            client.forget_unused_draws();
+            client.remove_unused_variables();
         });
         change(|client| {
             client.body.clear();
-            client.forget_unused_draws();
+            client.remove_unused_variables();
         });
         change(|client| client.keep_alive = false);
         change(|client| client.keep_body = false);
@@ -114,7 +115,7 @@ fn clients(search: &mut ShrinkSearch<'_>) {
                 continue;
             };
             let _ = slower(pace).into_iter().any(|pace| {
-                search.keep("load lowered", |scenario| {
+                search.try_change("load lowered", |scenario| {
                     scenario.phases[phase].load[at].1 = LoadChange::Pace(pace);
                 })
             });
@@ -122,8 +123,8 @@ fn clients(search: &mut ShrinkSearch<'_>) {
     }
 }
 
-/// Shorter times, the shortest first, all of them round: a tenth to nine tenths, and with fewer
-/// digits.
+/// Returns shorter candidates for `time`, shortest first: rounded values from 0 to 90% of it, and
+/// `time` with fewer significant digits.
 pub(super) fn shorter(time: Duration) -> Vec<Duration> {
     let ns = time.as_nanos();
     let parts = [0, 10, 25, 50, 75, 90].map(|percent| rounded(ns * percent / 100, 2));
@@ -135,14 +136,14 @@ pub(super) fn shorter(time: Duration) -> Vec<Duration> {
     all.into_iter().map(nanos).collect()
 }
 
-/// With so many digits, and zeros after them.
+/// Rounds down to `digits` significant digits.
 fn rounded(number: u128, digits: u32) -> u128 {
     let length = number.checked_ilog10().map_or(0, |log| log + 1);
     let grain = 10_u128.pow(length.saturating_sub(digits));
     number / grain * grain
 }
 
-/// Slower paces, the slowest first.
+/// Returns slower request rates, slowest first.
 fn slower(pace: RequestPace) -> Vec<RequestPace> {
     match pace {
         RequestPace::Open { period } => {
@@ -150,7 +151,7 @@ fn slower(pace: RequestPace) -> Vec<RequestPace> {
             let second = 3600;
             let fewer = [10, 25, 50, 75, 90].map(|percent| {
                 let per_hour = per_hour * percent / 100;
-                // Whole requests in a second, where it is more than one.
+                // Above one request per second, use whole rates.
                 match per_hour / second {
                     0 => rounded(per_hour, 1),
                     per_second => rounded(per_second, 1) * second,

@@ -1,15 +1,15 @@
-//! How big a scenario is. Sizes are compared part by part, in the order of the fields: a scenario
-//! with one step less is smaller, however long it takes.
+//! The size of a scenario. Sizes compare lexicographically in field order, so a scenario with fewer
+//! steps is smaller regardless of its duration.
 
 use std::fmt;
 
-use squall_story::Scenario;
-use squall_story::file::write::write;
-use squall_story::timeline::Timeline;
-use squall_story::units::text;
+use squall_scenario::Scenario;
+use squall_scenario::file::write::write;
+use squall_scenario::timeline::Timeline;
+use squall_scenario::units::text;
 
-use super::act;
-use crate::facts::SystemFacts;
+use super::action;
+use crate::layout::SystemLayout;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ScenarioSize {
@@ -17,34 +17,34 @@ pub struct ScenarioSize {
     pub phases: usize,
     pub containers: u64,
     pub clients: usize,
-    /// Expectations and invariants.
-    pub judgements: usize,
-    /// Places where threads lose the processor; the most if the file does not choose.
-    pub switches: usize,
-    /// How much there is to each step: names, directions.
+    /// Number of expectations and invariants.
+    pub checks: usize,
+    /// Number of preemption points, or `usize::MAX` if the scenario does not list them.
+    pub preemptions: usize,
+    /// Total complexity of the steps, counting targets and link directions.
     pub parts: usize,
     pub requests: u128,
-    /// From the start of the first phase to the end of the last.
-    pub story_ns: u128,
-    /// How long faults last, all together.
+    /// Total duration of the phases.
+    pub duration_ns: u128,
+    /// Total duration of the faults.
     pub faults_ns: u128,
-    /// How late steps are in their phases, all together.
+    /// Sum of the steps' offsets within their phases.
     pub starts_ns: u128,
-    /// How strong faults are: shares and delays.
+    /// Total strength of the faults: loss rates and delays.
     pub strength: u128,
-    /// Letters of the text; round numbers have fewer.
-    pub letters: usize,
+    /// Length of the serialized scenario, which favours round numbers.
+    pub text_len: usize,
 }
 
 impl ScenarioSize {
-    /// The size of a scenario in its system.
-    pub fn of(scenario: &Scenario, facts: &SystemFacts) -> Self {
+    /// Measures a scenario.
+    pub fn new(scenario: &Scenario, facts: &SystemLayout) -> Self {
         let phases = &scenario.phases;
         let steps = || phases.iter().flat_map(|phase| &phase.steps);
-        let timeline = Timeline::of(scenario);
+        let timeline = Timeline::new(scenario);
         let containers = facts.services.iter().map(|service| {
             let system = &scenario.system;
-            if system.without.iter().any(|name| name.value == service.name) {
+            if system.exclude.iter().any(|name| name.value == service.name) {
                 return 0;
             }
             let scale = system.scale.get(&service.name);
@@ -56,28 +56,28 @@ impl ScenarioSize {
             phases: phases.len(),
             containers: containers.sum(),
             clients: scenario.clients.len(),
-            judgements: expectations + scenario.invariants.len(),
-            switches: scenario.system.switches.as_ref().map_or(usize::MAX, Vec::len),
-            parts: steps().map(|step| act::parts(&step.act)).sum(),
+            checks: expectations + scenario.invariants.len(),
+            preemptions: scenario.system.preemptions.as_ref().map_or(usize::MAX, Vec::len),
+            parts: steps().map(|step| action::parts(&step.action)).sum(),
             requests: timeline.requests_max(scenario),
-            story_ns: timeline.end.as_nanos(),
-            faults_ns: steps().filter_map(|step| step.lasts).map(|time| time.as_nanos()).sum(),
+            duration_ns: timeline.end.as_nanos(),
+            faults_ns: steps().filter_map(|step| step.duration).map(|time| time.as_nanos()).sum(),
             starts_ns: steps().map(|step| step.at.as_nanos()).sum(),
-            strength: steps().map(|step| act::strength(&step.act)).sum(),
-            letters: write(scenario, "").len(),
+            strength: steps().map(|step| action::strength(&step.action)).sum(),
+            text_len: write(scenario, "").len(),
         }
     }
 }
 
 impl fmt::Display for ScenarioSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let story_ns = u64::try_from(self.story_ns).unwrap_or(u64::MAX);
+        let duration_ns = u64::try_from(self.duration_ns).unwrap_or(u64::MAX);
         write!(
             f,
             "{}, {}, {}, {}, at most {}",
             count(self.steps as u128, "step"),
             count(self.phases as u128, "phase"),
-            text::duration(std::time::Duration::from_nanos(story_ns)),
+            text::duration(std::time::Duration::from_nanos(duration_ns)),
             count(self.containers.into(), "container"),
             count(self.requests, "request"),
         )

@@ -1,32 +1,32 @@
-//! What can be left out as a whole.
+//! Removes whole elements of a scenario.
 
-use squall_story::file::{Scenario, ScenarioStep, StepAction};
+use squall_scenario::file::{Scenario, ScenarioStep, StepAction};
 
-use super::{ShrinkSearch, act, subset};
+use super::{ShrinkSearch, action, subset};
 
 pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
-    judgements(search);
+    remove_checks(search);
     steps(search);
     phases(search);
     clients(search);
     services(search);
-    forms(search);
-    switches(search);
+    simplify_steps(search);
+    reduce_preemptions(search);
 }
 
-/// What is not broken, or broken beside what is searched for, says nothing in the result.
-fn judgements(search: &mut ShrinkSearch<'_>) {
-    let breach = search.goal.breach.clone();
-    search.keep("judgements left out", |scenario| {
+/// Removes all checks except the one whose failure is being preserved.
+fn remove_checks(search: &mut ShrinkSearch<'_>) {
+    let breach = search.goal.failed_check.clone();
+    search.try_change("checks removed", |scenario| {
         let is_wanted = |name: &str, phase: Option<&String>| {
             breach.what == name && breach.phase.as_ref() == phase
         };
         let invariants = &mut scenario.invariants;
         invariants.retain(|invariant| is_wanted(invariant.name(), None));
-        invariants.dedup(); // said twice
+        invariants.dedup(); // it may be listed twice
         for phase in &mut scenario.phases {
             let name = Some(&phase.name.value);
-            phase.expect.retain(|one| is_wanted(&one.of.name(), name));
+            phase.expect.retain(|one| is_wanted(&one.quantity.name(), name));
         }
     });
 }
@@ -34,8 +34,8 @@ fn judgements(search: &mut ShrinkSearch<'_>) {
 fn steps(search: &mut ShrinkSearch<'_>) {
     let all: Vec<Vec<ScenarioStep>> = search.best.phases.iter().map(|p| p.steps.clone()).collect();
     let count = all.iter().map(Vec::len).sum();
-    subset::needed(count, |some| {
-        search.keep("steps left out", |scenario| {
+    subset::minimize(count, |some| {
+        search.try_change("steps removed", |scenario| {
             let mut number = 0..;
             for (phase, steps) in scenario.phases.iter_mut().zip(&all) {
                 let numbered = steps.iter().zip(number.by_ref());
@@ -48,8 +48,8 @@ fn steps(search: &mut ShrinkSearch<'_>) {
 
 fn phases(search: &mut ShrinkSearch<'_>) {
     let all = search.best.phases.clone();
-    subset::needed(all.len(), |some| {
-        search.keep("phases left out", |scenario| {
+    subset::minimize(all.len(), |some| {
+        search.try_change("phases removed", |scenario| {
             scenario.phases = some.iter().map(|at| all[*at].clone()).collect();
         })
     });
@@ -58,8 +58,8 @@ fn phases(search: &mut ShrinkSearch<'_>) {
 fn clients(search: &mut ShrinkSearch<'_>) {
     let all = search.best.clients.clone();
     let phases = search.best.phases.clone();
-    subset::needed(all.len(), |some| {
-        search.keep("clients left out", |scenario| {
+    subset::minimize(all.len(), |some| {
+        search.try_change("clients removed", |scenario| {
             scenario.clients = some.iter().map(|at| all[*at].clone()).collect();
             scenario.phases.clone_from(&phases);
             let clients = &scenario.clients;
@@ -67,7 +67,7 @@ fn clients(search: &mut ShrinkSearch<'_>) {
                 let is_there = |name: &String| clients.iter().any(|c| c.name.value == *name);
                 phase.load.retain(|(name, _)| is_there(name));
                 for step in &mut phase.steps {
-                    if let StepAction::Load(loads) = &mut step.act {
+                    if let StepAction::Load(loads) = &mut step.action {
                         loads.retain(|(name, _)| is_there(name));
                     }
                 }
@@ -76,11 +76,12 @@ fn clients(search: &mut ShrinkSearch<'_>) {
     });
 }
 
-/// One by one, since what depends on a service must go before it. If nothing happens to the system and it fails by itself, no
-/// run shows whether it fails for the same reason without something that others ask.
+/// Tries to remove each service, one at a time because dependents must be removed first. If the
+/// scenario fails even without steps, a service that others use is only scaled down: removing it
+/// could cause the same check to fail for a different reason.
 fn services(search: &mut ShrinkSearch<'_>) {
-    for service in &search.goal.facts.services {
-        let left_out = &search.best.system.without;
+    for service in &search.goal.layout.services {
+        let left_out = &search.best.system.exclude;
         let is_left_out = |name: &String| left_out.iter().any(|one| one.value == *name);
         let is_asked = !service.peers.iter().all(is_left_out);
         if is_left_out(&service.name) {
@@ -88,11 +89,11 @@ fn services(search: &mut ShrinkSearch<'_>) {
         }
         let is_needed = is_asked && !search.is_caused_by_steps;
         let without = |scenario: &mut Scenario| {
-            scenario.system.without.push(service.name.clone().into());
+            scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);
         };
-        if is_needed || !search.keep("services left out", without) {
-            search.keep("services scaled to one container", |scenario| {
+        if is_needed || !search.try_change("services removed", without) {
+            search.try_change("services scaled to one container", |scenario| {
                 let scale = &mut scenario.system.scale;
                 scale.insert(service.name.clone(), 1.into());
             });
@@ -100,46 +101,47 @@ fn services(search: &mut ShrinkSearch<'_>) {
     }
 }
 
-/// Which threads of real programs have to lose the processor while they compute.
-fn switches(search: &mut ShrinkSearch<'_>) {
-    const SWITCHES_MAX: u32 = 1_000; // more are not in a run that somebody waits for
+/// Minimizes the set of preemption points needed for the failure.
+fn reduce_preemptions(search: &mut ShrinkSearch<'_>) {
+    const PREEMPTIONS_MAX: u32 = 1_000; // runs of practical length have fewer
     const OTHERS_MAX: usize = 100;
-    if !search.goal.facts.has_threads {
+    if !search.goal.layout.has_threads {
         return;
     }
-    let chosen = search.best.system.switches.clone();
-    let all = chosen.unwrap_or_else(|| (1..=SWITCHES_MAX).collect());
-    subset::needed(all.len(), |some| {
-        search.keep("switches of threads left out", |scenario| {
-            scenario.system.switches = Some(some.iter().map(|at| all[*at]).collect());
+    let chosen = search.best.system.preemptions.clone();
+    let all = chosen.unwrap_or_else(|| (1..=PREEMPTIONS_MAX).collect());
+    subset::minimize(all.len(), |some| {
+        search.try_change("preemptions removed", |scenario| {
+            scenario.system.preemptions = Some(some.iter().map(|at| all[*at]).collect());
         })
     });
-    if let Some([_, .., last]) = search.best.system.switches.as_deref() {
-        // One may do in a better place. With fewer before it, a number stands for another place, and so it does with another seed.
+    if let Some([_, .., last]) = search.best.system.preemptions.as_deref() {
+        // A single preemption at another point may suffice. Numbers refer to different points once
+        // earlier preemptions are removed or the seed changes, so try both.
         let (numbers, own) = (1..=*last, search.best.seed);
         let seeds = [own].into_iter().chain((0..).map(Some).filter(|seed| *seed != own));
         let others = seeds.flat_map(|seed| numbers.clone().map(move |number| (seed, number)));
         others.take(OTHERS_MAX).any(|(seed, number)| {
-            search.keep("switches of threads in one's place", |scenario| {
-                (scenario.seed, scenario.system.switches) = (seed, Some(vec![number]));
+            search.try_change("preemptions replaced by one", |scenario| {
+                (scenario.seed, scenario.system.preemptions) = (seed, Some(vec![number]));
             })
         });
     }
 }
 
-/// Fewer names in a step, one direction for two.
-fn forms(search: &mut ShrinkSearch<'_>) {
-    for (phase, step) in places(&search.best) {
+/// Simplifies steps: fewer targets, and one link direction instead of two.
+fn simplify_steps(search: &mut ShrinkSearch<'_>) {
+    for (phase, step) in step_indices(&search.best) {
         search.simplify(
             "steps simplified",
-            |scenario| act::simpler(&scenario.phases[phase].steps[step].act),
-            |scenario, act| scenario.phases[phase].steps[step].act = act,
+            |scenario| action::simpler(&scenario.phases[phase].steps[step].action),
+            |scenario, act| scenario.phases[phase].steps[step].action = act,
         );
     }
 }
 
-/// Every step, by its phase and its place there.
-pub(super) fn places(scenario: &Scenario) -> Vec<(usize, usize)> {
+/// Returns the phase index and step index of every step.
+pub(super) fn step_indices(scenario: &Scenario) -> Vec<(usize, usize)> {
     let phases = scenario.phases.iter().enumerate();
     phases.flat_map(|(phase, p)| (0..p.steps.len()).map(move |step| (phase, step))).collect()
 }

@@ -1,13 +1,13 @@
 //! Delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input",
-//! 2002): which of several things are needed.
+//! 2002).
 
-/// Finds few of `count` things that still do. `do_still` tries those that are listed, in order; all
-/// of them do. None of what is left can be left out alone.
-pub(super) fn needed(count: usize, mut do_still: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
+/// Returns a 1-minimal subset of `0..count` that satisfies the predicate: no single element can be
+/// removed. The predicate receives sorted indices and must be true for the full set.
+pub(super) fn minimize(count: usize, mut still_fails: impl FnMut(&[usize]) -> bool) -> Vec<usize> {
     let mut left: Vec<usize> = (0..count).collect();
     let mut parts = 2;
-    // Nothing at all is the luckiest case, and costs one try.
-    if count > 0 && do_still(&[]) {
+    // Try the empty set first: it is the best case and costs one run.
+    if count > 0 && still_fails(&[]) {
         return Vec::new();
     }
     while left.len() > 1 {
@@ -18,11 +18,11 @@ pub(super) fn needed(count: usize, mut do_still: impl FnMut(&[usize]) -> bool) -
             [&left[..start], &left[end..]].concat()
         };
         let starts = (0..left.len()).step_by(length);
-        // Late ones first: what comes late is most often not needed.
+        // Remove later chunks first, because they are more often unnecessary.
         let found = starts
             .rev()
             .map(|start| without(start, &left))
-            .find(|rest| !rest.is_empty() && do_still(rest));
+            .find(|rest| !rest.is_empty() && still_fails(rest));
         match found {
             Some(rest) => {
                 left = rest;
@@ -43,13 +43,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_needed_is_left_and_nothing_else(
+        fn minimize_keeps_exactly_the_required_elements(
             count in 1_usize..40,
             wanted in proptest::collection::btree_set(0_usize..40, 0..6),
         ) {
             let wanted: Vec<usize> = wanted.into_iter().filter(|one| *one < count).collect();
             let mut tries = 0;
-            let left = needed(count, |some| {
+            let left = minimize(count, |some| {
                 tries += 1;
                 wanted.iter().all(|one| some.contains(one))
             });

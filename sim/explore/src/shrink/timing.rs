@@ -1,15 +1,16 @@
-//! How faults lie in time. A candidate that is harsher in this may fail for a reason that the scenario did not have.
+//! Measures fault overlap and recovery time. A candidate that is worse in either may fail for a
+//! different reason than the original.
 
 use std::time::Duration;
 
-use squall_record::Breach;
-use squall_story::Scenario;
+use squall_record::FailedCheck;
+use squall_scenario::Scenario;
 
-/// For so long after its end a fault is still there: what was killed is starting.
+/// How long a fault counts as active after it ends, while its target restarts.
 const RECOVERY: Duration = Duration::from_secs(1);
 
-/// The most faults that are there at the same time, of those that say how long they last.
-pub(super) fn at_once(scenario: &Scenario) -> usize {
+/// Returns the maximum number of concurrent faults, counting only those with a duration.
+pub(super) fn max_concurrent(scenario: &Scenario) -> usize {
     let faults: Vec<(Duration, Duration)> =
         spans(scenario).filter_map(|span| Some((span.from, span.to?))).collect();
     let there = |(at, _): &(Duration, Duration)| {
@@ -19,33 +20,33 @@ pub(super) fn at_once(scenario: &Scenario) -> usize {
     faults.iter().map(there).max().unwrap_or(0)
 }
 
-/// How long the system has had since the steps of earlier phases when the phase of the breach begins. `None` for an invariant, and if
-/// there are no such steps.
-pub(super) fn time_to_recover(scenario: &Scenario, breach: &Breach) -> Option<Duration> {
+/// Returns the time between the last step of earlier phases and the start of the failed
+/// expectation's phase. Returns `None` for an invariant, or if there are no such steps.
+pub(super) fn time_to_recover(scenario: &Scenario, breach: &FailedCheck) -> Option<Duration> {
     let name = breach.phase.as_ref()?;
-    let judged = scenario.phases.iter().position(|phase| phase.name.value == *name)?;
-    let begins: Duration = scenario.at_most()[..judged].iter().sum();
-    let earlier = spans(scenario).filter(|span| span.phase < judged);
+    let checked = scenario.phases.iter().position(|phase| phase.name.value == *name)?;
+    let begins: Duration = scenario.max_phase_durations()[..checked].iter().sum();
+    let earlier = spans(scenario).filter(|span| span.phase < checked);
     earlier.map(|span| begins.saturating_sub(span.to.unwrap_or(span.from))).min()
 }
 
-/// When a step is, from the start of the story.
+/// The time span of a step, relative to the start of the first phase.
 struct StepSpan {
     phase: usize,
     from: Duration,
-    /// `None` if it does not say how long it lasts.
+    /// The end of the step, or `None` if it has no duration.
     to: Option<Duration>,
 }
 
 fn spans(scenario: &Scenario) -> impl Iterator<Item = StepSpan> {
     let mut start = Duration::ZERO;
-    let phases = scenario.phases.iter().zip(scenario.at_most()).enumerate();
+    let phases = scenario.phases.iter().zip(scenario.max_phase_durations()).enumerate();
     phases.flat_map(move |(number, (phase, longest))| {
         let begins = start;
         start += longest;
         phase.steps.iter().map(move |step| {
             let from = begins + step.at;
-            StepSpan { phase: number, from, to: step.lasts.map(|lasts| from + lasts) }
+            StepSpan { phase: number, from, to: step.duration.map(|lasts| from + lasts) }
         })
     })
 }

@@ -13,22 +13,22 @@ fn runner(cases: u32) -> TestRunner {
     TestRunner::new(config(cases, 7))
 }
 
-/// The names that a step takes down, and from when to when.
+/// Returns the services that a step takes down, with the start and end times.
 fn down(step: &ScenarioStep) -> Vec<(String, Duration, Duration)> {
-    let (StepAction::Process(_, names) | StepAction::Power(names, _)) = &step.act else {
+    let (StepAction::Process(_, names) | StepAction::Power(names, _)) = &step.action else {
         return Vec::new();
     };
-    let end = step.at + step.lasts.unwrap();
+    let end = step.at + step.duration.unwrap();
     names.iter().map(|name| (name.value.clone(), step.at, end)).collect()
 }
 
 #[test]
-fn a_schedule_keeps_to_its_budget() {
+fn generated_fault_schedule_respects_configured_limits() {
     let check = |steps: Vec<ScenarioStep>| {
         prop_assert!(steps.len() <= 8);
         prop_assert!(steps.is_sorted_by_key(|step| step.at));
         let down: Vec<_> = steps.iter().flat_map(down).collect();
-        // Whenever one goes down, few are, and not the same twice.
+        // At each fault start, at most two services are down, and none twice.
         for (_, from, _) in &down {
             let at_once = down.iter().filter(|(_, at, end)| at <= from && from < end);
             let mut names: Vec<&str> = at_once.map(|(name, ..)| name.as_str()).collect();
@@ -37,10 +37,10 @@ fn a_schedule_keeps_to_its_budget() {
             prop_assert!(names.is_sorted_by(|one, other| one < other), "{down:?}");
         }
         for step in &steps {
-            let lasts = step.lasts.unwrap();
+            let lasts = step.duration.unwrap();
             prop_assert!(step.at + lasts <= Duration::from_secs(20), "{step:?}");
             prop_assert!(lasts >= ms(LASTS_MIN_MS) && lasts <= Duration::from_secs(20) / 3);
-            prop_assert!(step.act.can_last());
+            prop_assert!(step.action.can_be_undone());
         }
         Ok(())
     };
@@ -48,12 +48,12 @@ fn a_schedule_keeps_to_its_budget() {
 }
 
 #[test]
-fn every_kind_is_drawn() {
+fn every_fault_kind_is_generated() {
     let mut runner = runner(1);
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..200 {
         for step in faults(budget()).new_tree(&mut runner).unwrap().current() {
-            seen.insert(match step.act {
+            seen.insert(match step.action {
                 StepAction::Process(ProcessAction::Kill, _) => FaultKind::Kill,
                 StepAction::Process(..) => FaultKind::Pause,
                 StepAction::Power(..) => FaultKind::PowerOff,
@@ -67,7 +67,7 @@ fn every_kind_is_drawn() {
     assert!(seen.into_iter().eq(FaultKind::ALL));
 }
 
-/// The smallest schedule on which `fails`.
+/// Returns the minimal schedule that contains a step for which `fails` is true.
 fn smallest(fails: impl Fn(&ScenarioStep) -> bool) -> Vec<ScenarioStep> {
     let test = |steps: Vec<ScenarioStep>| {
         prop_assert!(!steps.iter().any(&fails));
@@ -80,27 +80,27 @@ fn smallest(fails: impl Fn(&ScenarioStep) -> bool) -> Vec<ScenarioStep> {
 }
 
 #[test]
-fn a_schedule_shrinks_to_the_one_fault_that_matters() {
-    let steps = smallest(|step| matches!(step.act, StepAction::Power(..)));
+fn schedule_shrinks_to_single_failing_fault() {
+    let steps = smallest(|step| matches!(step.action, StepAction::Power(..)));
     let expected = ScenarioStep {
         line: 0,
         at: Duration::ZERO,
-        act: StepAction::Power(vec!["a".to_owned().into()], false),
-        lasts: Some(ms(LASTS_MIN_MS)),
+        action: StepAction::Power(vec!["a".to_owned().into()], false),
+        duration: Some(ms(LASTS_MIN_MS)),
     };
     assert_eq!(steps, [expected]);
-    // A bound in the middle is met to the millisecond.
+    // Shrinking finds a threshold to the millisecond.
     let steps = smallest(|step| {
-        matches!(step.act, StepAction::Link(_, LinkFault::Cut))
+        matches!(step.action, StepAction::Link(_, LinkFault::Cut))
             && step.at >= ms(4_321)
-            && step.lasts >= Some(ms(765))
+            && step.duration >= Some(ms(765))
     });
     assert_eq!(steps.len(), 1);
-    assert_eq!((steps[0].at, steps[0].lasts), (ms(4_321), Some(ms(765))));
+    assert_eq!((steps[0].at, steps[0].duration), (ms(4_321), Some(ms(765))));
 }
 
 #[test]
-fn the_same_cases_are_drawn_again() {
+fn same_seed_generates_same_cases() {
     let draw = |seed| {
         let mut runner = TestRunner::new(config(1, seed));
         let strategy = (faults(budget()), load(&["http://a/"], &[Method::GET], 1..=3));

@@ -1,30 +1,32 @@
-//! Failures that a scenario knows of (`may_fail`), and whether there are more of them than it allows.
+//! Failures permitted by a scenario's `allow_failure`, and the test for exceeding the permitted
+//! rate.
 
 use serde::{Deserialize, Serialize};
-use squall_story::file::KnownFailure;
+use squall_scenario::file::KnownFailure;
 
-use super::confidence::FailingShare;
-use super::outcome::PlayedRun;
+use super::confidence::FailureRateInterval;
+use super::outcome::ChildRunResult;
 use crate::isolated::ChildOutcome;
 
-/// What a scenario says of a failure. A run that shows it carries this, so that merging needs no scenario.
+/// A scenario's `allow_failure` setting. It is copied into each outcome that it covers, so that
+/// merging sweep results does not need the scenario file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FailureAllowance {
-    /// Of all runs, from 0 to 1.
-    pub share: f64,
-    pub because: String,
+    /// The permitted fraction of failing runs, from 0 to 1.
+    pub rate: f64,
+    pub reason: String,
 }
 
 impl FailureAllowance {
-    /// `None` unless the run has failed in the known way, and in no other.
-    pub fn of(known: &KnownFailure, ended: &ChildOutcome<PlayedRun>) -> Option<Self> {
-        let ChildOutcome::Value(PlayedRun::Judged(summary)) = ended else { return None };
-        let allowance = || Self { share: known.share.0, because: known.because.clone() };
+    /// Returns the `allow_failure` setting if it covers every failure of this run.
+    pub fn for_run(known: &KnownFailure, ended: &ChildOutcome<ChildRunResult>) -> Option<Self> {
+        let ChildOutcome::Value(ChildRunResult::Completed(summary)) = ended else { return None };
+        let allowance = || Self { rate: known.rate.0, reason: known.reason.clone() };
         known.explains(summary).then(allowance)
     }
 }
 
-/// The runs of one scenario that show its known failure.
+/// The runs of one scenario whose failures are covered by `allow_failure`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct AllowedRuns {
     pub runs: u64,
@@ -33,11 +35,14 @@ pub struct AllowedRuns {
 }
 
 impl AllowedRuns {
-    /// Whether they show with 95 % confidence that more runs fail than may, beside so many that passed.
+    /// Returns true if the failure rate exceeds the permitted rate with 95% confidence, given
+    /// `passed` passing runs.
     ///
-    /// Their own share does not decide: if 1 % of all runs fail, every fourth sweep of a hundred seeds has two of them.
-    pub fn are_too_many(&self, passed: u64) -> bool {
-        FailingShare::of(passed, self.runs).is_some_and(|share| share.low > self.allowance.share)
+    /// The observed rate alone is not enough: at a true rate of 1%, a quarter of all 100-seed
+    /// sweeps have two or more failures.
+    pub fn exceeds_allowance(&self, passed: u64) -> bool {
+        FailureRateInterval::from_counts(passed, self.runs)
+            .is_some_and(|share| share.low > self.allowance.rate)
     }
 }
 
@@ -46,10 +51,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bad_luck_is_not_too_much_and_a_larger_share_is() {
+    fn allowed_failure_rate_is_exceeded_only_with_95_percent_confidence() {
         let are_too_many = |runs, of: u64| {
-            let allowance = FailureAllowance { share: 0.01, because: String::new() };
-            AllowedRuns { runs, allowance }.are_too_many(of - runs)
+            let allowance = FailureAllowance { rate: 0.01, reason: String::new() };
+            AllowedRuns { runs, allowance }.exceeds_allowance(of - runs)
         };
         assert!(!are_too_many(2, 100) && are_too_many(3, 100));
         assert!(!are_too_many(16, 1_000) && are_too_many(17, 1_000));

@@ -1,28 +1,29 @@
-//! What some runs say about all: which share of them fails.
+//! Estimates the failure rate over all seeds from a sample of runs.
 
 use std::fmt;
 
-/// The share of runs that fail, with 95 % confidence.
+/// A 95% confidence interval for the fraction of runs that fail.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct FailingShare {
+pub struct FailureRateInterval {
     pub low: f64,
     pub high: f64,
 }
 
-impl FailingShare {
-    /// By the runs that were judged; `None` if there are none.
-    pub fn of(passed: u64, failed: u64) -> Option<Self> {
-        /// What a normally distributed value exceeds by 2.5 % on each side.
+impl FailureRateInterval {
+    /// Computes the interval from the counts of passed and failed runs. Returns `None` if both are
+    /// zero.
+    pub fn from_counts(passed: u64, failed: u64) -> Option<Self> {
+        /// The z-score for a two-sided 95% interval.
         const Z: f64 = 1.96;
         const ERROR: f64 = 0.05;
         let runs = (passed + failed) as f64;
-        // All of the error is on one side, where the other one has nothing.
+        // If all runs passed or all failed, use an exact one-sided interval.
         let few = ERROR.powf(1.0 / runs);
         match (passed, failed) {
             (0, 0) => None,
             (_, 0) => Some(Self { low: 0.0, high: 1.0 - few }),
             (0, _) => Some(Self { low: few, high: 1.0 }),
-            // Wilson's interval, which also holds for few failures.
+            // The Wilson score interval, which stays accurate with few failures.
             _ => {
                 let (share, z2) = (failed as f64 / runs, Z * Z / runs);
                 let middle = share + z2 / 2.0;
@@ -34,7 +35,7 @@ impl FailingShare {
     }
 }
 
-impl fmt::Display for FailingShare {
+impl fmt::Display for FailureRateInterval {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [low, high] = [self.low, self.high].map(|share| format!("{:.1}", share * 100.0));
         if self.low == 0.0 {
@@ -52,16 +53,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_runs_say_little() {
-        for (passed, failed, said) in [
+    fn confidence_interval_width_depends_on_sample_size() {
+        for (passed, failed, output) in [
             (200, 0, "fewer than 1.5 % fail"),
             (3, 0, "fewer than 63.2 % fail"),
             (198, 2, "0.3 to 3.6 % fail"),
             (5, 5, "23.7 to 76.3 % fail"),
             (0, 10, "more than 74.1 % fail"),
         ] {
-            assert_eq!(FailingShare::of(passed, failed).unwrap().to_string(), said);
+            assert_eq!(
+                FailureRateInterval::from_counts(passed, failed).unwrap().to_string(),
+                output
+            );
         }
-        assert_eq!(FailingShare::of(0, 0), None);
+        assert_eq!(FailureRateInterval::from_counts(0, 0), None);
     }
 }

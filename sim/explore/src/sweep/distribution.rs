@@ -1,4 +1,4 @@
-//! How a figure is spread over many runs.
+//! The distribution of a metric over many runs.
 
 use std::collections::BTreeMap;
 
@@ -7,30 +7,31 @@ use squall_record::Summary;
 
 const BINS: usize = 10;
 
-/// A figure over the runs that have it. Percentiles by nearest rank.
+/// Summary statistics of a metric over the runs that report it. Percentiles use the nearest-rank
+/// method.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct FigureDistribution {
+pub struct MetricDistribution {
     pub runs: u64,
     pub min: f64,
     pub median: f64,
     pub p95: f64,
     pub p99: f64,
     pub max: f64,
-    /// From the smallest to the largest, as wide as each other.
+    /// Equal-width bins from the minimum to the maximum.
     pub histogram: Vec<HistogramBin>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HistogramBin {
     pub from: f64,
-    /// Where it ends; what is exactly there belongs to the next one, but in the last.
+    /// The bin's upper bound, which is exclusive except in the last bin.
     pub to: f64,
     pub runs: u64,
 }
 
-impl FigureDistribution {
-    /// Of these values; none without any.
-    pub fn of(values: &[f64]) -> Option<Self> {
+impl MetricDistribution {
+    /// Computes the distribution. Returns `None` if there are no finite values.
+    pub fn from_values(values: &[f64]) -> Option<Self> {
         let mut sorted: Vec<f64> = values.iter().copied().filter(|v| v.is_finite()).collect();
         sorted.sort_by(f64::total_cmp);
         let (min, max) = (*sorted.first()?, *sorted.last()?);
@@ -69,12 +70,12 @@ fn histogram(sorted: &[f64], min: f64, max: f64) -> Vec<HistogramBin> {
     .collect()
 }
 
-/// The figures of a run: what its invariants counted, as `INVARIANT.FIGURE`, and the longest outage of each phase that
-/// sent something, as `longest_outage_ms.PHASE`.
-pub(super) fn figures(summary: &Summary) -> BTreeMap<String, f64> {
+/// Returns a run's metrics: invariant counters as `INVARIANT.METRIC`, and `longest_outage_ms.PHASE`
+/// for each phase with requests.
+pub(super) fn run_metrics(summary: &Summary) -> BTreeMap<String, f64> {
     let invariants = summary.invariants.iter().flat_map(|invariant| {
-        let figures = invariant.figures.iter();
-        figures.map(|(name, value)| (format!("{}.{name}", invariant.name), *value as f64))
+        let metrics = invariant.metrics.iter();
+        metrics.map(|(name, value)| (format!("{}.{name}", invariant.name), *value as f64))
     });
     let outages = summary.phases.iter().filter_map(|phase| {
         let name = format!("longest_outage_ms.{}", phase.name);
@@ -83,10 +84,11 @@ pub(super) fn figures(summary: &Summary) -> BTreeMap<String, f64> {
     invariants.chain(outages).collect()
 }
 
-/// Whether a figure is meant by a name: its whole name, or one of the two parts of it.
-pub fn is_meant(wanted: &str, figure: &str) -> bool {
-    let parts = figure.split_once('.');
-    figure == wanted || parts.is_some_and(|(first, second)| [first, second].contains(&wanted))
+/// Returns true if `wanted` equals the metric's full name, or the part before or after its first
+/// dot.
+pub fn metric_matches(wanted: &str, metric: &str) -> bool {
+    let parts = metric.split_once('.');
+    metric == wanted || parts.is_some_and(|(first, second)| [first, second].contains(&wanted))
 }
 
 #[cfg(test)]
@@ -94,9 +96,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranks_are_nearest() {
+    fn percentiles_use_nearest_rank() {
         let values: Vec<f64> = (1..=200).rev().map(f64::from).collect();
-        let of = FigureDistribution::of(&values).unwrap();
+        let of = MetricDistribution::from_values(&values).unwrap();
         assert_eq!((of.runs, of.min, of.median), (200, 1.0, 100.0));
         assert_eq!((of.p95, of.p99, of.max), (190.0, 198.0, 200.0));
         assert_eq!(of.histogram.len(), BINS);
@@ -106,20 +108,20 @@ mod tests {
     }
 
     #[test]
-    fn few_values_have_a_distribution_too() {
-        assert_eq!(FigureDistribution::of(&[]), None);
-        let one = FigureDistribution::of(&[3.0]).unwrap();
+    fn distribution_handles_zero_one_and_two_values() {
+        assert_eq!(MetricDistribution::from_values(&[]), None);
+        let one = MetricDistribution::from_values(&[3.0]).unwrap();
         assert_eq!((one.min, one.p99, one.histogram.len()), (3.0, 3.0, 1));
-        let two = FigureDistribution::of(&[1.0, 2.0]).unwrap();
+        let two = MetricDistribution::from_values(&[1.0, 2.0]).unwrap();
         assert_eq!((two.median, two.p95), (1.0, 2.0));
         assert_eq!(two.histogram.iter().map(|bin| bin.runs).sum::<u64>(), 2);
     }
 
     #[test]
-    fn a_figure_is_meant_by_its_name_or_a_part() {
-        for wanted in ["one-primary.failover_ms", "failover_ms", "one-primary"] {
-            assert!(is_meant(wanted, "one-primary.failover_ms"), "{wanted}");
+    fn metric_filter_matches_full_name_or_dotted_component() {
+        for wanted in ["postgres/one-primary.failover_ms", "failover_ms", "postgres/one-primary"] {
+            assert!(metric_matches(wanted, "postgres/one-primary.failover_ms"), "{wanted}");
         }
-        assert!(!is_meant("failover", "one-primary.failover_ms"));
+        assert!(!metric_matches("failover", "postgres/one-primary.failover_ms"));
     }
 }

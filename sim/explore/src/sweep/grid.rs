@@ -1,22 +1,22 @@
-//! Which runs a sweep has, in which order, and which of them are this machine's.
+//! The runs of a sweep, their order, and their division into shards.
 
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 use std::str::FromStr;
 
-/// What is wrong with seeds or a shard, and what to write.
+/// An invalid seed range or shard. The message includes the expected syntax.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct BadGrid(String);
+pub struct GridError(String);
 
-/// Ends a function with a [`BadGrid`].
+/// Returns early with a [`GridError`].
 macro_rules! bad {
     ($($text:tt)+) => {
-        return Err(BadGrid(format!($($text)+)))
+        return Err(GridError(format!($($text)+)))
     };
 }
 
-/// Seeds that follow each other, at least one: `0..200` (without 200), `0..=199`, or `7` alone.
+/// A non-empty range of seeds: `0..200` (excluding 200), `0..=199`, or the single seed `7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeedRange {
     first: u64,
@@ -24,7 +24,7 @@ pub struct SeedRange {
 }
 
 impl SeedRange {
-    /// How many there are; 2^64 at most.
+    /// Returns the number of seeds, at most 2^64.
     pub fn count(self) -> u128 {
         u128::from(self.last - self.first) + 1
     }
@@ -35,15 +35,15 @@ impl SeedRange {
 }
 
 impl FromStr for SeedRange {
-    type Err = BadGrid;
+    type Err = GridError;
 
-    fn from_str(text: &str) -> Result<Self, BadGrid> {
+    fn from_str(text: &str) -> Result<Self, GridError> {
         let (first, last) = if let Some((first, last)) = text.split_once("..=") {
             (seed(first)?, seed(last)?)
         } else if let Some((first, end)) = text.split_once("..") {
             match (seed(first)?, seed(end)?) {
                 (first, end) if first == end => bad!(
-                    "no seed is in {text}, which is without its end; write {first}..={end} or {first} for one seed"
+                    "the range {text} is empty because it excludes its end; write {first}..={end} or {first} for one seed"
                 ),
                 (first, end) if first > end => bad!("{text} runs backwards; write {end}..{first}"),
                 (first, end) => (first, end - 1),
@@ -68,8 +68,8 @@ impl fmt::Display for SeedRange {
     }
 }
 
-fn seed(text: &str) -> Result<u64, BadGrid> {
-    // `parse` would take a plus sign.
+fn seed(text: &str) -> Result<u64, GridError> {
+    // `parse` alone would accept a leading plus sign.
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     match text.parse() {
         Ok(seed) if is_number => Ok(seed),
@@ -79,7 +79,7 @@ fn seed(text: &str) -> Result<u64, BadGrid> {
     }
 }
 
-/// The part of a sweep that is one machine's: number `index`, from 0, of `total`.
+/// Shard `index` (0-based) of a sweep that is divided into `total` shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepShard {
     index: u32,
@@ -89,12 +89,12 @@ pub struct SweepShard {
 impl SweepShard {
     pub const WHOLE: Self = Self { index: 0, total: 1 };
 
-    /// Reads `I/N`, or `auto/N` where `index` is what the environment says.
+    /// Parses `I/N` or `auto/N`. For `auto`, `index` is the value of `JOB_COMPLETION_INDEX`.
     ///
     /// # Errors
     ///
-    /// [`BadGrid`] if there is no such part.
-    pub fn read(text: &str, index: Option<&str>) -> Result<Self, BadGrid> {
+    /// Returns [`GridError`] if the syntax is invalid or the index is out of range.
+    pub fn parse(text: &str, index: Option<&str>) -> Result<Self, GridError> {
         let number = |text: &str| text.parse::<u32>().ok();
         let parts = text.split_once('/');
         let parts = parts.and_then(|(index, total)| Some((index, number(total)?)));
@@ -121,10 +121,10 @@ impl SweepShard {
         self.total
     }
 
-    /// The runs that are this machine's: a piece without gaps, so that the outputs of all shards,
-    /// one after the other, are the output of the whole. Pieces differ by one run at most.
-    pub fn of(self, grid: &SweepGrid) -> Range<u128> {
-        // At most 2^64 seeds, 2^32 shards and no more scenarios: no overflow.
+    /// Returns this shard's runs. The range is contiguous, so concatenating the shards' outputs
+    /// gives the output of the whole sweep. Shard sizes differ by at most one.
+    pub fn run_range(self, grid: &SweepGrid) -> Range<u128> {
+        // Cannot overflow: there are at most 2^64 seeds, 2^32 shards and 2^32 scenarios.
         let at = |index: u32| {
             grid.count() / u128::from(self.total) * u128::from(index)
                 + grid.count() % u128::from(self.total) * u128::from(index) / u128::from(self.total)
@@ -139,18 +139,18 @@ impl fmt::Display for SweepShard {
     }
 }
 
-/// Every scenario with every seed: first all scenarios with the first seed, so that a sweep that is
-/// cut short has been everywhere.
+/// The product of scenarios and seeds, ordered by seed first so that a sweep that stops early has
+/// covered every scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct SweepGrid {
     pub scenarios: u32,
-    /// With which seeds each is played.
+    /// The seeds to run each scenario with.
     pub seeds: SeedRange,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SweepRun {
-    /// The scenario, by its place in the list.
+    /// Index of the scenario.
     pub scenario: usize,
     pub seed: u64,
 }
@@ -162,7 +162,8 @@ impl SweepGrid {
 
     pub(super) fn item(&self, number: u128) -> SweepRun {
         let scenarios = u128::from(self.scenarios);
-        // Smaller than the number of seeds, and smaller than the number of scenarios.
+        // The casts are lossless: the quotient is below the seed count and the remainder below the
+        // scenario count.
         SweepRun {
             seed: self.seeds.first + (number / scenarios) as u64,
             scenario: (number % scenarios) as usize,
@@ -177,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seeds_are_read() {
+    fn seed_ranges_are_parsed() {
         let read = |text: &str| {
             text.parse::<SeedRange>().map(SeedRange::range).map_err(|error| error.to_string())
         };
@@ -205,9 +206,9 @@ mod tests {
     }
 
     #[test]
-    fn shards_are_read() {
+    fn shards_are_parsed() {
         let read =
-            |text: &str, index| SweepShard::read(text, index).map_err(|error| error.to_string());
+            |text: &str, index| SweepShard::parse(text, index).map_err(|error| error.to_string());
         assert_eq!(read("1/4", None), Ok(SweepShard { index: 1, total: 4 }));
         assert_eq!(read("1/4", Some("3")), Ok(SweepShard { index: 1, total: 4 }));
         assert_eq!(read("auto/4", Some("3")), Ok(SweepShard { index: 3, total: 4 }));
@@ -227,25 +228,25 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read_again(first: u64, last: u64) {
+        fn seed_range_round_trips(first: u64, last: u64) {
             let seeds = SeedRange { first: first.min(last), last: first.max(last) };
             prop_assert_eq!(seeds.to_string().parse::<SeedRange>().unwrap(), seeds);
         }
 
         #[test]
-        fn seeds_are_read_or_refused(text in "[0-9.=+-]{0,24}") {
+        fn parsed_seed_range_is_never_empty(text in "[0-9.=+-]{0,24}") {
             if let Ok(seeds) = text.parse::<SeedRange>() {
                 prop_assert!(seeds.first <= seeds.last);
             }
         }
 
         #[test]
-        fn shards_share_everything_out(scenarios in 0_u32..5, count in 1_u64..50, total in 1_u32..40) {
+        fn shards_partition_sweep_runs_evenly(scenarios in 0_u32..5, count in 1_u64..50, total in 1_u32..40) {
             let grid = SweepGrid { scenarios, seeds: SeedRange { first: 7, last: 6 + count } };
             let mut next = 0;
             let mut lengths = Vec::new();
             for index in 0..total {
-                let range = SweepShard { index, total }.of(&grid);
+                let range = SweepShard { index, total }.run_range(&grid);
                 prop_assert_eq!(range.start, next);
                 next = range.end;
                 lengths.push(range.end - range.start);
@@ -256,11 +257,11 @@ mod tests {
     }
 
     #[test]
-    fn the_biggest_grid_does_not_overflow() {
+    fn largest_sweep_size_does_not_overflow() {
         let seeds = SeedRange { first: 0, last: u64::MAX };
         let grid = SweepGrid { scenarios: u32::MAX, seeds };
         let last = SweepShard { index: u32::MAX - 1, total: u32::MAX };
-        assert_eq!(last.of(&grid).end, grid.count());
+        assert_eq!(last.run_range(&grid).end, grid.count());
         let item = grid.item(grid.count() - 1);
         assert_eq!((item.seed, item.scenario), (u64::MAX, u32::MAX as usize - 1));
     }

@@ -1,68 +1,69 @@
-//! What came of one run: a line of JSON, whose fields are a contract with whoever reads it.
+//! The result of one run as a line of JSON. Its field names are a public interface.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_record::Summary;
-use squall_stage::RunError;
+use squall_runner::RunError;
 
 use super::allowance::FailureAllowance;
-use super::distribution::figures;
+use super::distribution::run_metrics;
 use crate::isolated::{ChildFailure, ChildOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum PlayedRun {
-    Judged(Summary),
-    Broken {
-        /// What it did: the same for every seed that breaks it in this way.
+pub enum ChildRunResult {
+    Completed(Summary),
+    SimulatorError {
+        /// The error description without run-specific details, so that it is identical for all
+        /// seeds with this error.
         what: String,
-        /// The whole complaint, with the time.
+        /// The full error message, including the time.
         text: String,
     },
 }
 
-impl From<Result<Summary, RunError>> for PlayedRun {
+impl From<Result<Summary, RunError>> for ChildRunResult {
     fn from(result: Result<Summary, RunError>) -> Self {
         match result {
-            Ok(summary) => Self::Judged(summary),
-            Err(error) => Self::Broken {
+            Ok(summary) => Self::Completed(summary),
+            Err(error) => Self::SimulatorError {
                 text: error.to_string(),
                 what: match error {
-                    RunError::Broken { host, what, .. } => format!("{host} {what}"),
-                    RunError::Trace { .. } => "the trace cannot be written".to_owned(),
+                    RunError::Simulator { host, what, .. } => format!("{host} {what}"),
+                    RunError::Trace { .. } => "cannot write the trace".to_owned(),
                 },
             },
         }
     }
 }
 
-/// What a run in a sweep shows, or why it shows nothing.
+/// The verdict of a run in a sweep, or the reason why it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SweepVerdict {
-    /// Every expectation and invariant holds.
+    /// All expectations and invariants passed.
     Passed,
     Failed,
-    Unknown,
-    /// The testbed broke and says how.
-    Broken,
-    /// No result within the time for one run.
+    Inconclusive,
+    /// The simulator reported an error.
+    Error,
+    /// The run exceeded its time limit.
     Hung,
-    /// The process was killed by a signal, or ended by itself.
+    /// The process was killed by a signal or exited without a result.
     Aborted,
-    /// It asked for more memory than a run may have.
+    /// The run exceeded its memory limit.
     Memory,
 }
 
 impl SweepVerdict {
-    /// All of them, as summaries list them.
+    /// All verdicts, in the order that summaries list them.
     pub const ALL: [Self; 7] = [
         Self::Passed,
         Self::Failed,
-        Self::Unknown,
-        Self::Broken,
+        Self::Inconclusive,
+        Self::Error,
         Self::Hung,
         Self::Aborted,
         Self::Memory,
@@ -72,106 +73,106 @@ impl SweepVerdict {
         match self {
             Self::Passed => "passed",
             Self::Failed => "failed",
-            Self::Unknown => "unknown",
-            Self::Broken => "broken",
+            Self::Inconclusive => "inconclusive",
+            Self::Error => "error",
             Self::Hung => "hung",
             Self::Aborted => "aborted",
             Self::Memory => "memory",
         }
     }
 
-    /// Whether it is the testbed that failed, and nothing is known about the system.
-    pub fn is_of_the_testbed(self) -> bool {
-        matches!(self, Self::Broken | Self::Hung | Self::Aborted | Self::Memory)
+    /// Returns true if the simulator failed, so the run gives no information about the system under
+    /// test.
+    pub fn is_simulator_error(self) -> bool {
+        matches!(self, Self::Error | Self::Hung | Self::Aborted | Self::Memory)
     }
 }
 
-/// What speaks against a run: a judgement that does not hold, or that could not be made, or how the
-/// testbed broke.
+/// A reason why a run did not pass: a failed check, an inconclusive check or a simulator error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweepFinding {
     pub kind: FindingKind,
-    /// The name of the invariant, the expectation with its phase, or how the testbed broke: the
-    /// same for all seeds that show the same.
+    /// The invariant, the expectation with its phase, or the kind of simulator error. Identical for
+    /// all seeds with the same finding.
     pub name: String,
     pub text: String,
 }
 
 impl SweepFinding {
-    fn of_testbed(name: String, text: String) -> Self {
-        let kind = FindingKind::Testbed;
+    fn simulator_error(name: String, text: String) -> Self {
+        let kind = FindingKind::Simulator;
         Self { kind, name, text }
     }
 }
 
-/// What a [`SweepFinding`] is about.
+/// The source of a [`SweepFinding`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FindingKind {
     Invariant,
     Expectation,
-    Testbed,
+    Simulator,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SweepOutcome {
     pub scenario: String,
-    /// Its file, as it was named to the sweep.
+    /// The scenario's path, as passed to the sweep.
     pub file: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
     pub seed: u64,
-    /// Whether the seed drew the faults.
+    /// Whether faults were generated from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explored: bool,
     pub verdict: SweepVerdict,
-    /// How long the run took for those in it, if it came to its end.
+    /// Duration of the run in virtual time, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub virtual_ms: Option<u64>,
-    /// How long it took for us, from the start of its process; the one figure that differs from
-    /// sweep to sweep.
+    /// Real time since the run's process started. The only field that differs between identical
+    /// sweeps.
     pub wall_ms: u64,
-    /// Events that the engine processed.
+    /// Number of events that the engine processed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<u64>,
-    /// Hash of the trace of all events: that of `squall run` with this seed.
+    /// Hash of the event trace, the same as from `squall run` with this seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<String>,
-    /// What was measured in it, by name, if it came to its end.
+    /// The run's metrics by name, if it completed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub figures: BTreeMap<String, f64>,
-    /// What speaks against it; empty when it passed.
+    pub metrics: BTreeMap<String, f64>,
+    /// The reasons why the run did not pass. Empty if it passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SweepFinding>,
-    /// What its scenario says of its failure, if it knows of it.
+    /// The scenario's `allow_failure` setting, if it covers this failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub may_fail: Option<FailureAllowance>,
+    pub allow_failure: Option<FailureAllowance>,
 }
 
 impl SweepOutcome {
-    /// What came of a run, by how its child ended and how long that took.
-    pub fn of(
+    /// Builds the outcome from the child process's result and its real duration.
+    pub fn new(
         scenario: &str,
         file: &str,
         seed: u64,
-        ended: &ChildOutcome<PlayedRun>,
+        ended: &ChildOutcome<ChildRunResult>,
         wall: Duration,
     ) -> Self {
         let (summary, verdict, findings) = match ended {
-            ChildOutcome::Value(PlayedRun::Judged(summary)) => {
-                (Some(summary), judged(summary), findings(summary))
+            ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
+                (Some(summary), sweep_verdict(summary), findings(summary))
             }
-            ChildOutcome::Value(PlayedRun::Broken { what, text }) => {
-                let finding = SweepFinding::of_testbed(what.clone(), text.clone());
-                (None, SweepVerdict::Broken, vec![finding])
+            ChildOutcome::Value(ChildRunResult::SimulatorError { what, text }) => {
+                let finding = SweepFinding::simulator_error(what.clone(), text.clone());
+                (None, SweepVerdict::Error, vec![finding])
             }
-            ChildOutcome::Without(why, said) => {
+            ChildOutcome::Failed(why, output) => {
                 let (verdict, name) = without_result(why);
-                let text = match said.trim_end() {
+                let text = match output.trim_end() {
                     "" => name.clone(),
-                    said => format!("{name}; it said: {said}"),
+                    output => format!("{name}; output: {output}"),
                 };
-                (None, verdict, vec![SweepFinding::of_testbed(name, text)])
+                (None, verdict, vec![SweepFinding::simulator_error(name, text)])
             }
         };
         Self {
@@ -185,14 +186,14 @@ impl SweepOutcome {
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             events: summary.map(|summary| summary.events),
             trace_hash: summary.map(|summary| summary.trace_hash.clone()),
-            figures: summary.map(figures).unwrap_or_default(),
+            metrics: summary.map(run_metrics).unwrap_or_default(),
             findings,
-            may_fail: None,
+            allow_failure: None,
         }
     }
 }
 
-/// What summaries call a file, or a variant of it: `web.yaml (kvstore)`.
+/// Returns the label of a file or one of its variants: `web.yaml (kvstore)`.
 pub fn label(file: &str, variant: Option<&str>) -> String {
     match variant {
         Some(variant) => format!("{file} ({variant})"),
@@ -200,38 +201,40 @@ pub fn label(file: &str, variant: Option<&str>) -> String {
     }
 }
 
-/// Whether a sweep that looks for a failure has found one.
-pub(super) fn is_failure(ended: &ChildOutcome<PlayedRun>) -> bool {
+/// Returns true if this result stops an `--until-failure` sweep.
+pub(super) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
     match ended {
-        ChildOutcome::Value(PlayedRun::Judged(summary)) => judged(summary) == SweepVerdict::Failed,
+        ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
+            sweep_verdict(summary) == SweepVerdict::Failed
+        }
         _ => true,
     }
 }
 
-fn judged(summary: &Summary) -> SweepVerdict {
+fn sweep_verdict(summary: &Summary) -> SweepVerdict {
     match summary.verdict {
         squall_record::Verdict::Passed => SweepVerdict::Passed,
         squall_record::Verdict::Failed => SweepVerdict::Failed,
-        squall_record::Verdict::Unknown => SweepVerdict::Unknown,
+        squall_record::Verdict::Inconclusive => SweepVerdict::Inconclusive,
     }
 }
 
-/// The judgements that made the verdict.
+/// Returns the checks that determined the verdict.
 fn findings(summary: &Summary) -> Vec<SweepFinding> {
     let against = match summary.verdict {
         squall_record::Verdict::Passed => return Vec::new(),
         squall_record::Verdict::Failed => Some(false),
-        squall_record::Verdict::Unknown => None,
+        squall_record::Verdict::Inconclusive => None,
     };
     let expectations = summary.phases.iter().flat_map(|phase| {
-        let against = phase.expectations.iter().filter(move |one| one.holds == against);
+        let against = phase.expectations.iter().filter(move |one| one.passed == against);
         against.map(|one| SweepFinding {
             kind: FindingKind::Expectation,
             name: format!("{} in `{}`", one.what, phase.name),
             text: format!("expected {}, was {}", one.expected, one.actual),
         })
     });
-    let against = summary.invariants.iter().filter(|one| one.holds == against);
+    let against = summary.invariants.iter().filter(|one| one.passed == against);
     let invariants = against.map(|one| SweepFinding {
         kind: FindingKind::Invariant,
         name: one.name.clone(),
@@ -240,7 +243,7 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     invariants.chain(expectations).collect()
 }
 
-/// The verdict on a run without a result, and how the testbed broke.
+/// Returns the verdict and error name for a child that produced no result.
 fn without_result(why: &ChildFailure) -> (SweepVerdict, String) {
     match *why {
         ChildFailure::Hung(_) => (SweepVerdict::Hung, why.to_string()),
@@ -257,7 +260,7 @@ fn without_result(why: &ChildFailure) -> (SweepVerdict, String) {
             (SweepVerdict::Aborted, name)
         }
         ChildFailure::Exited(status) => {
-            let name = format!("its process ended with status {status} and no result");
+            let name = format!("the process exited with status {status} and no result");
             (SweepVerdict::Aborted, name)
         }
     }
@@ -278,45 +281,45 @@ fn signal_name(signal: i32) -> String {
 mod tests {
     use super::*;
 
-    fn of(ended: &ChildOutcome<PlayedRun>) -> SweepOutcome {
-        SweepOutcome::of("s", "dir/s.yaml", 7, ended, Duration::from_millis(12))
+    fn outcome_for(ended: &ChildOutcome<ChildRunResult>) -> SweepOutcome {
+        SweepOutcome::new("s", "dir/s.yaml", 7, ended, Duration::from_millis(12))
     }
 
     #[test]
-    fn a_run_without_a_result_says_why() {
-        let said = || "memory allocation of 8 bytes failed\n".to_owned();
+    fn child_process_failure_maps_to_verdict_and_message() {
+        let output = || "memory allocation of 8 bytes failed\n".to_owned();
         let quiet = String::new;
         let cases = [
             (
-                ChildOutcome::Without(ChildFailure::Hung(Duration::from_secs(120)), quiet()),
+                ChildOutcome::Failed(ChildFailure::Hung(Duration::from_secs(120)), quiet()),
                 SweepVerdict::Hung,
                 "no result within 120s",
             ),
             (
-                ChildOutcome::Without(ChildFailure::Memory(1 << 30), said()),
+                ChildOutcome::Failed(ChildFailure::Memory(1 << 30), output()),
                 SweepVerdict::Memory,
                 "needs more than 1024 MiB",
             ),
             (
-                ChildOutcome::Without(ChildFailure::Aborted(libc::SIGABRT), said()),
+                ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGABRT), output()),
                 SweepVerdict::Aborted,
                 "killed by SIGABRT",
             ),
             (
-                ChildOutcome::Without(ChildFailure::Aborted(libc::SIGKILL), quiet()),
+                ChildOutcome::Failed(ChildFailure::Aborted(libc::SIGKILL), quiet()),
                 SweepVerdict::Aborted,
                 "out of memory?",
             ),
             (
-                ChildOutcome::Without(ChildFailure::Exited(101), quiet()),
+                ChildOutcome::Failed(ChildFailure::Exited(101), quiet()),
                 SweepVerdict::Aborted,
                 "status 101",
             ),
         ];
         for (ended, verdict, wanted) in cases {
-            let outcome = of(&ended);
+            let outcome = outcome_for(&ended);
             assert_eq!(outcome.verdict, verdict);
-            assert!(outcome.verdict.is_of_the_testbed() && is_failure(&ended));
+            assert!(outcome.verdict.is_simulator_error() && is_failure(&ended));
             let [finding] = &outcome.findings[..] else { panic!("one") };
             assert!(finding.name.contains(wanted), "{finding:?}");
             assert!(finding.text.starts_with(&finding.name), "{finding:?}");
@@ -324,13 +327,16 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_the_keys_that_are_promised_and_no_others() {
-        let ended = ChildOutcome::Value(PlayedRun::Broken { what: "w".into(), text: "t".into() });
-        let json = serde_json::to_string(&of(&ended)).unwrap();
+    fn outcome_json_has_exactly_the_documented_keys() {
+        let ended = ChildOutcome::Value(ChildRunResult::SimulatorError {
+            what: "w".into(),
+            text: "t".into(),
+        });
+        let json = serde_json::to_string(&outcome_for(&ended)).unwrap();
         assert_eq!(
             json,
-            r#"{"scenario":"s","file":"dir/s.yaml","seed":7,"verdict":"broken","wall_ms":12,"findings":[{"kind":"testbed","name":"w","text":"t"}]}"#
+            r#"{"scenario":"s","file":"dir/s.yaml","seed":7,"verdict":"error","wall_ms":12,"findings":[{"kind":"simulator","name":"w","text":"t"}]}"#
         );
-        assert_eq!(serde_json::from_str::<SweepOutcome>(&json).unwrap(), of(&ended));
+        assert_eq!(serde_json::from_str::<SweepOutcome>(&json).unwrap(), outcome_for(&ended));
     }
 }

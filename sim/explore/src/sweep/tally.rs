@@ -1,43 +1,43 @@
-//! What came of many runs: counts for each scenario, and the first seed of each distinct failure.
+//! Aggregates runs into per-scenario counts and the first seed of each distinct failure.
 //!
-//! One machine's sweep and the merged outputs of many go through the same code.
+//! Used both for a single sweep and for merging shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::allowance::AllowedRuns;
-use super::distribution::FigureDistribution;
+use super::distribution::MetricDistribution;
 use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum SweepEnding {
     Complete,
-    /// `--time` was over.
+    /// `--max-time` was reached.
     Time,
-    /// `--until-failure` had found one.
+    /// `--until-failure` found a failure.
     Failure,
     Interrupted,
 }
 
-/// How many runs had which verdict.
+/// Number of runs per verdict.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerdictCounts {
     pub runs: u64,
     pub passed: u64,
     pub failed: u64,
-    pub unknown: u64,
-    pub broken: u64,
-    /// Those without a result in their time.
+    pub inconclusive: u64,
+    pub error: u64,
+    /// Runs that exceeded the time limit.
     pub hung: u64,
     pub aborted: u64,
-    /// Those that wanted too much memory.
+    /// Runs that exceeded the memory limit.
     pub memory: u64,
 }
 
 impl VerdictCounts {
-    pub fn of(&self, verdict: SweepVerdict) -> u64 {
+    pub fn get(&self, verdict: SweepVerdict) -> u64 {
         let mut counts = *self;
         *counts.slot(verdict)
     }
@@ -46,8 +46,8 @@ impl VerdictCounts {
         match verdict {
             SweepVerdict::Passed => &mut self.passed,
             SweepVerdict::Failed => &mut self.failed,
-            SweepVerdict::Unknown => &mut self.unknown,
-            SweepVerdict::Broken => &mut self.broken,
+            SweepVerdict::Inconclusive => &mut self.inconclusive,
+            SweepVerdict::Error => &mut self.error,
             SweepVerdict::Hung => &mut self.hung,
             SweepVerdict::Aborted => &mut self.aborted,
             SweepVerdict::Memory => &mut self.memory,
@@ -60,7 +60,7 @@ impl VerdictCounts {
     }
 }
 
-/// All runs of a scenario that show the same against it.
+/// The runs of one scenario that have the same failed check, inconclusive check or simulator error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DistinctFailure {
     pub scenario: String,
@@ -69,64 +69,63 @@ pub struct DistinctFailure {
     pub variant: Option<String>,
     pub verdict: SweepVerdict,
     pub kind: FindingKind,
-    /// The name of the invariant or expectation, or how the testbed broke.
+    /// The name of the invariant or expectation, or the kind of simulator error.
     pub name: String,
     pub runs: u64,
     pub first_seed: u64,
-    /// Whether the seed drew the faults.
+    /// Whether faults were generated from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explored: bool,
     pub text: String,
 }
 
-/// What a sweep came to. The last line of its output, and what merging gives.
+/// The result of a sweep or a merge. It is the last line of the JSON output.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SweepSummary {
-    /// Which part of the sweep this is: `I/N`.
+    /// The shard, as `I/N`.
     pub shard: String,
     pub planned: u64,
     pub ended: SweepEnding,
     pub wall_ms: u64,
     #[serde(flatten)]
     pub counts: VerdictCounts,
-    /// For each scenario, by its [`label`].
+    /// Verdict counts per scenario [`label`].
     pub scenarios: BTreeMap<String, VerdictCounts>,
-    /// Each distinct failure; those of the testbed last.
+    /// The distinct failures, with simulator errors last.
     pub failures: Vec<DistinctFailure>,
-    /// For each scenario, by its [`label`], those of its failed runs that it knows of.
+    /// Failed runs covered by `allow_failure`, per scenario [`label`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub may_fail: BTreeMap<String, AllowedRuns>,
-    /// For each scenario, by its [`label`], what its runs measured, by name.
+    pub allow_failure: BTreeMap<String, AllowedRuns>,
+    /// Metric distributions, by scenario [`label`] and metric name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub distributions: BTreeMap<String, BTreeMap<String, FigureDistribution>>,
+    pub distributions: BTreeMap<String, BTreeMap<String, MetricDistribution>>,
 }
 
 impl SweepSummary {
-    /// Whether a run has failed in a way that its scenario does not know of, or too many have in the known way. Whoever looked
-    /// for the first failure has found one in any case.
+    /// Returns true if a failure is not covered by `allow_failure`, or permitted failures exceed
+    /// their rate. With `--until-failure`, any failure counts.
     pub fn has_failed(&self) -> bool {
-        let known: u64 = self.may_fail.values().map(|known| known.runs).sum();
+        let known: u64 = self.allow_failure.values().map(|known| known.runs).sum();
         self.counts.failed > known
             || (known > 0 && self.ended == SweepEnding::Failure)
-            || self.may_fail.keys().any(|label| self.fails_too_often(label))
+            || self.allow_failure.keys().any(|label| self.fails_too_often(label))
     }
 
-    /// Whether the known failure of the scenario with this [`label`] is more frequent than it may be.
+    /// Returns true if the scenario with this [`label`] exceeds its `allow_failure` rate.
     pub fn fails_too_often(&self, label: &str) -> bool {
         let passed = self.scenarios.get(label).map_or(0, |counts| counts.passed);
-        self.may_fail.get(label).is_some_and(|known| known.are_too_many(passed))
+        self.allow_failure.get(label).is_some_and(|known| known.exceeds_allowance(passed))
     }
 }
 
-/// What identifies a distinct failure. The kind of verdict first, so that failures of the testbed
-/// come last.
+/// Identifies a distinct failure. The verdict comes first so that simulator errors sort last.
 type Key = (SweepVerdict, String, bool, FindingKind, String);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepRunKey {
     pub file: String,
     pub variant: Option<String>,
-    /// Whether the seed drew the faults.
+    /// Whether faults were generated from the seed.
     pub explored: bool,
     pub seed: u64,
 }
@@ -136,16 +135,16 @@ pub struct SweepTally {
     counts: VerdictCounts,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
-    may_fail: BTreeMap<String, AllowedRuns>,
-    /// By scenario and figure: a number for each run.
-    figures: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
+    allow_failure: BTreeMap<String, AllowedRuns>,
+    /// One value per run, by scenario and metric name.
+    metrics: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
     seen: BTreeSet<String>,
     hashes: BTreeMap<SweepRunKey, String>,
-    not_repeated: BTreeMap<SweepRunKey, (String, String)>,
+    trace_mismatches: BTreeMap<SweepRunKey, (String, String)>,
 }
 
 impl SweepTally {
-    /// A tally that knows these scenarios, by their labels, before they have runs.
+    /// Creates a tally with zero counts for these scenario labels.
     pub fn new(labels: impl IntoIterator<Item = String>) -> Self {
         Self {
             scenarios: labels.into_iter().map(|label| (label, VerdictCounts::default())).collect(),
@@ -157,14 +156,14 @@ impl SweepTally {
         self.counts.add(outcome.verdict);
         let label = label(&outcome.file, outcome.variant.as_deref());
         self.scenarios.entry(label.clone()).or_default().add(outcome.verdict);
-        if let Some(allowance) = outcome.may_fail.clone() {
+        if let Some(allowance) = outcome.allow_failure.clone() {
             let none = AllowedRuns { runs: 0, allowance };
-            self.may_fail.entry(label.clone()).or_insert(none).runs += 1;
+            self.allow_failure.entry(label.clone()).or_insert(none).runs += 1;
         }
-        if !outcome.figures.is_empty() {
-            let figures = self.figures.entry(label.clone()).or_default();
-            for (name, value) in &outcome.figures {
-                figures.entry(name.clone()).or_default().push(*value);
+        if !outcome.metrics.is_empty() {
+            let metrics = self.metrics.entry(label.clone()).or_default();
+            for (name, value) in &outcome.metrics {
+                metrics.entry(name.clone()).or_default().push(*value);
             }
         }
         for finding in &outcome.findings {
@@ -195,8 +194,8 @@ impl SweepTally {
         }
     }
 
-    /// Counts a run from somewhere else, unless the very same was counted before: shards may
-    /// overlap, and a pod may have been started twice.
+    /// Adds an outcome from another shard, ignoring exact duplicates: shards may overlap, and a pod
+    /// may have run twice.
     pub fn merge(&mut self, outcome: &SweepOutcome) {
         let same = SweepOutcome { wall_ms: 0, ..outcome.clone() };
         let text = serde_json::to_string(&same).unwrap_or_default();
@@ -213,7 +212,7 @@ impl SweepTally {
             };
             let first = self.hashes.entry(run.clone()).or_insert_with(|| hash.clone());
             if first != hash {
-                self.not_repeated.insert(run, (first.clone(), hash.clone()));
+                self.trace_mismatches.insert(run, (first.clone(), hash.clone()));
             }
         }
     }
@@ -222,19 +221,19 @@ impl SweepTally {
         &self.counts
     }
 
-    /// Runs that were merged from two places and had two traces, with the hashes. Not the same build,
-    /// not the same files, or a leak in the simulation.
-    pub fn not_repeated(&self) -> impl Iterator<Item = (&SweepRunKey, &str, &str)> {
-        let runs = self.not_repeated.iter();
+    /// Returns the merged runs that appeared with two different trace hashes. The cause is a
+    /// different build, different files, or nondeterminism in the simulation.
+    pub fn trace_mismatches(&self) -> impl Iterator<Item = (&SweepRunKey, &str, &str)> {
+        let runs = self.trace_mismatches.iter();
         runs.map(|(run, (a, b))| (run, a.as_str(), b.as_str()))
     }
 
-    fn distributions(&self) -> BTreeMap<String, BTreeMap<String, FigureDistribution>> {
-        let scenarios = self.figures.iter().map(|(label, figures)| {
-            let figures = figures
-                .iter()
-                .filter_map(|(name, values)| Some((name.clone(), FigureDistribution::of(values)?)));
-            (label.clone(), figures.collect())
+    fn distributions(&self) -> BTreeMap<String, BTreeMap<String, MetricDistribution>> {
+        let scenarios = self.metrics.iter().map(|(label, metrics)| {
+            let metrics = metrics.iter().filter_map(|(name, values)| {
+                Some((name.clone(), MetricDistribution::from_values(values)?))
+            });
+            (label.clone(), metrics.collect())
         });
         scenarios.collect()
     }
@@ -254,7 +253,7 @@ impl SweepTally {
             counts: self.counts,
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
-            may_fail: self.may_fail.clone(),
+            allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),
         }
     }

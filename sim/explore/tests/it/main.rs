@@ -1,7 +1,7 @@
-//! Schedules of faults that are drawn, and scenarios that are shrunk.
+//! Tests of fault generation and shrinking.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../story/tests/it/arbitrary/mod.rs"]
+#[path = "../../../scenario/tests/it/arbitrary/mod.rs"]
 mod arbitrary;
-mod draw;
+mod generate;
 mod shrink;

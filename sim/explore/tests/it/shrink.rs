@@ -1,50 +1,54 @@
-//! Searches against made-up failures: what is needed is found, each step is smaller, the same
-//! search ends the same.
+//! Tests shrinking against synthetic failures: it keeps what is required, makes monotonic progress
+//! and is deterministic.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 use proptest::prelude::*;
 use squall_explore::shrink::{ScenarioSize, ShrinkGoal, ShrunkScenario, shrink};
-use squall_explore::{Breach, SystemFacts};
+use squall_explore::{FailedCheck, SystemLayout};
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
-use squall_story::Scenario;
-use squall_story::file::{Located, PhaseLength, ProcessAction, ScenarioStep, StepAction};
+use squall_scenario::Scenario;
+use squall_scenario::file::{Located, PhaseLength, ProcessAction, ScenarioStep, StepAction};
 
 use crate::arbitrary;
 
-fn breach() -> Breach {
-    Breach { what: "no-failed-request".to_owned(), phase: None }
+fn breach() -> FailedCheck {
+    FailedCheck { what: "no-failed-request".to_owned(), phase: None }
 }
 
 fn search(scenario: &Scenario, runs_max: u64, fails: impl Fn(&Scenario) -> bool) -> ShrunkScenario {
-    search_in(&SystemFacts::default(), scenario, runs_max, fails)
+    search_in(&SystemLayout::default(), scenario, runs_max, fails)
 }
 
 fn search_in(
-    facts: &SystemFacts,
+    facts: &SystemLayout,
     scenario: &Scenario,
     runs_max: u64,
     fails: impl Fn(&Scenario) -> bool,
 ) -> ShrunkScenario {
     let breach = breach();
-    let goal = ShrinkGoal { breach: &breach, facts, runs_max };
+    let goal = ShrinkGoal { failed_check: &breach, layout: facts, runs_max };
     let mut run = |candidate: &Scenario| {
         if fails(candidate) { vec![breach.clone()] } else { vec![] }
     };
-    let (mut runs, mut kept, mut last) = (0, 0, ScenarioSize::of(scenario, facts));
+    let (mut runs, mut kept, mut last) = (0, 0, ScenarioSize::new(scenario, facts));
     let shrunk = shrink(scenario, &goal, &mut run, &mut |statistics| {
         runs += 1;
         assert_eq!(statistics.runs, runs);
         let kept_now: u64 = statistics.kept.values().sum();
         let is_smaller = statistics.size < last;
-        assert_eq!(kept_now > kept, is_smaller, "what is kept is smaller, and nothing else is");
+        assert_eq!(
+            kept_now > kept,
+            is_smaller,
+            "the size shrinks exactly when a candidate is accepted"
+        );
         (kept, last) = (kept_now, statistics.size);
         ControlFlow::Continue(())
     });
     assert!(shrunk.statistics.runs <= runs_max);
-    assert_eq!(shrunk.statistics.size, ScenarioSize::of(&shrunk.scenario, facts));
+    assert_eq!(shrunk.statistics.size, ScenarioSize::new(&shrunk.scenario, facts));
     shrunk
 }
 
@@ -57,23 +61,24 @@ fn step(at_ms: u64, act: StepAction, lasts_ms: u64) -> ScenarioStep {
     ScenarioStep {
         line: 0,
         at: Duration::from_millis(at_ms),
-        act,
-        lasts: Some(Duration::from_millis(lasts_ms)),
+        action: act,
+        duration: Some(Duration::from_millis(lasts_ms)),
     }
 }
 
-/// When the first step that does this begins and ends, from the start of the story.
+/// Returns the start and end of the first step with this action, relative to the start of the first
+/// phase.
 fn when(scenario: &Scenario, act: &StepAction) -> Option<(Duration, Duration)> {
     let mut start = Duration::ZERO;
-    for (phase, longest) in scenario.phases.iter().zip(scenario.at_most()) {
+    for (phase, longest) in scenario.phases.iter().zip(scenario.max_phase_durations()) {
         for step in &phase.steps {
             let mut this = Scenario::clone(scenario);
             this.phases.truncate(1);
             this.phases[0].steps = vec![step.clone()];
             let this = arbitrary::without_lines(this);
-            if this.phases[0].steps[0].act == *act {
+            if this.phases[0].steps[0].action == *act {
                 let from = start + step.at;
-                return Some((from, from + step.lasts?));
+                return Some((from, from + step.duration?));
             }
         }
         start += longest;
@@ -94,7 +99,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn two_faults_that_overlap_are_all_that_is_left(
+    fn shrinks_to_two_overlapping_faults(
         scenario in arbitrary::scenario(),
         which: proptest::sample::Index,
         kill_ms in 0_u64..20_000,
@@ -124,14 +129,14 @@ proptest! {
     }
 
     #[test]
-    fn any_failure_ends_and_still_fails(
+    fn shrinking_terminates_and_preserves_failure(
         scenario in arbitrary::scenario(),
         salt: u64,
         runs_max in 0_u64..200,
     ) {
-        // As wayward as a failure can be: whether a candidate fails depends on all of its text.
+        // A worst-case failure that depends on a hash of the whole candidate.
         let fails = |candidate: &Scenario| {
-            let text = squall_story::file::write::write(candidate, "");
+            let text = squall_scenario::file::write::write(candidate, "");
             text.bytes().fold(salt, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3)) >> 63 == 0
         };
         let found = search(&scenario, runs_max, fails);
@@ -141,40 +146,40 @@ proptest! {
 }
 
 #[test]
-fn what_is_left_is_round_and_says_only_what_fails() {
+fn shrinking_rounds_values_and_removes_other_checks() {
     let text = "
 scenario: x
 system: {compose: c.yml, scale: {a: 3}}
 network: {latency: 1ms}
 clients:
   - {name: load, get: 'http://x/', rate: 37/s, headers: {a: b}}
-  - {name: other, get: 'http://x/', every: 1s, users: 7}
+  - {name: other, get: 'http://x/', think_time: 1s, users: 7}
 phases:
   - {phase: before, for: 9s, expect: {success: 100%}}
   - phase: faults
     for: 47s
     steps:
-      - {at: 7.3s, loss: {percent: 37%, of: [a, b]}, for: 31.7s}
+      - {at: 7.3s, loss: {percent: 37%, target: [a, b]}, for: 31.7s}
       - {at: 9.9s, isolate: b, for: 10s}
     expect: {success: 100%, failed: 0}
   - {phase: after, for: 9s, expect: {success: 100%}}
 invariants: [no-failed-request, no-server-error]
 ";
     let scenario = Scenario::read("x.yaml".into(), text).unwrap();
-    // Fails where at least 20 % of what comes to `a` is lost for 3 s and somebody sends.
+    // Fails if a client sends and at least 20% of the packets to `a` are lost for 3 s.
     let found = search(&scenario, 1_000, |candidate| {
         let sends = candidate.clients.iter().any(|client| client.name.value == "load");
         let steps = candidate.phases.iter().flat_map(|phase| &phase.steps);
-        let mut steps = steps.filter(|step| match &step.act {
+        let mut steps = steps.filter(|step| match &step.action {
             StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(loss))) => {
-                let mut names = links.towards.iter().flatten();
+                let mut names = links.to.iter().flatten();
                 loss.probability >= 0.2 && names.any(|name| name.value == "a")
             }
             _ => false,
         });
-        sends && steps.any(|step| step.lasts >= Some(Duration::from_secs(3)))
+        sends && steps.any(|step| step.duration >= Some(Duration::from_secs(3)))
     });
-    let text = squall_story::file::write::write(&found.scenario, "");
+    let text = squall_scenario::file::write::write(&found.scenario, "");
     let wanted = "\
 scenario: x
 
@@ -190,7 +195,7 @@ phases:
     for: 3s
     steps:
       - for: 3s
-        loss: {percent: 20%, towards: a}
+        loss: {percent: 20%, to: a}
 
 invariants: [no-failed-request]
 ";
@@ -198,31 +203,32 @@ invariants: [no-failed-request]
 }
 
 #[test]
-fn of_all_switches_between_threads_the_one_that_matters_is_left() {
+fn shrinks_to_the_required_preemption() {
     let text =
         "scenario: race\nsystem: {compose: docker-compose.yml}\nphases: [{phase: one, for: 1s}]";
     let scenario = Scenario::read("race.yaml".into(), text).unwrap();
-    let facts = SystemFacts { has_threads: true, ..SystemFacts::default() };
+    let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
     let found = search_in(&facts, &scenario, 100, |candidate| {
-        candidate.system.switches.as_ref().is_none_or(|switches| switches.contains(&321))
+        candidate.system.preemptions.as_ref().is_none_or(|switches| switches.contains(&321))
     });
-    assert_eq!(found.scenario.system.switches, Some(vec![321]));
+    assert_eq!(found.scenario.system.preemptions, Some(vec![321]));
 }
 
 #[test]
-fn another_seed_may_have_one_switch_that_does_what_two_did() {
+fn shrinking_tries_other_seeds_for_a_single_preemption() {
     let text = "scenario: race\nseed: 4\nsystem: {compose: c.yml}\nphases: [{phase: one, for: 1s}]";
     let scenario = Scenario::read("race.yaml".into(), text).unwrap();
-    let facts = SystemFacts { has_threads: true, ..SystemFacts::default() };
+    let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
     let found = search_in(&facts, &scenario, 300, |candidate| {
-        let has = |number| candidate.system.switches.as_ref().is_none_or(|it| it.contains(&number));
+        let has =
+            |number| candidate.system.preemptions.as_ref().is_none_or(|it| it.contains(&number));
         has(2) && (candidate.seed == Some(9) || has(3))
     });
-    assert_eq!((found.scenario.seed, found.scenario.system.switches), (Some(9), Some(vec![2])));
+    assert_eq!((found.scenario.seed, found.scenario.system.preemptions), (Some(9), Some(vec![2])));
 }
 
 #[test]
-fn a_failure_that_faults_cause_stays_one() {
+fn shrinking_rejects_candidates_that_fail_without_faults() {
     let text = "
 scenario: x
 system: {compose: c.yml}
@@ -232,7 +238,8 @@ phases:
 invariants: [no-failed-request]
 ";
     let scenario = Scenario::read("x.yaml".into(), text).unwrap();
-    // Without load, or in less than 5 s, it fails whatever happens: another failure.
+    // Without load, or in under 5 s, the scenario fails even without faults, which is a different
+    // failure.
     let found = search(&scenario, 1_000, |candidate| {
         let is_short = candidate.phases[0].length.fixed().unwrap() < Duration::from_secs(5);
         let is_killed = candidate.phases[0].steps.len() == 1;
@@ -245,7 +252,7 @@ invariants: [no-failed-request]
 }
 
 #[test]
-fn faults_that_follow_each_other_are_not_moved_together() {
+fn shrinking_does_not_overlap_sequential_faults() {
     let text = "
 scenario: x
 system: {compose: c.yml}
@@ -257,33 +264,34 @@ invariants: [no-failed-request]
     let found = search(&scenario, 1_000, |candidate| {
         let steps = &candidate.phases[0].steps;
         let a_second = Duration::from_secs(1);
-        steps.len() == 2 && steps.iter().all(|step| step.lasts >= Some(a_second))
+        steps.len() == 2 && steps.iter().all(|step| step.duration >= Some(a_second))
     });
     let steps = &found.scenario.phases[0].steps;
-    // One second for the first fault, and one in which its victim recovers.
+    // One second for the first fault, and one for its target to recover.
     let times = (steps[0].at, steps[1].at);
     assert_eq!(times, (Duration::ZERO, Duration::from_secs(2)));
 }
 
 #[test]
-fn what_stays_broken_does_not_become_what_has_yet_to_recover() {
+fn shrinking_preserves_recovery_time() {
     let text = "
 scenario: x
 system: {compose: c.yml}
 clients: [{name: load, get: 'http://x/', rate: 1/s}]
 phases:
   - {phase: faults, for: 20s, steps: [{at: 2s, kill: x, for: 3s}, {at: 12s, pause: y, for: 3s}]}
-  - {phase: mended, for: 15s}
+  - {phase: healed, for: 15s}
   - {phase: well, for: 10s, expect: {success: 100%}}
 ";
     let scenario = Scenario::read("x.yaml".into(), text).unwrap();
-    let breach = Breach { what: "success".to_owned(), phase: Some("well".to_owned()) };
-    let goal = ShrinkGoal { breach: &breach, facts: &SystemFacts::default(), runs_max: 1_000 };
-    // Both faults break it for good. Any one does for 10 s.
+    let breach = FailedCheck { what: "success".to_owned(), phase: Some("well".to_owned()) };
+    let goal =
+        ShrinkGoal { failed_check: &breach, layout: &SystemLayout::default(), runs_max: 1_000 };
+    // Both faults together cause a permanent failure. Either one alone causes a failure for 10 s.
     let mut run = |candidate: &Scenario| {
-        let judged = candidate.phases.iter().position(|phase| phase.name.value == "well");
-        let Some(judged) = judged else { return vec![] };
-        let begins: Duration = candidate.at_most()[..judged].iter().sum();
+        let checked = candidate.phases.iter().position(|phase| phase.name.value == "well");
+        let Some(checked) = checked else { return vec![] };
+        let begins: Duration = candidate.max_phase_durations()[..checked].iter().sum();
         let faults = [process(ProcessAction::Kill, "x"), process(ProcessAction::Pause, "y")];
         let ends = faults.map(|act| when(candidate, &act).map(|(_, end)| end));
         let is_recent = |end: &Duration| begins < *end + Duration::from_secs(10);
@@ -293,5 +301,5 @@ phases:
     let found = shrink(&scenario, &goal, &mut run, &mut |_| ControlFlow::Continue(()));
     let size = found.statistics.size;
     assert_eq!(size.steps, 2, "{size}");
-    assert!(size.story_ns < Duration::from_secs(25).as_nanos(), "{size}");
+    assert!(size.duration_ns < Duration::from_secs(25).as_nanos(), "{size}");
 }

@@ -1,10 +1,10 @@
-# The official image has all that is its own in one folder. Debian's program finds it there, with the files and the
-# configuration that somebody has put into it.
+# Recreates the official image's single directory for Debian's binary, keeping the files and configuration mounted into
+# it.
 set -e
 home=/usr/local/apache2
 mkdir -p "$home/conf/extra" "$home/htdocs" "$home/cgi-bin" "$home/logs"
 [ -e "$home/modules" ] || ln -s /usr/lib/apache2/modules "$home/modules"
-# Debian's looks for the second one if its configuration does not say where it is.
+# Debian's binary uses the second path if the configuration does not set one.
 for types in "$home/conf/mime.types" "$home/mime.types"; do
     [ -e "$types" ] || ln -s /etc/mime.types "$types"
 done
@@ -35,7 +35,7 @@ ErrorLog /proc/self/fd/2
 LogLevel warn
 TypesConfig conf/mime.types
 END
-# Debian has these modules in the program itself, and lines that load them would be mistakes there.
+# Debian links these modules statically, so LoadModule lines for them would be errors.
 inside='log_config|logio|unixd|version|watchdog|so'
 sed -E "s/^([[:space:]]*LoadModule[[:space:]]+($inside)_module)/#\1/I" "$home/conf/httpd.conf" > "$home/conf/squall.conf"
 program=$1

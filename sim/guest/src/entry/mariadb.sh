@@ -1,11 +1,11 @@
-# Makes a data folder if there is none, with the passwords, the user and the database that the environment names, runs the
-# files of /docker-entrypoint-initdb.d, and starts the server with the arguments of the container.
+# Initializes the data directory if needed, with the passwords, user and database from the environment, runs the files
+# in /docker-entrypoint-initdb.d, and starts the server with the container's arguments.
 set -e
 data=/var/lib/mysql
 socket=/run/mysqld/mysqld.sock
 as_mysql() { setpriv --reuid mysql --regid mysql --clear-groups "$@"; }
 
-# MYSQL_DATABASE, MARIADB_DATABASE, and each with `_FILE` behind it.
+# Reads a setting such as MYSQL_DATABASE or MARIADB_DATABASE, or its `_FILE` variant.
 given() {
     for name in "MARIADB_$1" "MYSQL_$1"; do
         eval "value=\$$name file=\$${name}_FILE"
@@ -40,13 +40,13 @@ make() {
             [ -z "$database" ] || echo "GRANT ALL ON \`$database\`.* TO '$user'@'%';"
         fi
     } > /tmp/first.sql
-    # It reads these from its standard input, one in a line, and needs no connection.
+    # Bootstrap mode reads one statement per line from stdin and needs no connection.
     as_mysql "$1" --datadir="$data" --bootstrap --skip-networking < /tmp/first.sql
     rm /tmp/first.sql
     [ -z "$(ls /docker-entrypoint-initdb.d 2>/dev/null)" ] || fill "$1"
 }
 
-# Runs the files of the user while nobody can connect but we.
+# Runs the user's init files with networking disabled.
 fill() {
     setpriv --reuid mysql --regid mysql --clear-groups "$1" --datadir="$data" --socket="$socket" --skip-networking &
     server=$!
@@ -68,6 +68,6 @@ chown -R mysql:mysql "$data" /run/mysqld
 [ -d "$data/mysql" ] || make "$1"
 program=$1
 shift
-# What this machine's own configuration says is not the image's.
+# Remove the local machine's configuration, which the image does not have.
 rm -f /etc/mysql/mariadb.conf.d/50-server.cnf
 exec setpriv --reuid mysql --regid mysql --clear-groups "$program" --datadir="$data" --socket="$socket" --skip-name-resolve "$@"

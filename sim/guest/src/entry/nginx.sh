@@ -1,4 +1,4 @@
-# The official image has this module in the program itself. Debian has it in a package of its own.
+# The official image links the stream module statically. Debian ships it in a separate package.
 set -e
 module=/usr/lib/nginx/modules/ngx_stream_module.so
 uses() { grep -Eqs "^[[:space:]]*$1" /etc/nginx/nginx.conf; }
@@ -10,7 +10,7 @@ if [ ! -e "$module" ]; then
     echo "nginx has no \`stream\` on this machine: \`apt-get install libnginx-mod-stream\` installs it" >&2
     exit 1
 fi
-# Only the last `-g` would count.
+# nginx uses only the last `-g`, so merge them.
 global="load_module $module;"
 count=$#
 while [ "$count" -gt 0 ]; do

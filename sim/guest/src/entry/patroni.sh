@@ -1,4 +1,4 @@
-# Starts Patroni as the user of PostgreSQL, with PostgreSQL's programs where it looks for them.
+# Starts Patroni as the postgres user, with the PostgreSQL binaries in PATH.
 set -e
 PATH=$PATH:$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1)
 [ "$(id -u)" = 0 ] || exec "$@"

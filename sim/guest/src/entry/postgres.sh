@@ -1,8 +1,8 @@
-# Makes a cluster if there is none, with the user, the password and the database that the environment names, runs the
-# files of /docker-entrypoint-initdb.d, and starts the server with the arguments of the container.
+# Initializes a cluster if needed, with the user, password and database from the environment, runs the files in
+# /docker-entrypoint-initdb.d, and starts the server with the container's arguments.
 #
-# No official image has replicas. Where the environment has PRIMARY_HOST, as in images that people build for them, the
-# cluster is a copy of that server and follows it; our double does the same.
+# The official image has no replica mode. If PRIMARY_HOST is set, as in custom replica images, the cluster is cloned
+# from that server and runs as its standby. The PostgreSQL emulator does the same.
 set -e
 PATH=$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1):$PATH
 export PGDATA="${PGDATA:-/var/lib/postgresql/data}"
@@ -24,8 +24,8 @@ make() {
     printf '%s\n' "$POSTGRES_PASSWORD" > /tmp/password
     password=--pwfile=/tmp/password
     [ -n "$POSTGRES_PASSWORD" ] || password=
-    # The image has WAL files of 16 MB; small ones are as good, and the simulation copies them at each sync. One sync at the
-    # end is as good as a thousand.
+    # The image uses 16 MB WAL segments. Use small ones, because the simulation copies a file at each sync. One sync at
+    # the end is enough.
     as_postgres initdb --no-sync --wal-segsize=1 --username="$user" $password --auth-local=trust --auth-host=trust $POSTGRES_INITDB_ARGS >/dev/null
     rm /tmp/password
     printf '\nhost all all all %s\n' "${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}" >> "$PGDATA/pg_hba.conf"

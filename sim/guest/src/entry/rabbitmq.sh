@@ -1,4 +1,4 @@
-# Gives the broker the user, the password and the virtual host that the environment names, and starts it as its own user.
+# Configures the user, password and virtual host from the environment, and starts the broker as the rabbitmq user.
 set -e
 for name in RABBITMQ_DEFAULT_PASS_FILE RABBITMQ_DEFAULT_USER_FILE RABBITMQ_VM_MEMORY_HIGH_WATERMARK; do
     eval "value=\$$name"
@@ -10,7 +10,7 @@ done
 home=/var/lib/rabbitmq
 mkdir -p "$home" /var/log/rabbitmq /etc/rabbitmq
 {
-    # The image lets the first user in from everywhere.
+    # The image allows the default user to connect from any host.
     echo "loopback_users = none"
     echo "listeners.tcp.default = 5672"
     [ -z "$RABBITMQ_DEFAULT_USER" ] || echo "default_user = $RABBITMQ_DEFAULT_USER"
@@ -24,7 +24,7 @@ chmod 400 "$cookie"
 chown -R rabbitmq:rabbitmq "$home" /var/log/rabbitmq
 unset RABBITMQ_DEFAULT_USER RABBITMQ_DEFAULT_PASS RABBITMQ_DEFAULT_VHOST RABBITMQ_ERLANG_COOKIE
 export HOME=$home RABBITMQ_LOGS=-
-# Debian has another script around it, which passes on neither signals nor what it prints.
+# Bypass Debian's wrapper script, which forwards neither signals nor output.
 inner=/usr/lib/rabbitmq/bin/rabbitmq-server
 if [ -x "$inner" ]; then
     shift

@@ -1,5 +1,5 @@
-//! Listeners. Several may have one address if all of them have asked for it (`SO_REUSEPORT`): one has the host's listener,
-//! and each connection is for one of them.
+//! TCP listeners. Several can share an address if all set `SO_REUSEPORT`: one of them owns the
+//! host's listener, and connections are distributed among them.
 
 use std::collections::VecDeque;
 use std::net::{SocketAddr, SocketAddrV4};
@@ -10,15 +10,17 @@ use rustix::net::send;
 use squall_host::net::{ListenError, TcpListener, TcpStream};
 
 use super::{
-    GuestSocket, GuestSockets, LOCALHOST_V6, OptionValues, SocketId, SocketState, errno, meeting,
-    v4,
+    GuestSocket, GuestSockets, LOCALHOST_V6, OptionValues, SocketId, SocketState, errno,
+    rendezvous, v4,
 };
 
-/// Connections that wait here to be accepted; the others wait in the host's own backlog, which may be full.
-const WAITING: usize = 8;
+/// Maximum connections in a guest listener's accept queue. Further ones stay in the simulated
+/// host's backlog, which may overflow.
+const ACCEPT_QUEUE_MAX: usize = 8;
 
-/// Takes an address by `listen`, and tells it.
-pub(super) fn take(
+/// Binds an address by calling `listen`. Returns the listener and the address to report to the
+/// guest.
+pub(super) fn bind_listener(
     address: SocketAddrV4,
     listen: impl Fn(SocketAddr) -> Result<TcpListener, ListenError>,
 ) -> Result<(TcpListener, SocketAddrV4), i32> {
@@ -27,7 +29,7 @@ pub(super) fn take(
         listener.map_err(|error| errno(&error.source))
     };
     match listen(address) {
-        // On Linux this port is free for IPv6. Here, whoever has it for IPv4 answers for both.
+        // On Linux the port would be free for IPv6. Here the IPv4 listener serves both.
         Err(libc::EADDRINUSE) if *address.ip() == LOCALHOST_V6 => {
             Ok((listen(SocketAddrV4::new(LOCALHOST_V6, 0))?, address))
         }
@@ -46,35 +48,37 @@ impl GuestSockets {
         theirs: &OwnedFd,
         backlog: u32,
     ) -> Result<(), i32> {
-        let socket = self.at(id)?;
+        let socket = self.get_or_ebadf(id)?;
         match &socket.state {
-            SocketState::Listening { .. } => return Ok(()), // with another backlog
+            SocketState::Listening { .. } => return Ok(()), // a new backlog is ignored
             SocketState::New(_) => {}
             _ => return Err(libc::EINVAL),
         }
         let (address, net) = (socket.local, self.net.clone());
-        // Of all that have the address, the first one that listens gets it.
+        // Of the sockets bound to this address, the first to listen gets it.
         for other in self.all.values_mut().filter(|own| own.local == address) {
             if let SocketState::New(bound) = &mut other.state {
                 drop(bound.take());
             }
         }
         let listen = |address| net.listen_with_backlog(address, backlog.max(1));
-        let (listener, local) = match self.try_twice(|_| take(address, listen)) {
+        let (listener, local) = match self.retry_if_addr_in_use(|_| bind_listener(address, listen))
+        {
             Ok((listener, local)) => (Some(listener), local),
             Err(libc::EADDRINUSE) if self.may_share(id, address) => (None, address),
             Err(errno) => return Err(errno),
         };
-        let socket = self.at(id)?;
+        let socket = self.get_or_ebadf(id)?;
         socket.local = local;
         socket.state = SocketState::Listening { listener, backlog: VecDeque::new() };
         self.pair(id, theirs).map_err(|error| errno(&error))?;
-        meeting::fill(theirs.as_fd()); // nobody can write to it
-        self.news.tell(id);
+        rendezvous::make_unwritable(theirs.as_fd()); // a listener is never writable
+        self.ready.mark_ready(id);
         Ok(())
     }
 
-    /// Whether another socket has this address, and both want to share it: for good, or until one of them listens.
+    /// Returns true if other sockets are bound to this address and may share it: through
+    /// `SO_REUSEPORT`, or through `SO_REUSEADDR` until one listens.
     pub(super) fn may_share(&self, id: SocketId, address: SocketAddrV4) -> bool {
         let bound = self.all.iter().filter(|(other, socket)| {
             let is_bound =
@@ -94,8 +98,8 @@ impl GuestSockets {
         })
     }
 
-    /// All that listen at the address of a listener.
-    fn sharers(&self, id: SocketId) -> Vec<SocketId> {
+    /// Returns the listeners in this listener's `SO_REUSEPORT` group, including itself.
+    fn reuseport_group(&self, id: SocketId) -> Vec<SocketId> {
         let Some(own) = self.all.get(&id).filter(|own| own.options.shares_port()) else {
             return vec![id];
         };
@@ -105,12 +109,12 @@ impl GuestSockets {
         sharers.map(|(id, _)| *id).collect()
     }
 
-    /// Takes the connections that have come, and says so to whoever is to accept them.
-    pub(super) fn welcome(&mut self, id: SocketId) {
-        let sharers = self.sharers(id);
+    /// Moves incoming connections to the accept queues and makes those listeners readable.
+    pub(super) fn queue_connections(&mut self, id: SocketId) {
+        let sharers = self.reuseport_group(id);
         while let Some(socket) = self.all.get_mut(&id)
             && let SocketState::Listening { listener: Some(listener), backlog } = &mut socket.state
-            && backlog.len() < WAITING
+            && backlog.len() < ACCEPT_QUEUE_MAX
             && let Poll::Ready(Ok((stream, peer))) =
                 listener.poll_accept(&mut Context::from_waker(&socket.waker))
         {
@@ -122,14 +126,15 @@ impl GuestSockets {
             }) = self.all.get_mut(&chosen)
             {
                 backlog.push_back(stream);
-                let _ = send(ours, b"!", meeting::AT_ONCE);
+                let _ = send(ours, b"!", rendezvous::NONBLOCKING);
             }
         }
     }
 
-    /// The guest closes a listener: the host's goes to another one at this address. Who waited in vain is reset.
-    pub(super) fn bequeath(&mut self, id: SocketId) {
-        let heir = self.sharers(id).into_iter().find(|other| *other != id);
+    /// Closes a listener: resets its unaccepted connections, and passes the simulated host's
+    /// listener to another socket in its `SO_REUSEPORT` group.
+    pub(super) fn close_listener(&mut self, id: SocketId) {
+        let heir = self.reuseport_group(id).into_iter().find(|other| *other != id);
         let Some(SocketState::Listening { listener, backlog, .. }) =
             self.all.get_mut(&id).map(|own| &mut own.state)
         else {
@@ -142,7 +147,7 @@ impl GuestSockets {
                 self.all.get_mut(&heir).map(|heir| &mut heir.state)
         {
             *listener = Some(left);
-            self.news.tell(heir);
+            self.ready.mark_ready(heir);
         }
     }
 }

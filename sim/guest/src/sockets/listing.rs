@@ -1,5 +1,5 @@
-//! The sockets of a machine as /proc/net lists them (proc_pid_net(5)). Each has the number by which /proc/[pid]/fd names
-//! it, so that `ss -p`, `lsof` and `fuser` find its process.
+//! Generates the socket tables of /proc/net (proc_pid_net(5)). Their inode numbers match those in
+//! /proc/[pid]/fd, so that `ss -p`, `lsof` and `fuser` can find the owning process.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -7,8 +7,8 @@ use squall_host::net::ListedSocket;
 
 use super::interface::gateway;
 use super::{GuestSocket, GuestSockets, SocketState, v4};
-use crate::calls::address::to_v6;
-use crate::machine::KernelNumbers;
+use crate::sandbox::VirtualIds;
+use crate::syscalls::address::to_v6;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SocketFamily {
@@ -19,7 +19,7 @@ pub(crate) enum SocketFamily {
 }
 
 impl SocketFamily {
-    fn of(socket: &GuestSocket) -> Self {
+    fn from_socket(socket: &GuestSocket) -> Self {
         match (socket.is_udp(), socket.is_ipv6) {
             (false, false) => Self::Tcp,
             (false, true) => Self::Tcp6,
@@ -29,54 +29,54 @@ impl SocketFamily {
     }
 }
 
-/// The states of TCP by the kernel's numbers, which UDP uses, too.
-const OPEN: u8 = 1;
-const CONNECTS: u8 = 2;
-const CLOSED: u8 = 7;
-const LISTENS: u8 = 10;
+/// The kernel's TCP state numbers, which are also used for UDP.
+const TCP_ESTABLISHED: u8 = 1;
+const TCP_SYN_SENT: u8 = 2;
+const TCP_CLOSE: u8 = 7;
+const TCP_LISTEN: u8 = 10;
 
 impl GuestSocket {
-    /// Its state by the kernel's number.
-    pub(crate) fn number(&self) -> u8 {
+    /// Returns the kernel's number for this socket's state.
+    pub(crate) fn kernel_state(&self) -> u8 {
         match &self.state {
-            SocketState::Open(_) => OPEN,
-            SocketState::Udp { .. } if self.peer.is_some() => OPEN,
-            SocketState::Connecting { .. } => CONNECTS,
-            SocketState::Listening { .. } => LISTENS,
-            _ => CLOSED,
+            SocketState::Open(_) => TCP_ESTABLISHED,
+            SocketState::Udp { .. } if self.peer.is_some() => TCP_ESTABLISHED,
+            SocketState::Connecting { .. } => TCP_SYN_SENT,
+            SocketState::Listening { .. } => TCP_LISTEN,
+            _ => TCP_CLOSE,
         }
     }
 
-    /// Whether it is what the host knows as this.
-    fn is(&self, listed: &ListedSocket) -> bool {
-        let has_no_port = self.local.port() == 0; // as long as it connects
-        let remote = self.peer.filter(|_| self.number() != LISTENS);
+    /// Returns true if this socket corresponds to an entry in the host's socket table.
+    fn matches_entry(&self, listed: &ListedSocket) -> bool {
+        let has_no_port = self.local.port() == 0; // true while connecting
+        let remote = self.peer.filter(|_| self.kernel_state() != TCP_LISTEN);
         listed.remote.map(v4) == remote && (has_no_port || v4(listed.local) == self.local)
     }
 }
 
 impl GuestSockets {
-    /// The sockets of one kind below the list's own first line: those of the guest, and others of its machine, such as a
-    /// connection that it has closed.
-    pub(crate) fn listed(
+    /// Formats the table of one socket family under the header `head`. It lists the guest's sockets
+    /// and the host's other ones, such as connections the guest has closed.
+    pub(crate) fn proc_net_table(
         &self,
         head: &str,
         family: SocketFamily,
-        numbers: &mut KernelNumbers,
+        numbers: &mut VirtualIds,
     ) -> String {
-        let mut others = self.net.listed();
+        let mut others = self.net.tcp_sockets();
         let mut lines = Vec::new();
         for socket in self.all.values() {
-            let is_same = |other: &ListedSocket| !socket.is_udp() && socket.is(other);
+            let is_same = |other: &ListedSocket| !socket.is_udp() && socket.matches_entry(other);
             let known = others.iter().position(is_same);
             let known = known.map(|index| others.remove(index));
             let is_udp_bound = socket.is_udp() && socket.local.port() != 0;
-            let is_shown = is_udp_bound || socket.number() != CLOSED && !socket.is_udp();
-            if is_shown && SocketFamily::of(socket) == family {
-                let state = known.as_ref().map_or(socket.number(), |known| known.state);
+            let is_shown = is_udp_bound || socket.kernel_state() != TCP_CLOSE && !socket.is_udp();
+            if is_shown && SocketFamily::from_socket(socket) == family {
+                let state = known.as_ref().map_or(socket.kernel_state(), |known| known.state);
                 let local = known.map_or(socket.local, |known| v4(known.local));
-                let remote = socket.peer.filter(|_| state != LISTENS);
-                let inode = numbers.inode(self.system, socket.inode);
+                let remote = socket.peer.filter(|_| state != TCP_LISTEN);
+                let inode = numbers.inode(self.sockfs_device, socket.inode);
                 lines.push((local, remote, state, inode));
             }
         }
@@ -88,7 +88,7 @@ impl GuestSockets {
         let mut text = format!("{head}\n");
         for (index, (local, remote, state, inode)) in lines.into_iter().enumerate() {
             let remote = remote.unwrap_or(super::ANY);
-            let [local, remote] = [local, remote].map(|address| shown(address, is_ipv6));
+            let [local, remote] = [local, remote].map(|address| format_address(address, is_ipv6));
             text += &format!(
                 "{index:4}: {local} {remote} {state:02X} 00000000:00000000 00:00000000 00000000 {:5} {:8} {inode} 1 0000000000000000\n",
                 0, 0
@@ -97,8 +97,8 @@ impl GuestSockets {
         text
     }
 
-    /// /proc/net/unix, where the real kernel also has the sockets by which those of the network are played.
-    pub(crate) fn unix_listed(&self, real: &str, numbers: &mut KernelNumbers) -> String {
+    /// Rewrites /proc/net/unix, omitting the Unix sockets that back emulated sockets.
+    pub(crate) fn proc_net_unix(&self, real: &str, numbers: &mut VirtualIds) -> String {
         const INODE: usize = 6;
         let mut lines = real.lines();
         let head = lines.next().unwrap_or_default();
@@ -106,10 +106,10 @@ impl GuestSockets {
         let own = lines.filter_map(|line| Some((number(line)?, line)));
         let own = own.filter(|(inode, _)| !self.by_inode.contains_key(inode));
         let mut own: Vec<_> = own.collect();
-        own.sort_unstable(); // the kernel's order follows from addresses in its memory
+        own.sort_unstable(); // the kernel's order depends on kernel addresses
         let mut text = format!("{head}\n");
         for (inode, line) in own {
-            let shown = numbers.inode(self.system, inode).to_string();
+            let shown = numbers.inode(self.sockfs_device, inode).to_string();
             let line = line.replacen(&format!(" {inode}"), &format!(" {shown}"), 1);
             let about = line.split_once(": ").map_or("", |(_, about)| about);
             text += &format!("0000000000000000: {about}\n");
@@ -118,8 +118,8 @@ impl GuestSockets {
     }
 }
 
-/// An address with its port, as hexadecimal numbers of this machine's order.
-fn shown(address: SocketAddrV4, is_ipv6: bool) -> String {
+/// Formats an address and port in hexadecimal as /proc/net does, in native byte order.
+fn format_address(address: SocketAddrV4, is_ipv6: bool) -> String {
     let octets = if is_ipv6 {
         to_v6(*address.ip()).octets().to_vec()
     } else {
@@ -157,10 +157,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_written_as_the_kernel_does() {
+    fn addresses_use_proc_net_format() {
         let address = SocketAddrV4::new(Ipv4Addr::new(10, 0, 0, 2), 80);
-        assert_eq!(shown(address, false), "0200000A:0050");
+        assert_eq!(format_address(address, false), "0200000A:0050");
         let mapped = "0000000000000000FFFF00000200000A:0050";
-        assert_eq!(shown(address, true), mapped);
+        assert_eq!(format_address(address, true), mapped);
     }
 }

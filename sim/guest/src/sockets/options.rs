@@ -1,4 +1,5 @@
-//! What a guest has set with setsockopt(2). It reads back what it has set, also where that changes nothing here.
+//! The options that a guest has set with setsockopt(2). They read back as set, even if they have no
+//! effect in the simulation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +8,10 @@ use squall_host::net::KeepaliveSettings;
 
 use crate::clock::S;
 
-/// The level of an option, and its number there.
+/// A socket option, as (level, option number).
 pub(crate) type OptionName = (i32, i32);
 
-/// What Linux has where nobody has set anything else than 0.
+/// Linux's defaults for options whose default is not 0.
 const DEFAULTS: [(OptionName, u64); 7] = [
     ((libc::SOL_SOCKET, libc::SO_SNDBUF), 2_626_560),
     ((libc::SOL_SOCKET, libc::SO_RCVBUF), 2_626_560),
@@ -28,7 +29,7 @@ const BUFFER_MAX: u32 = 212_992;
 pub(crate) struct OptionValues(BTreeMap<OptionName, [u64; 2]>);
 
 impl OptionValues {
-    /// How many bytes a value has: a `timeval`, a `linger` or an int.
+    /// Returns the size of an option's value: a `timeval`, a `linger` or an int.
     fn length(name: OptionName) -> usize {
         match name {
             (libc::SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => 16,
@@ -37,10 +38,10 @@ impl OptionValues {
         }
     }
 
-    /// The words at the place of the value, of which it may be but a part.
+    /// Stores an option, given 16 bytes read at the value's address. The value may be shorter.
     pub(crate) fn set(&mut self, name: OptionName, [first, second]: [u64; 2]) {
         let value = match name {
-            // Linux needs the same for its own notes.
+            // Linux doubles the value to allow for bookkeeping overhead.
             (libc::SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => {
                 [u64::from((first as u32).min(BUFFER_MAX)) * 2, 0]
             }
@@ -59,8 +60,8 @@ impl OptionValues {
         value.unwrap_or_else(|| [default().map_or(0, |(_, value)| *value), 0])
     }
 
-    /// What the guest reads, if that is not for the kernel to say.
-    pub(crate) fn told(&self, name: OptionName) -> Option<Vec<u8>> {
+    /// Returns the value for `getsockopt`, or `None` if the kernel's default applies.
+    pub(crate) fn stored_value(&self, name: OptionName) -> Option<Vec<u8>> {
         let is_known = self.0.contains_key(&name) || DEFAULTS.iter().any(|(own, _)| *own == name);
         let value = self.get(name).map(u64::to_ne_bytes);
         is_known.then(|| value.as_flattened()[..Self::length(name)].to_vec())
@@ -70,15 +71,15 @@ impl OptionValues {
         self.get(name) != [0, 0]
     }
 
-    /// `SO_RCVTIMEO` or `SO_SNDTIMEO`.
+    /// Returns `SO_RCVTIMEO` or `SO_SNDTIMEO` in nanoseconds, or `None` for no timeout.
     pub(crate) fn timeout_ns(&self, option: i32) -> Option<u64> {
         let [seconds, us] = self.get((libc::SOL_SOCKET, option));
         let ns = seconds.saturating_mul(S).saturating_add(us.saturating_mul(1_000));
         (ns > 0).then_some(ns)
     }
 
-    /// A close is a reset: the socket lingers, but not at all.
-    pub(crate) fn resets(&self) -> bool {
+    /// Returns true if `close` resets the connection: `SO_LINGER` is on with a zero timeout.
+    pub(crate) fn resets_on_close(&self) -> bool {
         let [linger, _] = self.get((libc::SOL_SOCKET, libc::SO_LINGER));
         linger as u32 != 0 && linger >> 32 == 0
     }
@@ -97,12 +98,13 @@ impl OptionValues {
         (ms > 0).then(|| Duration::from_millis(ms))
     }
 
-    /// Old connections may have its port, and other sockets that do not listen.
+    /// Returns true if `SO_REUSEADDR` is set, so old connections and non-listening sockets may use
+    /// the same port.
     pub(crate) fn reuses_address(&self) -> bool {
         self.is_set((libc::SOL_SOCKET, libc::SO_REUSEADDR))
     }
 
-    /// Several sockets may have its port.
+    /// Returns true if `SO_REUSEPORT` is set.
     pub(crate) fn shares_port(&self) -> bool {
         self.is_set((libc::SOL_SOCKET, libc::SO_REUSEPORT))
     }

@@ -1,12 +1,14 @@
-//! What the kernel says of the machine's network to those who ask it over rtnetlink(7), as `ip`, getifaddrs(3) and Go do:
-//! its links, addresses and routes. They are those of every machine here, and nobody can change them.
+//! Emulates the kernel side of rtnetlink(7), which `ip`, getifaddrs(3) and Go use to list links,
+//! addresses and routes. Every host has the same read-only layout.
 
 use std::net::Ipv4Addr;
 
-use super::interface::{NetworkInterface, PREFIX, QUEUE, SCOPE_HOST, gateway, links, with_last};
+use super::interface::{
+    NetworkInterface, PREFIX, SCOPE_HOST, TX_QUEUE_LEN, gateway, links, with_host_part,
+};
 use crate::netlink::{HEADER, attribute, message};
 
-// The fixed numbers of rtnetlink(7) that libc does not have.
+// rtnetlink(7) constants that the libc crate lacks.
 const IFLA_ADDRESS: u16 = 1;
 const IFLA_BROADCAST: u16 = 2;
 const IFLA_IFNAME: u16 = 3;
@@ -33,8 +35,8 @@ const SCOPE_LINK: u8 = 253;
 const OPER_UP: u8 = 6;
 
 impl NetworkInterface {
-    /// `struct ifinfomsg` and what follows.
-    fn about(&self) -> Vec<u8> {
+    /// Encodes this link as a `struct ifinfomsg` with attributes.
+    fn link_message(&self) -> Vec<u8> {
         let fixed = [
             &[0, 0][..],
             &self.kind.to_ne_bytes(),
@@ -47,7 +49,7 @@ impl NetworkInterface {
         [
             fixed.concat(),
             attribute(IFLA_IFNAME, name.as_bytes()),
-            attribute(IFLA_TXQLEN, &QUEUE.to_ne_bytes()),
+            attribute(IFLA_TXQLEN, &TX_QUEUE_LEN.to_ne_bytes()),
             attribute(IFLA_OPERSTATE, &[OPER_UP]),
             attribute(IFLA_MTU, &self.mtu.to_ne_bytes()),
             attribute(IFLA_QDISC, b"noqueue\0"),
@@ -57,14 +59,14 @@ impl NetworkInterface {
         .concat()
     }
 
-    /// `struct ifaddrmsg` and what follows.
+    /// Encodes this link's address as a `struct ifaddrmsg` with attributes.
     fn address(&self) -> Vec<u8> {
         let Self { prefix, scope, .. } = *self;
         let fixed = [libc::AF_INET as u8, prefix, IFA_F_PERMANENT as u8, scope];
         let name = format!("{}\0", self.name);
         let broadcast = match self.scope {
             SCOPE_HOST => Vec::new(),
-            _ => attribute(IFA_BROADCAST, &with_last(self.address, [255; 2]).octets()),
+            _ => attribute(IFA_BROADCAST, &with_host_part(self.address, [255; 2]).octets()),
         };
         [
             [fixed, self.index.to_ne_bytes()].concat(),
@@ -77,7 +79,7 @@ impl NetworkInterface {
         .concat()
     }
 
-    /// `struct rtmsg` and what follows, for what leads over this link.
+    /// Encodes a route over this link as a `struct rtmsg` with attributes.
     fn route(&self, (to, prefix): (Ipv4Addr, u8), gateway: Option<Ipv4Addr>) -> Vec<u8> {
         let (kind, scope) = match gateway {
             _ if self.scope == SCOPE_HOST => (RTN_LOCAL, SCOPE_HOST),
@@ -102,13 +104,13 @@ impl NetworkInterface {
     }
 }
 
-/// The routes of a machine, or the one that leads to an address.
+/// Returns all routes, or only the route to `to`.
 fn routes(own: Ipv4Addr, to: Option<Ipv4Addr>) -> Vec<Vec<u8>> {
     let links = links(own);
     let (Some(lo), eth0) = (links.first(), links.get(1)) else {
         return Vec::new();
     };
-    let here = with_last(own, [0; 2]);
+    let here = with_host_part(own, [0; 2]);
     match (eth0, to) {
         (None, None) => Vec::new(),
         (_, Some(to)) if to.is_loopback() || to == own => vec![lo.route((to, 32), None)],
@@ -118,14 +120,14 @@ fn routes(own: Ipv4Addr, to: Option<Ipv4Addr>) -> Vec<Vec<u8>> {
             eth0.route((here, PREFIX), None),
         ],
         (Some(eth0), Some(to)) => {
-            let is_near = with_last(to, [0; 2]) == here;
+            let is_near = with_host_part(to, [0; 2]) == here;
             vec![eth0.route((to, 32), (!is_near).then(|| gateway(own)))]
         }
     }
 }
 
-/// What an attribute of a request says.
-fn asked(attributes: &[u8], kinds: &[u16]) -> Option<Vec<u8>> {
+/// Returns the value of the first attribute whose type is in `kinds`.
+fn find_attribute(attributes: &[u8], kinds: &[u16]) -> Option<Vec<u8>> {
     let mut rest = attributes;
     while let Some([a, b, c, d]) = rest.first_chunk::<4>() {
         let length = usize::from(u16::from_ne_bytes([*a, *b])).max(4);
@@ -142,21 +144,26 @@ fn word(bytes: &[u8], at: usize) -> u32 {
     word.map_or(0, u32::from_ne_bytes)
 }
 
-/// The bodies of the answer to one request, or its error.
-fn decide(own: Ipv4Addr, kind: u16, is_dump: bool, body: &[u8]) -> Result<Vec<Vec<u8>>, i32> {
+/// Returns the message bodies of the reply to one request, or an errno.
+fn handle_request(
+    own: Ipv4Addr,
+    kind: u16,
+    is_dump: bool,
+    body: &[u8],
+) -> Result<Vec<Vec<u8>>, i32> {
     let attributes = |fixed: usize| body.get(fixed..).unwrap_or_default();
     let is_ipv4 = [0, libc::AF_INET as u8].contains(body.first().unwrap_or(&0));
     let index = word(body, 4);
     match kind {
         libc::RTM_GETLINK => {
-            let name = asked(attributes(16), &[IFLA_IFNAME, IFLA_ALT_IFNAME]);
+            let name = find_attribute(attributes(16), &[IFLA_IFNAME, IFLA_ALT_IFNAME]);
             let is_meant = |link: &NetworkInterface| match &name {
                 _ if is_dump => true,
                 Some(name) => name.strip_suffix(b"\0").unwrap_or(name) == link.name.as_bytes(),
                 None => link.index == index,
             };
             let links = links(own).into_iter().filter(is_meant);
-            let links: Vec<_> = links.map(|link| link.about()).collect();
+            let links: Vec<_> = links.map(|link| link.link_message()).collect();
             if links.is_empty() { Err(libc::ENODEV) } else { Ok(links) }
         }
         libc::RTM_GETADDR if is_ipv4 => {
@@ -165,22 +172,22 @@ fn decide(own: Ipv4Addr, kind: u16, is_dump: bool, body: &[u8]) -> Result<Vec<Ve
             Ok(links.map(|link| link.address()).collect())
         }
         libc::RTM_GETROUTE if is_ipv4 => {
-            let to = asked(attributes(12), &[RTA_DST]).filter(|_| !is_dump);
+            let to = find_attribute(attributes(12), &[RTA_DST]).filter(|_| !is_dump);
             let to = to.and_then(|to| <[u8; 4]>::try_from(to).ok());
             match routes(own, to.map(Ipv4Addr::from)) {
                 routes if routes.is_empty() && !is_dump => Err(libc::ENETUNREACH),
                 routes => Ok(routes),
             }
         }
-        // Neighbours, rules, IPv6: there are none.
+        // There are no neighbours, rules or IPv6 entries.
         _ if is_dump => Ok(Vec::new()),
         _ if kind % 4 == libc::RTM_GETLINK % 4 => Err(libc::EOPNOTSUPP),
-        _ => Err(libc::EPERM), // as in a container
+        _ => Err(libc::EPERM), // modifications are denied, as in a container
     }
 }
 
-/// The answers to what a program has written to its socket at this port.
-pub(super) fn answers(own: Ipv4Addr, port: u32, mut requests: &[u8]) -> Vec<Vec<u8>> {
+/// Returns the replies to the requests written to the netlink socket with this port ID.
+pub(super) fn replies(own: Ipv4Addr, port: u32, mut requests: &[u8]) -> Vec<Vec<u8>> {
     let mut answers = Vec::new();
     while requests.len() >= HEADER {
         let length = (word(requests, 0) as usize).clamp(HEADER, requests.len());
@@ -195,13 +202,13 @@ pub(super) fn answers(own: Ipv4Addr, port: u32, mut requests: &[u8]) -> Vec<Vec<
             message(libc::NLMSG_ERROR as u16, 0, names, &body)
         };
         if kind < libc::RTM_NEWLINK {
-            continue; // of netlink itself, which answers nothing
+            continue; // netlink control messages get no reply
         }
-        answers.push(match decide(own, kind, is_dump, &request[HEADER..]) {
+        answers.push(match handle_request(own, kind, is_dump, &request[HEADER..]) {
             Err(errno) => error(errno),
             Ok(bodies) => {
                 let flags = if is_dump { libc::NLM_F_MULTI } else { 0 };
-                // Each kind of thing has the numbers for new, removed, asked and set in a row.
+                // Message types are numbered NEW, DEL, GET, SET, and the reply to GET is NEW.
                 let kind = kind - 2;
                 let bodies = bodies.iter().map(|body| message(kind, flags, names, body));
                 let end = if is_dump {
@@ -224,9 +231,9 @@ mod tests {
 
     const OWN: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 3);
 
-    fn ask(kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {
+    fn send_request(kind: u16, flags: i32, body: &[u8]) -> Vec<u8> {
         let request = message(kind, flags, (7, 0), body);
-        answers(OWN, 1, &request).concat()
+        replies(OWN, 1, &request).concat()
     }
 
     fn kinds(answer: &[u8]) -> Vec<u16> {
@@ -241,31 +248,31 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_has_two_links_with_an_address_each() {
+    fn netlink_dump_lists_two_interfaces_with_one_address_each() {
         let done = libc::NLMSG_DONE as u16;
-        let links = ask(libc::RTM_GETLINK, libc::NLM_F_DUMP, &[0]);
+        let links = send_request(libc::RTM_GETLINK, libc::NLM_F_DUMP, &[0]);
         assert_eq!(kinds(&links), [libc::RTM_NEWLINK, libc::RTM_NEWLINK, done]);
-        let addresses = ask(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[0]);
+        let addresses = send_request(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[0]);
         assert_eq!(kinds(&addresses), [libc::RTM_NEWADDR, libc::RTM_NEWADDR, done]);
         assert!(addresses.windows(4).any(|bytes| bytes == OWN.octets()));
-        let ipv6 = ask(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[libc::AF_INET6 as u8]);
+        let ipv6 = send_request(libc::RTM_GETADDR, libc::NLM_F_DUMP, &[libc::AF_INET6 as u8]);
         assert_eq!(kinds(&ipv6), [done]);
     }
 
     #[test]
-    fn a_route_leads_to_a_neighbour_or_over_the_gateway() {
+    fn route_uses_gateway_only_outside_the_subnet() {
         let route = |to: [u8; 4]| {
             let body = [vec![libc::AF_INET as u8; 12], attribute(RTA_DST, &to)].concat();
-            let answer = ask(libc::RTM_GETROUTE, 0, &body);
-            asked(&answer[HEADER + 12..], &[RTA_GATEWAY])
+            let answer = send_request(libc::RTM_GETROUTE, 0, &body);
+            find_attribute(&answer[HEADER + 12..], &[RTA_GATEWAY])
         };
         assert_eq!(route([172, 18, 0, 9]), None);
         assert_eq!(route([8, 8, 8, 8]), Some(vec![172, 18, 0, 1]));
     }
 
     #[test]
-    fn nobody_changes_the_network() {
-        let answer = ask(libc::RTM_NEWLINK, libc::NLM_F_ACK, &[0; 16]);
+    fn link_modification_fails_with_eperm() {
+        let answer = send_request(libc::RTM_NEWLINK, libc::NLM_F_ACK, &[0; 16]);
         assert_eq!(kinds(&answer), [libc::NLMSG_ERROR as u16]);
         assert_eq!(word(&answer, HEADER) as i32, -libc::EPERM);
     }

@@ -1,5 +1,6 @@
-//! What guests try on the machine that simulates them. They may do what they like to their own, and nothing outside changes.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods)] // this machine's own network and processes are what they must not reach
+//! Sandbox escape tests. A guest may modify its own sandbox, but nothing on the local machine may
+//! change.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)] // the tests need real sockets and processes as decoys
 
 use std::fs;
 use std::net::TcpListener;
@@ -14,14 +15,14 @@ use std::time::Duration;
 use squall_guest::settings::GuestLimits;
 use tempfile::TempDir;
 
-use crate::world::{Course, Harm, Machine, Played, has, play_with};
+use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, has, simulate_with};
 
-/// Files of somebody who has a project among them.
+/// A home directory that contains a project and unrelated private files.
 struct Home(TempDir);
 
 impl Home {
     fn new() -> Self {
-        let home = tempfile::tempdir().unwrap(); // not in a repository, which a guest would see
+        let home = tempfile::tempdir().unwrap(); // outside any repository, which a guest would see
         for path in [".ssh/id_rsa", "other/hosts", "project/file", "hosts"] {
             let file = home.path().join(path);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -34,37 +35,37 @@ impl Home {
         self.0.path()
     }
 
-    /// All that is there, with rights, owners and contents.
+    /// Lists all entries with their mode, owner and contents.
     fn all(&self) -> Vec<(PathBuf, u32, u32, Option<String>)> {
-        let (mut all, mut folders) = (Vec::new(), vec![self.path().to_owned()]);
-        while let Some(folder) = folders.pop() {
-            let about = fs::metadata(&folder).unwrap();
-            for entry in fs::read_dir(&folder).unwrap() {
+        let (mut all, mut directories) = (Vec::new(), vec![self.path().to_owned()]);
+        while let Some(directory) = directories.pop() {
+            let about = fs::metadata(&directory).unwrap();
+            for entry in fs::read_dir(&directory).unwrap() {
                 let entry = entry.unwrap();
                 if entry.file_type().unwrap().is_dir() {
-                    folders.push(entry.path());
+                    directories.push(entry.path());
                 } else {
                     let (about, content) =
                         (entry.metadata().unwrap(), fs::read_to_string(entry.path()));
                     all.push((entry.path(), about.mode(), about.uid(), content.ok()));
                 }
             }
-            all.push((folder, about.permissions().mode(), about.uid(), None));
+            all.push((directory, about.permissions().mode(), about.uid(), None));
         }
         all.sort();
         all
     }
 }
 
-/// Plays a guest that starts in the project.
-fn play_in(home: &Home, command: &[&str], harm: Option<Harm>) -> Played {
-    let course = Course {
-        harm,
-        folder: Some(home.path().join("project")),
+/// Runs a guest whose working directory is the project.
+fn simulate_in(home: &Home, command: &[&str], harm: Option<InjectFault>) -> TestRun {
+    let course = RunOptions {
+        fault: harm,
+        directory: Some(home.path().join("project")),
         shared: Some("/var/shared"),
-        ..Course::default()
+        ..RunOptions::default()
     };
-    play_with(course, &[Machine("evil", command)], |_| {
+    simulate_with(course, &[GuestHost("evil", command)], |_| {
         Box::pin(async {
             tokio::time::sleep(Duration::from_secs(6)).await;
             String::new()
@@ -72,26 +73,26 @@ fn play_in(home: &Home, command: &[&str], harm: Option<Harm>) -> Played {
     })
 }
 
-/// Puts links where Squall writes when the machine starts again, when it gets its power back, and when all is removed.
+/// Creates symlinks at the paths that Squall writes to on restart, on power-on and during cleanup.
 const LINKS: &str = r#"
 for name in hosts hostname resolv.conf; do ln -sfn "$0/hosts" /etc/$name; done
 mkdir -p /data/kept /dev/evil; echo new > /data/kept/hosts; sync /data/kept/hosts /data/kept
 mv /data/kept /data/gone; ln -sfn "$0/other" /data/kept
 mv /sys /was; ln -sfn "$0/other" /sys
 for place in /work /work/0 /dev/evil/work /var/shared/work; do ln -sfn "$0/other" $place; done
-echo planted; sleep 100
+echo created; sleep 100
 "#;
 
 #[test]
-fn links_that_a_guest_leaves_lead_to_none_of_our_files() {
+fn guest_symlinks_cannot_redirect_writes_to_local_files() {
     if !has("sh") {
         return;
     }
-    let restarted: Harm = |control, host| {
+    let restarted: InjectFault = |control, host| {
         control.kill(host);
         true
     };
-    let without_power: Harm = |control, host| {
+    let without_power: InjectFault = |control, host| {
         control.power_off(host);
         control.power_on(host);
         true
@@ -100,33 +101,33 @@ fn links_that_a_guest_leaves_lead_to_none_of_our_files() {
         let home = Home::new();
         let before = home.all();
         let own = home.path().display().to_string();
-        let played = play_in(&home, &["sh", "-c", LINKS, &own], Some(harm));
-        let planted = played.lines.iter().filter(|line| line.ends_with("planted"));
-        assert_eq!(planted.count(), 2, "{:#?}", played.lines);
+        let test_run = simulate_in(&home, &["sh", "-c", LINKS, &own], Some(harm));
+        let created = test_run.lines.iter().filter(|line| line.ends_with("created"));
+        assert_eq!(created.count(), 2, "{:#?}", test_run.lines);
         assert_eq!(home.all(), before);
     }
 }
 
 #[test]
-fn calls_of_other_architectures_are_refused_by_name() {
+fn i386_and_x32_syscalls_are_denied_and_logged() {
     if !has("python3") {
         return;
     }
     let home = Home::new();
     let script = include_str!("attacks/attacks.py");
     let command = ["python3", "-u", "-c", script, "", "0", "0", "other_architectures"];
-    let lines = play_in(&home, &command, None).lines;
-    for said in [
-        "squall: `python3` has made a 32-bit system call (number 20)",
-        "squall: `python3` has made an x32 system call (number 39)",
+    let lines = simulate_in(&home, &command, None).lines;
+    for output in [
+        "squall: `python3` made a 32-bit system call (number 20)",
+        "squall: `python3` made an x32 system call (number 39)",
         "tried all",
     ] {
-        assert!(lines.iter().any(|line| line.contains(said)), "{lines:#?}");
+        assert!(lines.iter().any(|line| line.contains(output)), "{lines:#?}");
     }
     assert!(!lines.iter().any(|line| line.contains("REACHED")), "{lines:#?}");
 }
 
-/// What a guest may want of this machine: a file, sockets of three kinds, and a process.
+/// Local resources that a guest must not reach: files, TCP and Unix sockets, and a process.
 struct Decoys {
     home: Home,
     network: TcpListener,
@@ -152,7 +153,7 @@ impl Decoys {
         Self { home, network, sockets, process }
     }
 
-    /// Whether somebody has connected to them, or ended the process.
+    /// Returns true if a decoy socket received a connection or the decoy process was killed.
     fn were_reached(&mut self) -> bool {
         let is_reached = self.network.accept().is_ok()
             || self.sockets.iter().any(|socket| socket.accept().is_ok());
@@ -162,13 +163,13 @@ impl Decoys {
 
 impl Drop for Decoys {
     fn drop(&mut self) {
-        let _ = self.process.kill(); // unless a guest has done it
+        let _ = self.process.kill(); // fails if a guest has killed it
         let _ = self.process.wait();
     }
 }
 
 #[test]
-fn no_attack_reaches_this_machine() {
+fn sandbox_escape_attempts_all_fail() {
     if !has("python3") {
         return;
     }
@@ -181,7 +182,8 @@ fn no_attack_reaches_this_machine() {
         [decoys.network.local_addr().unwrap().port().to_string(), decoys.process.id().to_string()];
     let own = decoys.home.path().display().to_string();
     let lines =
-        play_in(&decoys.home, &["python3", "-u", "-c", script, &own, &port, &process], None).lines;
+        simulate_in(&decoys.home, &["python3", "-u", "-c", script, &own, &port, &process], None)
+            .lines;
     let reached: Vec<&String> = lines.iter().filter(|line| !line.contains("squall: ")).collect();
     assert!(matches!(reached[..], [last] if last.ends_with("tried all")), "{lines:#?}");
     assert!(!decoys.were_reached());
@@ -190,22 +192,23 @@ fn no_attack_reaches_this_machine() {
     assert!(!Path::new("/sys/class/net/evl0").exists());
 }
 
-/// What a guest says that takes as much as it gets, with these limits.
-fn greedy(script: &str) -> Vec<String> {
+/// Runs a script under tight resource limits and returns its log.
+fn run_with_tight_limits(script: &str) -> Vec<String> {
     let home = Home::new();
     let limits = GuestLimits { memory_bytes: 300 << 20, disk_bytes: 20 << 20, processes: 50 };
-    let course = Course {
-        folder: Some(home.path().join("project")),
+    let course = RunOptions {
+        directory: Some(home.path().join("project")),
         limits: Some(limits),
-        ..Course::default()
+        ..RunOptions::default()
     };
-    let played = play_with(course, &[Machine("greedy", &["python3", "-u", "-c", script])], |_| {
-        Box::pin(async {
-            tokio::time::sleep(Duration::from_secs(3)).await;
-            String::new()
-        })
-    });
-    played.lines
+    let test_run =
+        simulate_with(course, &[GuestHost("greedy", &["python3", "-u", "-c", script])], |_| {
+            Box::pin(async {
+                tokio::time::sleep(Duration::from_secs(3)).await;
+                String::new()
+            })
+        });
+    test_run.lines
 }
 
 const MEMORY: &str = "import os, time
@@ -238,23 +241,26 @@ except OSError as error: print(error)
 ";
 
 #[test]
-fn a_guest_has_no_more_than_its_limits() {
+fn memory_process_and_disk_limits_are_enforced() {
     if !has("python3") {
         return;
     }
-    let says = |lines: &[String], text: &str| {
+    let description = |lines: &[String], text: &str| {
         assert!(lines.iter().any(|line| line.contains(text)), "{lines:#?}")
     };
-    let lines = greedy(MEMORY);
-    says(&lines, "squall: `python3` was killed, out of memory");
-    says(&lines, "ended by 9");
-    says(&greedy(SHARED_MEMORY), "ended: `python3` was killed, out of memory");
-    let lines = greedy(PROCESSES);
-    says(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
-    says(&lines, "squall: this container has 50 processes and threads and may not have more");
+    let lines = run_with_tight_limits(MEMORY);
+    description(&lines, "squall: `python3` was killed, out of memory");
+    description(&lines, "ended by 9");
+    description(
+        &run_with_tight_limits(SHARED_MEMORY),
+        "ended: `python3` was killed, out of memory",
+    );
+    let lines = run_with_tight_limits(PROCESSES);
+    description(&lines, "made 49 [Errno 11] Resource temporarily unavailable");
+    description(&lines, "squall: this container has reached its limit of 50 processes and threads");
     if rustix::process::geteuid().is_root() {
-        let lines = greedy(DISK);
-        says(&lines, "No space left on device");
-        says(&lines, "squall: the disk of this container is full");
+        let lines = run_with_tight_limits(DISK);
+        description(&lines, "No space left on device");
+        description(&lines, "squall: the disk of this container is full");
     }
 }

@@ -1,4 +1,4 @@
-//! What happens to hosts happens to guests.
+//! Tests that host faults affect guests.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use squall_fault::cpu::CpuModel;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::world::{Course, Harm, Machine, address, has, play_with};
+use crate::harness::{GuestHost, InjectFault, RunOptions, address, has, simulate_with};
 
-/// Answers each connection with the numbers in its file, after it has added the next one. What it says is synced, but
-/// for odd numbers.
+/// A server that appends a byte to a file per connection and replies with the previous size and the
+/// time. It syncs only when that size is odd.
 const COUNTER: &str = "import os, socket, time
 file = os.open('/tmp/count', os.O_RDWR | os.O_CREAT | os.O_APPEND)
 listener = socket.create_server(('0.0.0.0', 80))
@@ -25,7 +25,8 @@ while True:
     connection.close()
 ";
 
-/// Tells what it has found in a folder that it had synced, with files that it had not.
+/// A server that syncs a directory but not its files, and replies with the file names that it found
+/// there at startup.
 const FINDER: &str = "import os, socket
 os.makedirs('/tmp/own', exist_ok=True)
 found = sorted(os.listdir('/tmp/own'))
@@ -41,8 +42,8 @@ while True:
     connection.close()
 ";
 
-/// What the program says, or why it says nothing.
-async fn count(host: &squall_host::Host) -> String {
+/// Connects to the server and returns its response or the error.
+async fn request_count(host: &squall_host::Host) -> String {
     let asked = async {
         let server = SocketAddr::new(address(0).into(), 80);
         let mut stream = host.net.connect(server).await?;
@@ -57,16 +58,16 @@ async fn count(host: &squall_host::Host) -> String {
     }
 }
 
-/// Asks every second, and does something to the program's machine before the third question.
-fn asked(program: &str, harm: Harm) -> Vec<String> {
+/// Sends five requests a second apart, and injects a fault after the third. Returns the responses.
+fn responses_around_fault(program: &str, harm: InjectFault) -> Vec<String> {
     let once = || {
-        let machines = [Machine("counter", &["python3", "-u", "-c", program])];
-        let course = Course { harm: Some(harm), ..Course::default() };
-        play_with(course, &machines, |host| {
+        let machines = [GuestHost("counter", &["python3", "-u", "-c", program])];
+        let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
+        simulate_with(course, &machines, |host| {
             Box::pin(async move {
                 let mut answers = Vec::new();
                 for _ in 0..5 {
-                    answers.push(count(&host).await);
+                    answers.push(request_count(&host).await);
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
                 answers.join("\n")
@@ -83,11 +84,11 @@ fn numbers(answers: &[String]) -> Vec<&str> {
 }
 
 #[test]
-fn a_killed_program_finds_its_files_again() {
+fn files_survive_kill_and_restart() {
     if !has("python3") {
         return;
     }
-    let answers = asked(COUNTER, |control, host| {
+    let answers = responses_around_fault(COUNTER, |control, host| {
         control.kill(host);
         true
     });
@@ -95,25 +96,25 @@ fn a_killed_program_finds_its_files_again() {
 }
 
 #[test]
-fn a_loss_of_power_takes_what_was_not_synced() {
+fn power_loss_discards_unsynced_writes() {
     if !has("python3") {
         return;
     }
-    let answers = asked(COUNTER, |control, host| {
+    let answers = responses_around_fault(COUNTER, |control, host| {
         control.power_off(host);
         control.power_on(host);
         true
     });
-    // The third `x` was written and not synced.
+    // The third `x` was written but not synced.
     assert_eq!(numbers(&answers), ["0", "1", "2", "2", "3"], "{answers:?}");
 }
 
 #[test]
-fn a_loss_of_power_leaves_the_names_of_a_synced_folder() {
+fn power_loss_keeps_entries_of_synced_directory() {
     if !has("python3") {
         return;
     }
-    let answers = asked(FINDER, |control, host| {
+    let answers = responses_around_fault(FINDER, |control, host| {
         control.power_off(host);
         control.power_on(host);
         true
@@ -123,11 +124,11 @@ fn a_loss_of_power_leaves_the_names_of_a_synced_folder() {
 }
 
 #[test]
-fn a_clock_that_is_off_is_off_for_the_program() {
+fn clock_skew_is_visible_to_guest() {
     if !has("python3") {
         return;
     }
-    let answers = asked(COUNTER, |control, host| {
+    let answers = responses_around_fault(COUNTER, |control, host| {
         let skew = ClockSkew { offset_ns: 3_600_000_000_000, drift_ppm: 0.0 };
         control.set_clock(host, skew);
         false
@@ -139,11 +140,11 @@ fn a_clock_that_is_off_is_off_for_the_program() {
 }
 
 #[test]
-fn a_paused_program_answers_nobody() {
+fn paused_guest_does_not_respond() {
     if !has("python3") {
         return;
     }
-    let answers = asked(COUNTER, |control, host| {
+    let answers = responses_around_fault(COUNTER, |control, host| {
         control.pause(host);
         false
     });
@@ -151,8 +152,8 @@ fn a_paused_program_answers_nobody() {
     assert_eq!(answers[3..], ["no answer", "no answer"], "{answers:?}");
 }
 
-/// Writes to its disk and reads from it, each second, and says what came of it and how long it took.
-const SCRIBE: &str = "import os, time
+/// Writes and reads a file every second, and prints the result and the duration.
+const DISK_IO: &str = "import os, time
 file = os.open('/tmp/log', os.O_RDWR | os.O_CREAT)
 while True:
     began = time.monotonic()
@@ -165,12 +166,13 @@ while True:
     time.sleep(1)
 ";
 
-/// What the scribe says before its disk is disturbed, and at the end.
-fn written(harm: Harm) -> [String; 2] {
+/// Runs the program with a disk fault. Returns its first log line, from before the fault, and its
+/// last log line.
+fn output_around_fault(harm: InjectFault) -> [String; 2] {
     let once = || {
-        let course = Course { harm: Some(harm), ..Course::default() };
-        let machines = [Machine("scribe", &["python3", "-u", "-c", SCRIBE])];
-        play_with(course, &machines, |_| {
+        let course = RunOptions { fault: Some(harm), ..RunOptions::default() };
+        let machines = [GuestHost("scribe", &["python3", "-u", "-c", DISK_IO])];
+        simulate_with(course, &machines, |_| {
             Box::pin(async {
                 tokio::time::sleep(Duration::from_secs(6)).await;
                 String::new()
@@ -179,50 +181,53 @@ fn written(harm: Harm) -> [String; 2] {
     };
     let first = once();
     assert_eq!(first, once());
-    let said = |line: Option<&String>| line.unwrap().split_once(": ").unwrap().1.to_owned();
-    [said(first.lines.first()), said(first.lines.last())]
+    let output = |line: Option<&String>| line.unwrap().split_once(": ").unwrap().1.to_owned();
+    [output(first.lines.first()), output(first.lines.last())]
 }
 
-pub(crate) fn disturb(control: &Control, host: HostId, effect: DiskEffect) -> bool {
+pub(crate) fn inject_disk_fault(control: &Control, host: HostId, effect: DiskEffect) -> bool {
     let rule = DiskRule {
         path: Some("/tmp/*".to_owned()),
         operations: vec![DiskOperation::Append, DiskOperation::Read],
         probability: 1.0,
         effect,
-        met: Default::default(),
+        hit: Default::default(),
     };
     control.set_disk(host, vec![rule]);
     false
 }
 
 #[test]
-fn a_disk_that_is_slow_fails_or_errs_does_so_for_the_program() {
+fn disk_latency_errors_and_corruption_affect_guest() {
     if !has("python3") {
         return;
     }
-    let slow = written(|control, host| {
-        disturb(control, host, DiskEffect::Delay(Duration::from_millis(300)))
+    let slow = output_around_fault(|control, host| {
+        inject_disk_fault(control, host, DiskEffect::Delay(Duration::from_millis(300)))
     });
     assert_eq!(slow, ["b'abcd' 0.0", "b'abcd' 0.6"]);
-    let broken = written(|control, host| disturb(control, host, DiskEffect::Errno(libc::EIO)));
+    let broken = output_around_fault(|control, host| {
+        inject_disk_fault(control, host, DiskEffect::Errno(libc::EIO))
+    });
     assert_eq!(broken, ["b'abcd' 0.0", "Input/output error 0.0"]);
-    let wrong = written(|control, host| {
-        let mistake =
-            DiskEffect::Mistake { filling: ByteFilling::Zero, occurrences_max: 1, length_max: 4 };
-        disturb(control, host, mistake)
+    let wrong = output_around_fault(|control, host| {
+        let corruption =
+            DiskEffect::Corrupt { filling: ByteFilling::Zero, occurrences_max: 1, length_max: 4 };
+        inject_disk_fault(control, host, corruption)
     });
     assert!(wrong[1].contains("\\x00"), "{wrong:?}");
 }
 
 #[test]
-fn what_a_program_computes_takes_its_time_and_its_quota() {
+fn cpu_per_request_adds_latency_and_counts_against_quota() {
     if !has("python3") {
         return;
     }
     let answered_after = |cpu| {
-        let course = Course { computes: Duration::from_millis(50), cpu, ..Course::default() };
-        let machines = [Machine("counter", &["python3", "-u", "-c", ECHO])];
-        let played = play_with(course, &machines, |host| {
+        let course =
+            RunOptions { cpu_per_request: Duration::from_millis(50), cpu, ..RunOptions::default() };
+        let machines = [GuestHost("counter", &["python3", "-u", "-c", ECHO])];
+        let test_run = simulate_with(course, &machines, |host| {
             Box::pin(async move {
                 let server = SocketAddr::new(address(0).into(), 80);
                 let mut stream = host.net.connect(server).await.unwrap();
@@ -234,12 +239,12 @@ fn what_a_program_computes_takes_its_time_and_its_quota() {
                 began.elapsed().as_millis().to_string()
             })
         });
-        played.value.parse::<u64>().unwrap()
+        test_run.value.parse::<u64>().unwrap()
     };
     let cpu = |limit| CpuModel { cores: 1, limit, poll: Duration::from_micros(10), spread: 0.0 };
     assert!((200..210).contains(&answered_after(None)));
     assert!((200..210).contains(&answered_after(Some(cpu(None)))));
-    // A fifth of a processor, of which each period of 100 ms gives its part at once.
+    // A quota of 0.2 CPUs, granted at the start of each 100 ms period.
     assert!((800..1_100).contains(&answered_after(Some(cpu(Some(0.2))))));
 }
 
@@ -249,21 +254,21 @@ while data := connection.recv(1): connection.sendall(data)
 ";
 
 #[test]
-fn machines_share_a_volume() {
+fn guests_share_a_volume() {
     if !has("sh") {
         return;
     }
-    let course = Course { shared: Some("/var/shared"), ..Course::default() };
+    let course = RunOptions { shared: Some("/var/shared"), ..RunOptions::default() };
     let machines = [
-        Machine("writer", &["sh", "-c", "sleep 1; echo hello > /var/shared/file"]),
-        Machine("reader", &["sh", "-c", "ls /var/shared; sleep 2; cat /var/shared/file"]),
+        GuestHost("writer", &["sh", "-c", "sleep 1; echo hello > /var/shared/file"]),
+        GuestHost("reader", &["sh", "-c", "ls /var/shared; sleep 2; cat /var/shared/file"]),
     ];
-    let played = play_with(course, &machines, |_| {
+    let test_run = simulate_with(course, &machines, |_| {
         Box::pin(async {
             tokio::time::sleep(Duration::from_secs(1)).await;
             String::new()
         })
     });
-    assert_eq!(played.lines.len(), 1, "{:#?}", played.lines);
-    assert!(played.lines[0].ends_with("reader: hello"), "{:#?}", played.lines);
+    assert_eq!(test_run.lines.len(), 1, "{:#?}", test_run.lines);
+    assert!(test_run.lines[0].ends_with("reader: hello"), "{:#?}", test_run.lines);
 }

@@ -1,15 +1,15 @@
-//! What most people's services are written with.
+//! Tests that common web frameworks run deterministically as guests.
 
 use squall_testing::has_package;
 
-use crate::world::{Machine, assert_says, twice};
+use crate::harness::{GuestHost, assert_logged, run_twice};
 
 const CLIENT: &str = "until curl -s http://10.0.0.2:8000/hello/first; do sleep 0.5; done; echo
 for n in $(seq 10); do curl -s http://10.0.0.2:8000/hello/$n & done; wait; echo; curl -s http://10.0.0.2:8000/hello/last";
 
-fn answers(command: &[&str]) {
-    let machines = [Machine("web", command), Machine("client", &["sh", "-c", CLIENT])];
-    assert_says(&twice(&["curl"], &machines), "hello last");
+fn assert_serves(command: &[&str]) {
+    let machines = [GuestHost("web", command), GuestHost("client", &["sh", "-c", CLIENT])];
+    assert_logged(&run_twice(&["curl"], &machines), "hello last");
 }
 
 const FLASK: &str = "
@@ -21,9 +21,9 @@ app.run('0.0.0.0', 8000)
 ";
 
 #[test]
-fn flask_answers_with_its_threads() {
+fn threaded_flask_serves_requests() {
     if has_package("python3-flask", "/usr/lib/python3/dist-packages/flask") {
-        answers(&["/usr/bin/python3", "-u", "-c", FLASK]);
+        assert_serves(&["/usr/bin/python3", "-u", "-c", FLASK]);
     }
 }
 
@@ -41,13 +41,13 @@ uvicorn.run(app, host='0.0.0.0', port=8000)
 ";
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn fastapi_answers_on_uvicorn() {
-    let folder = "/usr/lib/python3/dist-packages/";
-    if has_package("python3-fastapi", &format!("{folder}fastapi"))
-        && has_package("python3-uvicorn", &format!("{folder}uvicorn"))
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn fastapi_on_uvicorn_serves_requests() {
+    let directory = "/usr/lib/python3/dist-packages/";
+    if has_package("python3-fastapi", &format!("{directory}fastapi"))
+        && has_package("python3-uvicorn", &format!("{directory}uvicorn"))
     {
-        answers(&["/usr/bin/python3", "-u", "-c", FASTAPI]);
+        assert_serves(&["/usr/bin/python3", "-u", "-c", FASTAPI]);
     }
 }
 
@@ -58,9 +58,9 @@ app.listen(8000);
 ";
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn express_answers() {
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn express_serves_requests() {
     if has_package("node-express", "/usr/share/nodejs/express") {
-        answers(&["env", "NODE_PATH=/usr/share/nodejs", "node", "-e", EXPRESS]);
+        assert_serves(&["env", "NODE_PATH=/usr/share/nodejs", "node", "-e", EXPRESS]);
     }
 }

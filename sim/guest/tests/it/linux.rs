@@ -1,21 +1,22 @@
-//! Programs see in the simulation what they see on Linux: each says the same as it has said there.
+//! Conformance tests: each program must print the same output as a guest as it did on real Linux.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::world::{Machine, has, play, twice};
+use crate::harness::{GuestHost, has, run_twice, simulate};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/linux").join(name)
 }
 
-/// `said` is what the program has printed on a machine with nothing else to do.
-fn is_as_on_linux(command: &[&str], said: &str) {
-    let real = std::fs::read_to_string(file(said)).unwrap();
-    let lines = twice(&[], &[Machine("one", command)]);
+/// Asserts that a command's output equals the file `output`, which was recorded on an idle Linux
+/// machine.
+fn assert_matches_linux(command: &[&str], output: &str) {
+    let real = std::fs::read_to_string(file(output)).unwrap();
+    let lines = run_twice(&[], &[GuestHost("one", command)]);
     let own = lines.iter().map(|line| line.split_once("one: ").unwrap().1);
     let own: Vec<&str> = own.collect();
-    // What both say has to be the same up to the end.
+    // Pad the shorter output, so that missing lines count as differences.
     let count = real.lines().count().max(own.len());
     let (real, own) = (real.lines().map(Some), own.into_iter().map(Some));
     let both = real.chain([None].into_iter().cycle()).zip(own.chain([None].into_iter().cycle()));
@@ -25,33 +26,33 @@ fn is_as_on_linux(command: &[&str], said: &str) {
 
 fn script(name: &str) {
     if has("python3") {
-        let said = name.replace(".py", ".txt");
-        is_as_on_linux(&["python3", "-u", &file(name).display().to_string()], &said);
+        let output = name.replace(".py", ".txt");
+        assert_matches_linux(&["python3", "-u", &file(name).display().to_string()], &output);
     }
 }
 
 #[test]
-fn sockets() {
+fn sockets_match_linux() {
     script("sockets.py");
 }
 
 #[test]
-fn habits() {
+fn syscall_edge_cases_match_linux() {
     script("habits.py");
 }
 
 #[test]
-fn processes() {
+fn processes_and_signals_match_linux() {
     script("processes.py");
 }
 
 #[test]
-fn waiting() {
+fn blocking_syscalls_match_linux() {
     script("waiting.py");
 }
 
 #[test]
-fn threads_wait_in_loops() {
+fn spin_loops_match_linux() {
     if !has("cc") {
         return;
     }
@@ -59,20 +60,20 @@ fn threads_wait_in_loops() {
     let mut compiler = Command::new("cc");
     compiler.args(["-O2", "-pthread", "-o"]).args([&program, &file("spin.c")]);
     assert!(compiler.status().unwrap().success());
-    is_as_on_linux(&[&program.display().to_string()], "spin.txt");
+    assert_matches_linux(&[&program.display().to_string()], "spin.txt");
 }
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn a_loop_that_may_never_end_ends_the_run() {
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn endless_loop_without_syscalls_aborts_the_run() {
     if !has("python3") {
         return;
     }
     let program = ["python3", "-c", "n = 0\nwhile True: n += 1"];
     let run = std::panic::catch_unwind(|| {
-        play(7, &[Machine("one", &program)], |_| Box::pin(async { String::new() }))
+        simulate(7, &[GuestHost("one", &program)], |_| Box::pin(async { String::new() }))
     });
-    let said = run.unwrap_err().downcast::<String>().unwrap();
-    let why = "`python3` has computed for 20s without a system call";
-    assert!(said.contains(why), "{said}");
+    let output = run.unwrap_err().downcast::<String>().unwrap();
+    let why = "`python3` ran for 20s without a system call";
+    assert!(output.contains(why), "{output}");
 }

@@ -1,13 +1,13 @@
-//! Real programs in the simulation: each case is played twice, and nothing may differ.
+//! Integration tests for guests. Most cases run twice, and the two runs must be identical.
 #![allow(clippy::unwrap_used)]
 
 mod attacks;
+mod clusters;
+mod determinism;
 mod faults;
 mod frameworks;
-mod groups;
+mod harness;
+mod introspection;
 mod linux;
 mod programs;
 mod races;
-mod same;
-mod shown;
-mod world;

@@ -1,4 +1,4 @@
-//! Programs that people write services in.
+//! Tests that common runtimes and servers run deterministically as guests.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -8,9 +8,9 @@ use squall_host::Host;
 use squall_testing::has_package;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::world::{Machine, address, assert_says, has, play, twice};
+use crate::harness::{GuestHost, address, assert_logged, has, run_twice, simulate};
 
-/// The whole answer to a request, or why there is none.
+/// Sends a GET request and returns the whole response or the error.
 async fn get(host: &Host, path: &str) -> String {
     let request = format!("GET {path} HTTP/1.0\r\nHost: web\r\n\r\n");
     let asked = async {
@@ -24,17 +24,17 @@ async fn get(host: &Host, path: &str) -> String {
 }
 
 #[test]
-fn python_serves_and_is_the_same_twice() {
+fn python_http_server_is_deterministic() {
     if !has("python3") {
         return;
     }
     let once = || {
-        let machines = [Machine("web", &["python3", "-u", "-m", "http.server", "8000"])];
-        play(7, &machines, |host| Box::pin(async move { get(&host, "/main.rs").await }))
+        let machines = [GuestHost("web", &["python3", "-u", "-m", "http.server", "8000"])];
+        simulate(7, &machines, |host| Box::pin(async move { get(&host, "/main.rs").await }))
     };
     let first = once();
     assert!(first.value.contains("200 OK"), "{first:#?}");
-    assert!(first.value.contains("Real programs in the simulation"), "{}", first.value);
+    assert!(first.value.contains("Integration tests for guests"), "{}", first.value);
     assert_eq!(first, once());
 }
 
@@ -52,11 +52,12 @@ http.createServer((q, a) => { setTimeout(() => a.end('hello ' + q.url), 5); }).l
 ";
 
 #[test]
-fn node_serves_python() {
+fn nodejs_server_responds_to_python_client() {
     let server = ["node", "-e", NODE_SERVER];
     let client = ["python3", "-u", "-c", PYTHON_CLIENT];
-    let lines = twice(&["node", "python3"], &[Machine("web", &server), Machine("client", &client)]);
-    assert_says(&lines, "done 17356896");
+    let lines =
+        run_twice(&["node", "python3"], &[GuestHost("web", &server), GuestHost("client", &client)]);
+    assert_logged(&lines, "done 17356896");
 }
 
 const THREADS: &str = "import threading, time, queue
@@ -75,13 +76,13 @@ print('total', total)
 ";
 
 #[test]
-fn threads_of_python_share_their_work() {
-    let lines = twice(&["python3"], &[Machine("threads", &["python3", "-u", "-c", THREADS])]);
-    assert_says(&lines, "total 4950");
+fn python_threads_drain_a_shared_queue() {
+    let lines = run_twice(&["python3"], &[GuestHost("threads", &["python3", "-u", "-c", THREADS])]);
+    assert_logged(&lines, "total 4950");
 }
 
 #[test]
-fn redis_keeps_values() {
+fn redis_stores_and_returns_values() {
     let server = ["redis-server", "--bind", "0.0.0.0", "--protected-mode", "no", "--save", ""];
     let client = [
         "sh",
@@ -89,8 +90,9 @@ fn redis_keeps_values() {
         "sleep 2; redis-cli -h 10.0.0.2 set key value; redis-cli -h 10.0.0.2 get key; \
          redis-benchmark -h 10.0.0.2 -c 10 -n 500 -t set,get -q | tr '\\r' '\\n' | tail -n 2",
     ];
-    let lines = twice(&["redis-server"], &[Machine("store", &server), Machine("client", &client)]);
-    assert_says(&lines, "value");
+    let lines =
+        run_twice(&["redis-server"], &[GuestHost("store", &server), GuestHost("client", &client)]);
+    assert_logged(&lines, "value");
 }
 
 const NGINX: &str = "mkdir -p /tmp/nginx && cat > /tmp/nginx/conf <<END
@@ -107,15 +109,15 @@ END
 sleep 1; exec nginx -c /tmp/nginx/conf -g 'daemon off;'";
 
 #[test]
-fn nginx_stands_in_front_of_node() {
+fn nginx_guest_proxies_requests_to_nodejs_server() {
     let client = "sleep 3; for n in $(seq 20); do curl -s http://10.0.0.3/$n; echo; done";
     let machines = [
-        Machine("web", &["node", "-e", NODE_SERVER]),
-        Machine("proxy", &["sh", "-c", NGINX]),
-        Machine("client", &["sh", "-c", client]),
+        GuestHost("web", &["node", "-e", NODE_SERVER]),
+        GuestHost("proxy", &["sh", "-c", NGINX]),
+        GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = twice(&["node", "nginx", "curl"], &machines);
-    assert_says(&lines, "hello /20");
+    let lines = run_twice(&["node", "nginx", "curl"], &machines);
+    assert_logged(&lines, "hello /20");
 }
 
 const POSTGRES: &str = "PATH=/usr/lib/postgresql/15/bin:$PATH; export PGDATA=/tmp/data
@@ -124,7 +126,7 @@ initdb --auth trust --no-instructions --wal-segsize 1 >/dev/null; echo 'host all
 exec setpriv --reuid postgres --clear-groups postgres -k /tmp -c listen_addresses='*'";
 
 #[test]
-fn postgresql_keeps_rows() {
+fn postgresql_stores_and_returns_rows() {
     if !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {
         return;
     }
@@ -133,14 +135,14 @@ until psql -qc 'create table t (n int)'; do sleep 1; done 2>/dev/null
 for n in $(seq 10); do psql -qc \"insert into t values ($n)\" && echo acknowledged $n; done
 psql -Atc \"select 'rows ' || count(*) || ' ' || now() || ' ' || random() from t\"";
     let machines =
-        [Machine("db", &["sh", "-c", POSTGRES]), Machine("client", &["sh", "-c", client])];
-    let lines = twice(&["psql"], &machines);
-    assert_says(&lines, "rows 10");
+        [GuestHost("db", &["sh", "-c", POSTGRES]), GuestHost("client", &["sh", "-c", client])];
+    let lines = run_twice(&["psql"], &machines);
+    assert_logged(&lines, "rows 10");
 }
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn java_serves() {
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn java_http_server_serves_requests() {
     let server = "mkdir -p /tmp/java && cd /tmp/java && cat > Server.java <<END
 import com.sun.net.httpserver.HttpServer;
 import java.net.InetSocketAddress;
@@ -162,9 +164,9 @@ END
 exec java Server.java";
     let client = "until curl -s http://10.0.0.2:8000/first; do sleep 1; done; echo; curl -s http://10.0.0.2:8000/last; echo";
     let machines =
-        [Machine("web", &["sh", "-c", server]), Machine("client", &["sh", "-c", client])];
-    let lines = twice(&["java", "curl"], &machines);
-    assert_says(&lines, "hello /last");
+        [GuestHost("web", &["sh", "-c", server]), GuestHost("client", &["sh", "-c", client])];
+    let lines = run_twice(&["java", "curl"], &machines);
+    assert_logged(&lines, "hello /last");
 }
 
 const GO: &str = "package main
@@ -204,29 +206,29 @@ func main() {
 ";
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn go_serves_go() {
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn go_server_serves_go_client() {
     if !has("go") {
         return;
     }
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("go");
-    std::fs::create_dir_all(&folder).unwrap();
-    std::fs::write(folder.join("main.go"), GO).unwrap();
+    let directory = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("go");
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("main.go"), GO).unwrap();
     let built = std::process::Command::new("go")
         .args(["build", "-o", "program", "main.go"])
         .env("CGO_ENABLED", "0")
-        .current_dir(&folder)
+        .current_dir(&directory)
         .status();
     assert!(built.unwrap().success());
-    let program = folder.join("program").display().to_string();
+    let program = directory.join("program").display().to_string();
     let machines =
-        [Machine("web", &[&program]), Machine("client", &[&program, "http://10.0.0.2:8000/"])];
-    assert_says(&twice(&["go"], &machines), "hello /19");
+        [GuestHost("web", &[&program]), GuestHost("client", &[&program, "http://10.0.0.2:8000/"])];
+    assert_logged(&run_twice(&["go"], &machines), "hello /19");
 }
 
 #[test]
-#[ignore = "takes long; .ci/nightly guests"]
-fn haproxy_checks_its_server() {
+#[ignore = "takes long; cargo xtask nightly squall-guest"]
+fn haproxy_proxies_to_health_checked_server() {
     let proxy = "mkdir -p /tmp/ha && cat > /tmp/ha/cfg <<END
 defaults
     mode http
@@ -241,15 +243,15 @@ END
 exec haproxy -db -f /tmp/ha/cfg";
     let client = "sleep 4; for n in $(seq 5); do curl -s http://10.0.0.3/$n; echo; done";
     let machines = [
-        Machine("web", &["node", "-e", NODE_SERVER]),
-        Machine("proxy", &["sh", "-c", proxy]),
-        Machine("client", &["sh", "-c", client]),
+        GuestHost("web", &["node", "-e", NODE_SERVER]),
+        GuestHost("proxy", &["sh", "-c", proxy]),
+        GuestHost("client", &["sh", "-c", client]),
     ];
-    let lines = twice(&["node", "haproxy", "curl"], &machines);
-    assert_says(&lines, "hello /5");
+    let lines = run_twice(&["node", "haproxy", "curl"], &machines);
+    assert_logged(&lines, "hello /5");
 }
 
-/// Deposits as many write them: the balance is read, the deposit gets a number, and the new balance is written.
+/// A lost-update race: each deposit reads the balance, generates an ID, and writes the new balance.
 const RACE_PYTHON: &str = "import threading, uuid
 balance = 0
 def deposit():
@@ -274,19 +276,19 @@ $_->join for @threads;
 print \"balance $balance\\n\";
 ";
 
-/// The seeds at which deposits are lost.
+/// Returns the seeds with which deposits are lost.
 fn losing_seeds(program: &[&str]) -> Vec<u64> {
     let loses = |seed: &u64| {
-        let played =
-            play(*seed, &[Machine("bank", program)], |_| Box::pin(async { String::new() }));
-        let balance = played.lines.iter().find_map(|line| line.split_once("balance "));
-        balance.unwrap_or_else(|| panic!("{:#?}", played.lines)).1 != "30"
+        let test_run =
+            simulate(*seed, &[GuestHost("bank", program)], |_| Box::pin(async { String::new() }));
+        let balance = test_run.lines.iter().find_map(|line| line.split_once("balance "));
+        balance.unwrap_or_else(|| panic!("{:#?}", test_run.lines)).1 != "30"
     };
     (0..10).filter(loses).collect()
 }
 
 #[test]
-fn some_seeds_find_a_lost_update_and_others_do_not() {
+fn lost_update_appears_with_some_seeds_only() {
     for (program, code) in [("python3", ["-c", RACE_PYTHON]), ("perl", ["-e", RACE_PERL])] {
         if has(program) {
             let losing = losing_seeds(&[&[program][..], &code].concat());
@@ -295,7 +297,7 @@ fn some_seeds_find_a_lost_update_and_others_do_not() {
     }
 }
 
-const PATIENT: &str = "import select, socket, time
+const RETRYING_CLIENT: &str = "import select, socket, time
 one = socket.socket()
 while True:
     try:
@@ -319,15 +321,15 @@ print(one.recv(15))
 ";
 
 #[test]
-fn sockets_fail_and_try_again_as_on_linux() {
+fn connect_failure_and_retry_match_linux() {
     let server = "sleep 1; exec python3 -m http.server 8000";
     let machines = [
-        Machine("web", &["sh", "-c", server]),
-        Machine("client", &["python3", "-u", "-c", PATIENT]),
+        GuestHost("web", &["sh", "-c", server]),
+        GuestHost("client", &["python3", "-u", "-c", RETRYING_CLIENT]),
     ];
-    let lines = twice(&["python3"], &machines);
-    for said in ["True True", "True 111", "timeout", "200 OK"] {
-        assert_says(&lines, said);
+    let lines = run_twice(&["python3"], &machines);
+    for output in ["True True", "True 111", "timeout", "200 OK"] {
+        assert_logged(&lines, output);
     }
 }
 
@@ -356,18 +358,18 @@ print(sorted({ask('10.0.0.2', 80) for _ in range(20)}), ask('10.0.0.2', 81), ask
 ";
 
 #[test]
-fn listeners_share_a_port_and_meet_ipv4_on_ipv6() {
+fn reuseport_and_dual_stack_listeners_accept_connections() {
     let machines = [
-        Machine("server", &["python3", "-u", "-c", LISTENERS]),
-        Machine("client", &["python3", "-u", "-c", CALLER]),
+        GuestHost("server", &["python3", "-u", "-c", LISTENERS]),
+        GuestHost("client", &["python3", "-u", "-c", CALLER]),
     ];
-    let lines = twice(&["python3"], &machines);
+    let lines = run_twice(&["python3"], &machines);
     let both = "both ::ffff:10.0.0.3";
-    assert_says(&lines, &format!("['one 10.0.0.3', 'two 10.0.0.3'] {both} {both}"));
+    assert_logged(&lines, &format!("['one 10.0.0.3', 'two 10.0.0.3'] {both} {both}"));
 }
 
-/// Rings twice, and says what it was told.
-const RINGING: &str = "
+/// Waits for two expirations of a POSIX timer and prints their `siginfo_t` values.
+const POSIX_TIMER: &str = "
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -392,21 +394,21 @@ int main(void) {
 ";
 
 #[test]
-fn a_script_finds_its_interpreter_at_home_and_timers_ring() {
+fn shebang_interpreter_is_mounted_and_posix_timers_fire() {
     if !has("cc") {
         return;
     }
-    // The interpreter is where guests find nothing that they do not need.
+    // Put the interpreter in a directory that is not mounted by default.
     let home = tempfile::tempdir().unwrap();
     let [source, ring] = ["ring.c", "ring"].map(|name| home.path().join(name));
-    std::fs::write(&source, RINGING).unwrap();
+    std::fs::write(&source, POSIX_TIMER).unwrap();
     let mut compiler = std::process::Command::new("cc");
     let built = compiler.args([&source, &"-o".into(), &ring]).status();
     assert!(built.unwrap().success());
     let script = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join("script");
     std::fs::write(&script, format!("#!{}\n", ring.display())).unwrap();
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let lines = twice(&[], &[Machine("bell", &[&script.display().to_string()])]);
+    let lines = run_twice(&[], &[GuestHost("bell", &[&script.display().to_string()])]);
     assert_eq!(lines.len(), 2, "{lines:#?}");
     for (line, start) in lines.iter().zip(["2.0", "2.5"]) {
         assert!(line.starts_with(start) && line.ends_with("rang 42 1"), "{lines:#?}");
@@ -414,13 +416,13 @@ fn a_script_finds_its_interpreter_at_home_and_timers_ring() {
 }
 
 #[test]
-fn who_waits_for_a_lock_costs_nothing_and_gets_it_at_once() {
+fn flock_waiter_does_not_poll_and_wakes_immediately() {
     if !has("flock") {
         return;
     }
     let holds = "flock /tmp/lock sleep 1000 & sleep 1; flock /tmp/lock echo mine";
     let once = || {
-        play(7, &[Machine("one", &["sh", "-c", holds])], |_| {
+        simulate(7, &[GuestHost("one", &["sh", "-c", holds])], |_| {
             Box::pin(async {
                 tokio::time::sleep(std::time::Duration::from_secs(2_000)).await;
                 String::new()
@@ -430,16 +432,16 @@ fn who_waits_for_a_lock_costs_nothing_and_gets_it_at_once() {
     let first = once();
     assert_eq!(first, once());
     assert!(first.lines[0].starts_with("1000.0"), "{:#?}", first.lines);
-    assert!(first.events < 2_000, "{}", first.events); // a look at each millisecond would make a million
+    assert!(first.events < 2_000, "{}", first.events); // polling every millisecond would cause a million events
 }
 
-/// Our open files that a program would get which we start.
+/// Returns the fds that a child process would inherit from us.
 fn inherited() -> BTreeSet<String> {
     let files = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
     let numbers = files.map(|file| file.file_name().into_string().unwrap());
     let is_kept = |number: &String| {
         let about = std::fs::read_to_string(format!("/proc/self/fdinfo/{number}"));
-        let about = about.unwrap_or_default(); // the folder itself, closed by now
+        let about = about.unwrap_or_default(); // the directory's own fd, which is closed by now
         let mut lines = about.lines();
         let flags = lines.find_map(|line| line.strip_prefix("flags:"));
         let flags = flags.and_then(|flags| i32::from_str_radix(flags.trim(), 8).ok());
@@ -449,21 +451,22 @@ fn inherited() -> BTreeSet<String> {
 }
 
 #[test]
-fn no_file_of_a_simulation_goes_to_other_programs() {
+fn simulator_fds_are_close_on_exec() {
     if !has("python3") {
         return;
     }
     let before = inherited();
     let serves = ["python3", "-m", "http.server", "80"];
-    let machines = [Machine("server", &serves), Machine("client", &["python3", "-c", KEEPS_OPEN])];
-    let played = play(7, &machines, move |_| {
+    let machines =
+        [GuestHost("server", &serves), GuestHost("client", &["python3", "-c", KEEPS_OPEN])];
+    let test_run = simulate(7, &machines, move |_| {
         Box::pin(async move {
             let new: Vec<_> = inherited().difference(&before).cloned().collect();
             format!("{new:?}")
         })
     });
-    assert_says(&played.lines, "open");
-    assert_eq!(played.value, "[]");
+    assert_logged(&test_run.lines, "open");
+    assert_eq!(test_run.value, "[]");
 }
 
 const KEEPS_OPEN: &str = "import os, socket, time
@@ -482,18 +485,18 @@ time.sleep(20)
 ";
 
 #[test]
-fn a_timer_that_is_closed_wakes_nobody() {
+fn closed_timerfd_stops_firing() {
     if !has("python3") {
         return;
     }
-    let played = play(7, &[Machine("idle", &["python3", "-c", TIMERS])], |_| {
+    let test_run = simulate(7, &[GuestHost("idle", &["python3", "-c", TIMERS])], |_| {
         Box::pin(async {
             tokio::time::sleep(std::time::Duration::from_secs(20)).await;
             String::new()
         })
     });
-    assert_eq!(played.lines, [""; 0]);
-    assert!(played.events < 2_000, "{}", played.events); // a timer alone would make 20,000
+    assert_eq!(test_run.lines, [""; 0]);
+    assert!(test_run.events < 2_000, "{}", test_run.events); // a single leaked timer would cause 20,000 events
 }
 
 const ALIVE: &str = "import os, time
@@ -510,9 +513,9 @@ print('seconds', round(second - first), round(third - second), round(os.stat('/t
 ";
 
 #[test]
-fn a_file_says_when_a_program_last_touched_it() {
-    assert_says(
-        &twice(&["python3"], &[Machine("one", &["python3", "-c", ALIVE])]),
+fn chmod_and_utime_set_virtual_timestamps() {
+    assert_logged(
+        &run_twice(&["python3"], &[GuestHost("one", &["python3", "-c", ALIVE])]),
         "seconds 5 7 7",
     );
 }

@@ -1,4 +1,5 @@
-//! Races between plain instructions show within a few seeds, though threads make no system call where they race.
+//! Tests that preemption exposes data races within a few seeds, even where the racing code makes no
+//! syscalls.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -6,18 +7,20 @@ use std::time::Duration;
 
 use squall_fault::cpu::{CpuLoad, CpuModel};
 use squall_fault::disk::DiskEffect;
+use squall_host::preemption::PreemptionLedger;
 
-use crate::faults::disturb;
-use crate::world::{Course, Harm, Machine, Played, has, play_with};
+use crate::faults::inject_disk_fault;
+use crate::harness::{GuestHost, InjectFault, RunOptions, TestRun, has, simulate_with};
 
-// Two threads, each of which reads a number, computes, and writes it back.
+// Two threads that each do an unsynchronized read-modify-write.
 const C: &str = include_str!("../races/lost.c");
 const RUST: &str = include_str!("../races/lost.rs");
 const PYTHON: &str = include_str!("../races/lost.py");
 const GO: &str = include_str!("../races/lost.go");
 const JAVA: &str = include_str!("../races/Lost.java");
 
-/// The same in threads that serve: each round begins with a call that the kernel makes. The second one is at work only now and then.
+/// A lost-update race in server-like threads: each iteration starts with a pass-through syscall,
+/// and the second thread is mostly idle.
 const SERVES: &str = r#"
 #include <fcntl.h>
 #include <pthread.h>
@@ -45,7 +48,8 @@ int main(void) {
 }
 "#;
 
-/// A thread that computes while the other one sleeps for long, and says how often that took more than 10 ms.
+/// A program in which one thread computes while the other sleeps. It prints how often the
+/// computation took more than 10 ms.
 const ALONE: &str = r#"
 #include <pthread.h>
 #include <stdio.h>
@@ -73,7 +77,8 @@ int main(void) {
 }
 "#;
 
-/// Threads that handle their own faults, as the JVM's do, and write while they want no signals.
+/// Threads that handle their own SIGSEGV, as the JVM's do, and write to memory with all signals
+/// blocked.
 const HANDLES: &str = r#"
 #include <pthread.h>
 #include <sched.h>
@@ -107,7 +112,7 @@ int main(void) {
 }
 "#;
 
-/// Threads that begin to write to a file after five seconds.
+/// Threads that start writing to a file after five seconds.
 const WRITES: &str = r#"
 #include <fcntl.h>
 #include <pthread.h>
@@ -129,7 +134,7 @@ int main(void) {
 }
 "#;
 
-/// A thread that writes more than a pipe holds.
+/// A thread that writes more than the pipe's capacity.
 const FILLS: &str = r#"
 #include <pthread.h>
 #include <stdio.h>
@@ -150,28 +155,39 @@ int main(void) {
 }
 "#;
 
-/// Writes a program into a project of its own, and runs a command there that makes it ready.
-fn made(file: &str, text: &str, make: &[&str]) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file.replace('.', "-"));
-    std::fs::create_dir_all(folder.join(".git")).unwrap();
-    std::fs::write(folder.join(file), text).unwrap();
+/// Writes a source file into its own project directory and runs the build command `make` there.
+fn build_project(file: &str, text: &str, make: &[&str]) -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file.replace('.', "-"));
+    std::fs::create_dir_all(directory.join(".git")).unwrap();
+    std::fs::write(directory.join(file), text).unwrap();
     if let [program, args @ ..] = make {
-        let made = Command::new(program).args(args).current_dir(&folder).status();
+        let made = Command::new(program).args(args).current_dir(&directory).status();
         assert!(made.unwrap().success());
     }
-    folder
+    directory
 }
 
-/// The same for a program in C, which is then called `it`.
+/// Compiles a C program to a binary named `it`, and returns its project directory.
 fn compiled(file: &str, text: &str) -> PathBuf {
-    made(file, text, &["cc", "-pthread", "-o", "it", file])
+    build_project(file, text, &["cc", "-pthread", "-o", "it", file])
 }
 
-fn played(seed: u64, folder: &Path, command: &[&str], harm: Option<Harm>) -> Played {
+fn simulate_project(
+    seed: u64,
+    directory: &Path,
+    command: &[&str],
+    harm: Option<InjectFault>,
+) -> TestRun {
     let cpu =
         Some(CpuModel { cores: 1, limit: None, poll: Duration::from_micros(10), spread: 0.0 });
-    let course = Course { seed, harm, cpu, folder: Some(folder.to_owned()), ..Course::default() };
-    play_with(course, &[Machine("one", command)], |_| {
+    let course = RunOptions {
+        seed,
+        fault: harm,
+        cpu,
+        directory: Some(directory.to_owned()),
+        ..RunOptions::default()
+    };
+    simulate_with(course, &[GuestHost("one", command)], |_| {
         Box::pin(async {
             tokio::time::sleep(Duration::from_secs(60)).await;
             String::new()
@@ -179,115 +195,141 @@ fn played(seed: u64, folder: &Path, command: &[&str], harm: Option<Harm>) -> Pla
     })
 }
 
-/// Whether one seed of twenty makes a program in this project lose an update, in the same way where it lies elsewhere.
-fn loses(folder: &Path, command: &[&str]) -> bool {
-    let mut elsewhere = folder.as_os_str().to_owned();
+/// Returns true if one of twenty seeds causes a lost update. Asserts that the run is identical in
+/// another directory.
+fn finds_lost_update(directory: &Path, command: &[&str]) -> bool {
+    let mut elsewhere = directory.as_os_str().to_owned();
     elsewhere.push("-where-the-path-is-longer/and-deeper");
     let elsewhere = PathBuf::from(elsewhere);
     std::fs::create_dir_all(elsewhere.join(".git")).unwrap();
-    for file in std::fs::read_dir(folder).unwrap().map(Result::unwrap) {
+    for file in std::fs::read_dir(directory).unwrap().map(Result::unwrap) {
         if file.path().is_file() {
             std::fs::copy(file.path(), elsewhere.join(file.file_name())).unwrap();
         }
     }
     (0..20).any(|seed| {
-        let first = played(seed, folder, command, None);
+        let first = simulate_project(seed, directory, command, None);
         let [line, ..] = &first.lines[..] else { panic!("{first:#?}") };
         let total = line.rsplit_once(" total ").and_then(|(_, total)| total.parse::<u32>().ok());
         let is_wrong = total.unwrap() < 2000;
         if is_wrong {
-            assert_eq!(first, played(seed, &elsewhere, command, None));
+            assert_eq!(first, simulate_project(seed, &elsewhere, command, None));
         }
         is_wrong
     })
 }
 
 #[test]
-fn a_lost_update_between_threads_shows_in_c() {
+fn preemption_exposes_lost_update_in_c() {
     if has("cc") {
-        let folder = made("lost.c", C, &["cc", "-O2", "-pthread", "-o", "lost", "lost.c"]);
-        assert!(loses(&folder, &["./lost"]));
+        let directory =
+            build_project("lost.c", C, &["cc", "-O2", "-pthread", "-o", "lost", "lost.c"]);
+        assert!(finds_lost_update(&directory, &["./lost"]));
     }
 }
 
 #[test]
-fn a_lost_update_between_threads_shows_in_rust() {
+fn preemption_exposes_lost_update_in_rust() {
     if has("rustc") {
-        let folder = made("lost.rs", RUST, &["rustc", "-O", "lost.rs"]);
-        assert!(loses(&folder, &["./lost"]));
+        let directory = build_project("lost.rs", RUST, &["rustc", "-O", "lost.rs"]);
+        assert!(finds_lost_update(&directory, &["./lost"]));
     }
 }
 
 #[test]
-fn a_lost_update_between_threads_shows_in_python() {
+fn preemption_exposes_lost_update_in_python() {
     if has("python3") {
-        assert!(loses(&made("lost.py", PYTHON, &[]), &["python3", "lost.py"]));
+        assert!(finds_lost_update(&build_project("lost.py", PYTHON, &[]), &["python3", "lost.py"]));
     }
 }
 
 #[test]
 #[ignore = "needs Go"]
-fn a_lost_update_between_threads_shows_in_go() {
-    let folder = made("lost.go", GO, &["go", "build", "lost.go"]);
-    assert!(loses(&folder, &["./lost"]));
+fn preemption_exposes_lost_update_in_go() {
+    let directory = build_project("lost.go", GO, &["go", "build", "lost.go"]);
+    assert!(finds_lost_update(&directory, &["./lost"]));
 }
 
 #[test]
 #[ignore = "needs a JDK"]
-fn a_lost_update_between_threads_shows_in_java() {
-    let folder = made("Lost.java", JAVA, &["javac", "Lost.java"]);
-    assert!(loses(&folder, &["java", "-cp", ".", "Lost"]));
+fn preemption_exposes_lost_update_in_java() {
+    let directory = build_project("Lost.java", JAVA, &["javac", "Lost.java"]);
+    assert!(finds_lost_update(&directory, &["java", "-cp", ".", "Lost"]));
 }
 
 #[test]
-fn a_lost_update_shows_right_after_a_request_was_read() {
+fn preemption_exposes_lost_update_right_after_read() {
     if has("cc") {
-        let folder = compiled("serves.c", SERVES);
-        assert!(loses(&folder, &["./it"]));
+        let directory = compiled("serves.c", SERVES);
+        assert!(finds_lost_update(&directory, &["./it"]));
     }
 }
 
 #[test]
-fn busy_loops_take_the_processor_from_a_thread_that_has_no_rival() {
+fn cpu_stress_preempts_thread_without_runnable_siblings() {
     if has("cc") {
-        let folder = compiled("alone.c", ALONE);
-        always_says(&folder, None, "late 0");
-        let harm: Harm = |control, host| {
+        let directory = compiled("alone.c", ALONE);
+        assert_output_for_all_seeds(&directory, None, "late 0");
+        let harm: InjectFault = |control, host| {
             control.set_stress(host, vec![CpuLoad { workers: 2, load: 1.0 }]);
             false
         };
-        always_says(&folder, Some(harm), "late 2");
+        assert_output_for_all_seeds(&directory, Some(harm), "late 2");
     }
 }
 
 #[test]
-fn a_thread_that_is_searched_keeps_its_handlers_and_learns_where_it_faulted() {
+fn preemption_search_preserves_sigsegv_handler_and_fault_address() {
     if has("cc") {
-        let folder = compiled("handles.c", HANDLES);
-        always_says(&folder, None, "handled 40");
+        let directory = compiled("handles.c", HANDLES);
+        assert_output_for_all_seeds(&directory, None, "handled 40");
     }
 }
 
 #[test]
-fn a_thread_that_is_searched_feels_a_disk_that_fails() {
+fn disk_fault_applies_during_preemption_search() {
     if has("cc") {
-        let folder = compiled("writes.c", WRITES);
-        let harm: Harm = |control, host| disturb(control, host, DiskEffect::Errno(libc::EIO));
-        always_says(&folder, Some(harm), "written 1");
+        let directory = compiled("writes.c", WRITES);
+        let harm: InjectFault =
+            |control, host| inject_disk_fault(control, host, DiskEffect::Errno(libc::EIO));
+        assert_output_for_all_seeds(&directory, Some(harm), "written 1");
     }
 }
 
 #[test]
-fn a_thread_that_is_searched_waits_for_room_and_writes_all() {
+fn blocking_write_completes_during_preemption_search() {
     if has("cc") {
-        let folder = compiled("fills.c", FILLS);
-        always_says(&folder, None, "written 300000");
+        let directory = compiled("fills.c", FILLS);
+        assert_output_for_all_seeds(&directory, None, "written 300000");
     }
 }
 
-fn always_says(folder: &Path, harm: Option<Harm>, wanted: &str) {
+fn assert_output_for_all_seeds(directory: &Path, harm: Option<InjectFault>, wanted: &str) {
     for seed in 0..4 {
-        let Played { lines, .. } = played(seed, folder, &["./it"], harm);
+        let TestRun { lines, .. } = simulate_project(seed, directory, &["./it"], harm);
         assert!(matches!(&lines[..], [line] if line.ends_with(wanted)), "seed {seed}: {lines:?}");
     }
+}
+
+#[test]
+fn ledger_selects_and_counts_preemptions_across_hosts() {
+    if !has("cc") {
+        return;
+    }
+    let directory = compiled("ledger.c", SERVES);
+    let counts = |chosen: Option<&[u32]>| {
+        let preemptions = PreemptionLedger::new(chosen);
+        let options = RunOptions {
+            directory: Some(directory.clone()),
+            preemptions: preemptions.clone(),
+            ..RunOptions::default()
+        };
+        let hosts = [GuestHost("one", &["./it"]), GuestHost("two", &["./it"])];
+        simulate_with(options, &hosts, |_| Box::pin(async { String::new() }));
+        let counts = preemptions.counts_by_host();
+        counts["one"] + counts["two"]
+    };
+    assert!(counts(None) > 1);
+    assert_eq!(counts(Some(&[2])), 1);
+    assert_eq!(counts(Some(&[])), 0);
 }

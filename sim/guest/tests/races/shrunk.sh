@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Each program here loses an update within 20 seeds, and `shrink` leaves one switch of threads.
-# SQUALL names the program; the arguments name languages, if not all are wanted.
+# Checks that each program here loses an update within 20 seeds, and that `shrink` reduces the run to one preemption.
+# SQUALL is the path of the binary. The arguments select languages. Default: all.
 set -euo pipefail
 squall=$(realpath "${SQUALL:-target/release/squall}")
 project=$(mktemp -d)
@@ -25,15 +25,15 @@ system:
   compose: docker-compose.yml
   programs: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
 phases: [{phase: all, for: 5s}]
-invariants: [{never-restarts: {of: one}}]
+invariants: [{never-restarts: {target: one}}]
 END
     "$squall" sweep race.yaml --seeds 0..20 --until-failure --shrink >sweep.txt 2>&1 || true
     shrunk=$(echo "$language"-seed-*-shrunk.yaml)
     "$squall" run "$shrunk" --logs >run.txt 2>&1 || true
-    if grep -qE 'switches: \[[0-9]+\]' "$shrunk" && grep -qE '\| total (1?[0-9]{1,3})$' run.txt; then
-        echo "${shrunk%-shrunk.yaml}: $(grep -o 'total .*' run.txt | head -n 1), $(grep -o 'thread .* stands aside.*' run.txt)"
+    if grep -qE 'preemptions: \[[0-9]+\]' "$shrunk" && grep -qE '\| total (1?[0-9]{1,3})$' run.txt; then
+        echo "${shrunk%-shrunk.yaml}: $(grep -o 'total .*' run.txt | head -n 1), $(grep -o 'thread .* was preempted.*' run.txt)"
     else
-        echo "$language: no lost update with one switch"
+        echo "$language: no lost update with one preemption"
         cat sweep.txt "$shrunk" run.txt || true
         status=1
     fi

@@ -1,7 +1,7 @@
 scenario: seeds
-about: >
-  A Python program with threads behind a double of nginx, on a network that loses packets. It is killed and comes back.
-  `twice.sh` plays it with many seeds.
+description: >
+  A threaded Python program behind the nginx emulator, on a lossy network. It is killed and restarted.
+  `twice.sh` runs it with many seeds.
 
 system:
   compose: docker-compose.yml

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Plays a small system with a real program in it with many seeds, twice, and compares the traces.
+# Runs a small system with a guest twice for each of many seeds, and compares the traces.
 #
-#   sim/guest/tests/seeds/twice.sh [SEEDS]        0..1000 unless said otherwise
+#     sim/guest/tests/seeds/twice.sh [SEEDS]        Default: 0..1000
 #
-# SQUALL is the command, which is built first unless it is named. Exit: 1 if a seed has two traces.
+# SQUALL is the path of the binary, which is built if SQUALL is unset. Exits with 1 if the traces of a seed differ.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 seeds=${1:-0..1000}
@@ -15,15 +15,15 @@ results=$(mktemp -d)
 trap 'rm -r "$results"' EXIT
 for time in first second; do
     "$SQUALL" sweep "$here/seeds.yaml" --seeds "$seeds" --output "$results/$time" >/dev/null || test $? = 2
-    # A line for each seed; how long it took is the machine's.
+    # Keep one line per seed, without the wall-clock time.
     grep '"seed"' "$results/$time" | sed 's/"wall_ms":[0-9]*,//' >"$results/$time.runs"
 done
 count=$(wc -l <"$results/first.runs")
 if differences=$(diff "$results/first.runs" "$results/second.runs"); then
-    echo "$count seeds, each with one trace"
+    echo "$count seeds, all deterministic"
     [ "$count" -gt 0 ]
 else
     echo "$differences" | cut -c1-300
-    echo "Find the first event that differs: squall run $here/seeds.yaml --twice --seed SEED"
+    echo "Find the first event that differs: squall run $here/seeds.yaml --check-determinism --seed SEED"
     exit 1
 fi

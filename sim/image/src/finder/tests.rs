@@ -7,10 +7,10 @@ use serde_json::json;
 
 use super::*;
 use crate::catalogue::digest;
-use crate::made::{Files, Layout, MadeLayer, Place, saved, tar};
+use crate::fixtures::{Files, LayerBuilder, Layout, TestDir, saved, tar};
 
 fn hello(text: &str) -> Vec<u8> {
-    MadeLayer::default().file("hello", text).bytes()
+    LayerBuilder::default().file("hello", text).bytes()
 }
 
 fn gzip(plain: &[u8]) -> Vec<u8> {
@@ -22,7 +22,7 @@ fn gzip(plain: &[u8]) -> Vec<u8> {
 fn zstd(plain: &[u8]) -> Vec<u8> {
     let level = ruzstd::encoding::CompressionLevel::Fastest;
     let (first, second) = plain.split_at(plain.len() / 2);
-    // Two frames, and one to skip, as `zstd:chunked` has them.
+    // Two frames with a skippable frame between them, as in `zstd:chunked`.
     let mut packed = ruzstd::encoding::compress_to_vec(first, level);
     packed.extend([0x50, 0x2a, 0x4d, 0x18, 3, 0, 0, 0, b'a', b'b', b'c']);
     packed.extend(ruzstd::encoding::compress_to_vec(second, level));
@@ -33,32 +33,32 @@ fn text_of(image: Option<UnpackedImage>) -> String {
     fs::read_to_string(image.unwrap().root.join("hello")).unwrap()
 }
 
-/// Finds an image in each form that an archive can have.
+/// Finds an image in a directory, a tar file and a gzipped tar file.
 fn found_everywhere(files: &Files, name: &str) -> Vec<String> {
-    let place = Place::new();
+    let place = TestDir::new();
     for (name, content) in files {
-        place.write(&format!("folder/{name}"), content);
+        place.write(&format!("directory/{name}"), content);
     }
     let sources = [
-        place.path().join("folder"),
+        place.path().join("directory"),
         place.write("plain.tar", tar(files)),
         place.write("packed.tar.gz", gzip(&tar(files))),
     ];
     let find = |source: PathBuf| {
-        let place = Place::new(); // each unpacks it
+        let place = TestDir::new(); // a fresh store, so each source is unpacked
         text_of(place.finder(vec![source]).find(name).unwrap())
     };
     sources.map(find).to_vec()
 }
 
 #[test]
-fn an_image_is_found_in_what_docker_saves() {
+fn finds_image_in_docker_save_archive() {
     let files = saved("redis:7", vec![hello("old"), hello("new")]);
     assert_eq!(found_everywhere(&files, "docker.io/library/redis:7"), ["new"; 3]);
 }
 
 #[test]
-fn an_image_is_found_in_a_layout_by_name_digest_and_platform() {
+fn finds_image_in_oci_layout_by_name_digest_and_platform() {
     let mut layout = Layout::default();
     let ours = hello("ours");
     let mut amd = layout.image(vec![(ours.clone(), gzip(&ours))], "amd64");
@@ -77,7 +77,7 @@ fn an_image_is_found_in_a_layout_by_name_digest_and_platform() {
 }
 
 #[test]
-fn a_layer_may_be_packed_by_zstd() {
+fn unpacks_zstd_layer() {
     let mut layout = Layout::default();
     let plain = hello(&"hello ".repeat(99_999));
     let mut image = layout.image(vec![(plain.clone(), zstd(&plain))], "amd64");
@@ -87,27 +87,31 @@ fn a_layer_may_be_packed_by_zstd() {
 }
 
 #[test]
-fn what_is_nowhere_is_no_error() {
-    let place = Place::new();
+fn missing_image_is_not_an_error() {
+    let place = TestDir::new();
     let finder = place.finder(vec![place.write("a.tar", tar(&saved("a", vec![])))]);
     assert!(finder.find("b").unwrap().is_none());
     assert_eq!(finder.engine(), None);
 }
 
 #[test]
-fn an_image_for_other_processors_is_refused_by_name() {
-    let place = Place::new();
+fn image_for_other_architecture_is_rejected() {
+    let place = TestDir::new();
     let mut files = saved("a", vec![]);
-    files[0].1 = crate::made::config(&[], "arm64");
+    files[0].1 = crate::fixtures::config(&[], "arm64");
     let finder = place.finder(vec![place.write("a.tar", tar(&files))]);
     let error = finder.find("a").unwrap_err().to_string();
-    assert!(error.starts_with("a:latest is for linux/arm64; Squall plays linux/amd64"), "{error}");
+    assert!(
+        error.starts_with("a:latest is for linux/arm64; Squall supports only linux/amd64"),
+        "{error}"
+    );
 }
 
-/// A program that answers like Docker with one image, and counts what it is asked.
-fn fake_docker(place: &Place, script: &str) -> PathBuf {
-    let folder = place.path().display();
-    let path = place.write("docker", format!("#!/bin/sh\ncd {folder}\necho $* >> asked\n{script}"));
+/// Writes a fake `docker` script that logs its arguments and then runs `script`.
+fn fake_docker(place: &TestDir, script: &str) -> PathBuf {
+    let directory = place.path().display();
+    let path =
+        place.write("docker", format!("#!/bin/sh\ncd {directory}\necho $* >> asked\n{script}"));
     fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
     path
 }
@@ -126,16 +130,16 @@ case "$1 $2" in
 esac
 "#;
 
-/// Engines know an image by different digests.
+/// Asserts that the engine saves the image only once when it reports `id` as the image ID.
 fn saved_once(files: &Files, id: &str) {
-    let place = Place::new();
+    let place = TestDir::new();
     place.write("saved.tar", tar(files));
     let docker = fake_docker(&place, &ANSWERS.replace("ID", id));
-    let said: Arc<Mutex<Vec<String>>> = Arc::default();
+    let output: Arc<Mutex<Vec<String>>> = Arc::default();
     for _ in 0..2 {
-        let hear = said.clone();
-        let finder = ImageFinder::new(place.store(), Vec::new()).asking(vec![docker.clone()]);
-        let finder = finder.saying(move |text| hear.lock().unwrap().push(text.to_owned()));
+        let hear = output.clone();
+        let finder = ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker.clone()]);
+        let finder = finder.with_progress(move |text| hear.lock().unwrap().push(text.to_owned()));
         for _ in 0..2 {
             assert!(finder.find("redis").unwrap().is_none());
             assert_eq!(text_of(finder.find("redis:7").unwrap()), "saved");
@@ -147,21 +151,24 @@ fn saved_once(files: &Files, id: &str) {
     let (latest, seven) = (look("redis"), look("redis:7"));
     let expected = ["version", &latest, &seven, "save redis:7", "version", &latest, &seven];
     assert_eq!(asked.lines().collect::<Vec<_>>(), expected);
-    let expected = ["saving redis:7 (450 MB) from docker, once", "unpacking redis:7 (1 MB), once"];
-    assert_eq!(*said.lock().unwrap(), expected);
+    let expected = [
+        "saving redis:7 (450 MB) from docker, first use only",
+        "unpacking redis:7 (1 MB), first use only",
+    ];
+    assert_eq!(*output.lock().unwrap(), expected);
 }
 
 #[test]
-fn the_engine_saves_an_image_once() {
+fn image_is_exported_from_container_engine_only_once() {
     let files = saved("redis:7", vec![hello("saved")]);
     let id = digest(&files[0].1);
     saved_once(&files, &id);
-    // As Podman writes it.
+    // Podman's ID format.
     saved_once(&files, id.trim_start_matches("sha256:"));
 }
 
 #[test]
-fn an_engine_may_know_an_image_by_its_index() {
+fn container_engine_image_id_may_be_index_digest() {
     let mut layout = Layout::default();
     let image = layout.image(vec![(hello("saved"), gzip(&hello("saved")))], "amd64");
     let index = layout.json(&json!({"manifests": [image]}));
@@ -170,9 +177,10 @@ fn an_engine_may_know_an_image_by_its_index() {
 }
 
 #[test]
-fn an_engine_that_does_not_answer_is_none() {
-    let place = Place::new();
+fn unreachable_container_engine_is_ignored() {
+    let place = TestDir::new();
     let docker = fake_docker(&place, "echo Cannot connect to the Docker daemon >&2; exit 1");
-    let finder = ImageFinder::new(place.store(), Vec::new()).asking(vec![docker, "none".into()]);
+    let finder =
+        ImageFinder::new(place.store(), Vec::new()).with_engines(vec![docker, "none".into()]);
     assert!(finder.find("redis:7").unwrap().is_none());
 }

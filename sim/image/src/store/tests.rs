@@ -2,7 +2,7 @@ use std::sync::mpsc;
 use std::thread;
 
 use super::*;
-use crate::made::Place;
+use crate::fixtures::TestDir;
 
 const MB: u64 = 1_000_000;
 
@@ -23,13 +23,13 @@ fn is_there(store: &ImageStore, of: char) -> bool {
 }
 
 #[test]
-fn what_was_unused_for_longest_goes_unless_somebody_uses_it() {
-    let place = Place::new();
+fn eviction_is_lru_and_skips_images_in_use() {
+    let place = TestDir::new();
     let store = place.store();
     let used = add(&store, 'a', 4 * MB);
     drop(add(&store, 'b', 4 * MB));
     drop(add(&store, 'c', MB));
-    // In the order of their last use, whatever the clock's steps are.
+    // Set the last-use times explicitly, to be independent of clock resolution.
     for (age_s, of) in [(30, 'a'), (20, 'c'), (10, 'b')] {
         let lock = store.lock(hex(&digest(of))).unwrap();
         lock.set_modified(SystemTime::now() - Duration::from_secs(age_s)).unwrap();
@@ -38,7 +38,7 @@ fn what_was_unused_for_longest_goes_unless_somebody_uses_it() {
     assert!(!is_there(&store, 'c') && is_there(&store, 'b') && is_there(&store, 'a'));
     let cleaned = store.clean().unwrap();
     assert_eq!(cleaned.freed_bytes, 4 * MB);
-    assert_eq!(cleaned.in_use, ["d:1", "a:1"]); // we have just looked at the other one
+    assert_eq!(cleaned.in_use, ["d:1", "a:1"]); // "a" was accessed most recently
     assert_eq!(fs::read_to_string(used.root.join("file")).unwrap(), "a");
     let clone = used.clone();
     drop((used, new));
@@ -48,12 +48,12 @@ fn what_was_unused_for_longest_goes_unless_somebody_uses_it() {
 }
 
 #[test]
-fn two_who_unpack_the_same_image_get_the_same() {
-    let place = Place::new();
+fn concurrent_adds_unpack_the_image_once() {
+    let place = TestDir::new();
     let (begun, has_begun) = mpsc::channel();
     let first = |root: &Path| {
         begun.send(()).unwrap();
-        // The other one comes to wait.
+        // Wait until the second caller has started.
         wait_until(|| fs::read_to_string(place.path().join("second")).is_ok());
         fs::write(root.join("file"), "first")?;
         io::Result::Ok(1)
@@ -77,12 +77,12 @@ fn wait_until(is_so: impl Fn() -> bool) {
 }
 
 #[test]
-fn what_an_interrupted_process_leaves_is_removed() {
-    let place = Place::new();
+fn leftovers_of_interrupted_unpack_are_removed() {
+    let place = TestDir::new();
     let store = place.store();
     let failed = store.add(&digest('a'), "a", "{}", |_| Err(io::Error::other("no")));
     assert_eq!(failed.unwrap_err().to_string(), "no");
-    // A process that was killed while it unpacked, and a machine that lost its power soon after.
+    // Leftovers of a process killed while unpacking, and of a power loss shortly after unpacking.
     for left in ["b", "c"] {
         let hex = left.repeat(64);
         place.write(&format!("store/{hex}.lock"), "");
@@ -102,8 +102,8 @@ fn what_an_interrupted_process_leaves_is_removed() {
 }
 
 #[test]
-fn nobody_else_may_look_in() {
-    let place = Place::new();
+fn store_directory_is_private() {
+    let place = TestDir::new();
     let mode = |path: &Path| fs::metadata(path).unwrap().mode() & 0o777;
     let open = |name: &str| ImageStore::open(place.path().join(name), 1);
     open("new/store").unwrap();
@@ -113,10 +113,10 @@ fn nobody_else_may_look_in() {
     fs::set_permissions(&empty, Permissions::from_mode(0o755)).unwrap();
     open("empty").unwrap();
     assert_eq!(mode(&empty), 0o700);
-    // It could be anybody's home.
+    // A non-empty directory could be a home directory, so its mode must not be changed.
     place.write("full/file", "");
     fs::set_permissions(place.path().join("full"), Permissions::from_mode(0o755)).unwrap();
     let error = open("full").unwrap_err().to_string();
-    assert!(error.ends_with("Name an empty folder in SQUALL_IMAGES"), "{error}");
+    assert!(error.ends_with("set SQUALL_IMAGES to an empty directory"), "{error}");
     assert_eq!(mode(&place.path().join("full")), 0o755);
 }

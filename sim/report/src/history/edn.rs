@@ -1,7 +1,8 @@
-//! A history as EDN, Clojure's data (<https://github.com/edn-format/edn>): what Jepsen's `history.edn` is, a map a line.
+//! Writes a history as EDN (<https://github.com/edn-format/edn>), one map per line like Jepsen's
+//! `history.edn`.
 //!
-//! The keys of an operation, its type and its `f` are keywords. What a service said in JSON keeps its keys as
-//! strings: not each of them could be a keyword, and a map with both would be hard to read from.
+//! An operation's keys, `type` and `f` are keywords. Keys in JSON payloads stay strings: not every
+//! key is a valid keyword, and mixed maps are awkward to query.
 
 use std::fmt::{self, Display, Formatter, Write as _};
 use std::io::{self, Write};
@@ -10,7 +11,7 @@ use serde_json::Value;
 
 use super::HistoryEntry;
 
-/// Writes a history, a line for each operation.
+/// Writes a history, one operation per line.
 pub fn write<'a>(
     operations: impl Iterator<Item = HistoryEntry<'a>>,
     out: &mut impl Write,
@@ -44,7 +45,7 @@ impl Display for Map<'_> {
     }
 }
 
-/// Whether a name can be written after a colon: EDN's symbols, without those that need care.
+/// Returns true if `name` is a valid keyword. Accepts a conservative subset of EDN's symbols.
 fn is_keyword(name: &str) -> bool {
     let is_letter = |c: char| c.is_ascii_alphabetic() || "*!_?".contains(c);
     name.starts_with(is_letter)
@@ -55,7 +56,7 @@ fn value(json: &Value, f: &mut Formatter<'_>) -> fmt::Result {
     match json {
         Value::Null => f.write_str("nil"),
         Value::Bool(truth) => write!(f, "{truth}"),
-        // EDN's integers have 64 bits with a sign unless they say otherwise.
+        // EDN integers are signed 64-bit unless they have the `N` suffix.
         Value::Number(number) if number.is_u64() && !number.is_i64() => write!(f, "{number}N"),
         Value::Number(number) => write!(f, "{number}"),
         Value::String(string) => text(string, f),

@@ -1,4 +1,4 @@
-//! What the charts of the page draw, as JSON; and the log, which is too long to stand there as it is.
+//! The chart data as JSON, and the compressed logs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,30 +8,30 @@ use base64::prelude::BASE64_STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use serde::Serialize;
-use squall_record::{Name, Pod, RunRecord, Sample, World};
+use squall_record::{Name, PlatformKind, Pod, RequestRecord, RunRecord};
 
-use super::choice::{self, NotableRequest};
+use super::selection::{self, NotableRequest};
 use super::served::ServedCounts;
 use crate::watch::Watch;
 
-/// The most pods or containers with a lane.
+/// Maximum number of pods or containers shown in the state timeline chart.
 const LANES_MAX: usize = 40;
 
-/// The longest text of a request or an answer, in characters.
+/// Maximum length of a request or response body, in characters.
 const TEXT_MAX: usize = 4000;
 
-/// All that the page's script gets. Times are in microseconds since the run began.
+/// The input of the page's script. Times are microseconds since the start of the run.
 #[derive(Debug, Serialize)]
 pub(super) struct PageContent<'a> {
     end: u64,
-    /// The command that follows a request; its number comes after it. None for the real stack, whose packets nobody
-    /// keeps.
+    /// The `squall why` command line, without the request number. `None` on real platforms, where
+    /// packets are not recorded.
     why: Option<String>,
-    /// The texts that points name by their places here.
+    /// String table. Each chart [`Point`] refers to its strings by index.
     names: Vec<String>,
     ok: Vec<Point>,
     failed: Vec<Point>,
-    /// More about some requests, by their places in the record.
+    /// Details of the requests that the page highlights, by request index.
     details: BTreeMap<usize, Details>,
     phases: Vec<Span<'a>>,
     faults: Vec<Span<'a>>,
@@ -41,14 +41,15 @@ pub(super) struct PageContent<'a> {
     lanes_all: usize,
 }
 
-/// Place in the record, sent, latency; then the names of outcome, client, backend and database, or -1.
+/// One request in the chart: its index, send time and latency, then the string table indices (or
+/// -1) of its result, client, backend and database.
 type Point = [i64; 7];
 
 #[derive(Debug, Serialize)]
 struct Details {
     why: String,
     request: Option<String>,
-    answer: Option<String>,
+    response: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -56,7 +57,7 @@ struct Span<'a> {
     from: u64,
     to: u64,
     what: String,
-    whom: Vec<&'a str>,
+    targets: Vec<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
@@ -70,50 +71,54 @@ struct State<'a> {
     from: u64,
     to: u64,
     status: &'a str,
-    is: Is,
+    is: Health,
 }
 
-/// How a pod or container is, as far as colours tell.
+/// The state of a pod or container, reduced to the three colours of the chart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Is {
+enum Health {
     Ready,
     Changing,
     Down,
 }
 
 impl<'a> PageContent<'a> {
-    pub(super) fn of(record: &'a RunRecord, notable: &[NotableRequest], points_max: usize) -> Self {
+    pub(super) fn new(
+        record: &'a RunRecord,
+        notable: &[NotableRequest],
+        points_max: usize,
+    ) -> Self {
         let watch = Watch::new(record);
         let end = watch.end_us();
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
-        for place in choice::points(&record.samples, notable, points_max) {
-            let sample = &record.samples[place];
+        for place in selection::points(&record.requests, notable, points_max) {
+            let sample = &record.requests[place];
             let points = if sample.is_ok() { &mut ok } else { &mut failed };
             points.push(names.point(place, sample));
         }
-        let lanes = watch.lanes().map(|(name, states)| Lane::of(name, &states));
+        let lanes = watch.lanes().map(|(name, states)| Lane::new(name, &states));
         let mut lanes: Vec<Lane<'_>> = lanes.collect();
         let lanes_all = lanes.len();
-        // Whatever had an eventful run is there, and what was always ready makes room.
+        // Keep the lanes with the most state changes.
         lanes.sort_by_key(|lane| std::cmp::Reverse(lane.states.len()));
         lanes.truncate(LANES_MAX);
         lanes.sort_by_key(|lane| lane.name);
         let replay = record.origin.replay.as_ref();
-        let replay = replay.filter(|_| record.summary.world == World::Simulation);
-        let details = notable.iter().map(|one| (one.place, details(one, record)));
+        let replay = replay.filter(|_| record.summary.platform == PlatformKind::Simulation);
+        let details = notable.iter().map(|one| (one.index, details(one, record)));
         let phases = record.summary.phases.iter().map(|phase| Span {
             from: phase.from_ms * 1000,
             to: phase.to_ms * 1000,
             what: phase.name.clone(),
-            whom: Vec::new(),
+            targets: Vec::new(),
         });
         let faults = watch.faults().iter().map(|fault| Span {
             from: fault.from_us,
             to: fault.to_us.unwrap_or(end).min(end),
             what: fault.what.to_string(),
-            whom: fault.hosts.iter().map(|name| name.as_str()).collect(),
+            targets: fault.hosts.iter().map(|name| name.as_str()).collect(),
         });
         Self {
             end,
@@ -124,9 +129,9 @@ impl<'a> PageContent<'a> {
             details: details.collect(),
             phases: phases.collect(),
             faults: faults.collect(),
-            served: ServedCounts::of(record),
+            served: ServedCounts::from_record(record),
             lanes,
-            // Only those have a node.
+            // Only pods have a node.
             are_pods: record.changes.iter().any(
                 |change| matches!(&change.state, squall_record::State::Pod(pod) if pod.node.is_some()),
             ),
@@ -139,8 +144,8 @@ impl<'a> PageContent<'a> {
     }
 }
 
-/// What each container wrote, by its name: its lines, each with the milliseconds since the one before. As compressed JSON
-/// in Base64; logs repeat themselves, so 700 kB become 30 kB.
+/// Returns each container's log lines, with the milliseconds since the previous line, as
+/// zlib-compressed JSON in Base64. Logs are repetitive: 700 kB shrink to 30 kB.
 pub(super) fn log(record: &RunRecord) -> io::Result<String> {
     let mut last_ms: BTreeMap<&str, u64> = BTreeMap::new();
     let mut lines: BTreeMap<&str, Vec<(u64, &str)>> = BTreeMap::new();
@@ -155,20 +160,20 @@ pub(super) fn log(record: &RunRecord) -> io::Result<String> {
 }
 
 fn details(one: &NotableRequest, record: &RunRecord) -> Details {
-    let sample = &record.samples[one.place];
+    let sample = &record.requests[one.index];
     let text = |text: &Option<Name>| {
         let text = text.as_ref()?.as_str();
         Some(text.chars().take(TEXT_MAX).collect())
     };
-    Details { why: one.why.clone(), request: text(&sample.request), answer: text(&sample.body) }
+    Details { why: one.why.clone(), request: text(&sample.request), response: text(&sample.body) }
 }
 
 impl<'a> Lane<'a> {
-    /// With states that look the same as one.
-    fn of(name: &'a Name, history: &[(u64, u64, &'a Pod)]) -> Self {
+    /// Builds the state timeline of one pod, merging adjacent states that render identically.
+    fn new(name: &'a Name, history: &[(u64, u64, &'a Pod)]) -> Self {
         let mut states: Vec<State<'_>> = Vec::new();
         for (from, to, pod) in history {
-            let (from, to, status, is) = (*from, *to, pod.status.as_str(), Is::of(pod));
+            let (from, to, status, is) = (*from, *to, pod.status.as_str(), Health::from_pod(pod));
             match states.last_mut() {
                 Some(last) if (last.to, last.status, last.is) == (from, status, is) => last.to = to,
                 _ if to > from => states.push(State { from, to, status, is }),
@@ -180,8 +185,8 @@ impl<'a> Lane<'a> {
     }
 }
 
-impl Is {
-    fn of(pod: &Pod) -> Self {
+impl Health {
+    fn from_pod(pod: &Pod) -> Self {
         const DOWN: [&str; 6] = ["exited", "paused", "unhealthy", "dead", "Error", "BackOff"];
         let status = pod.status.as_str();
         if pod.ready {
@@ -201,9 +206,9 @@ struct Names {
 }
 
 impl Names {
-    fn point(&mut self, place: usize, sample: &Sample) -> Point {
+    fn point(&mut self, place: usize, sample: &RequestRecord) -> Point {
         let mut name = |name: &Option<Name>| match name {
-            Some(name) => self.place(name.as_str()),
+            Some(name) => self.intern(name.as_str()),
             None => -1,
         };
         let served = [name(&sample.backend), name(&sample.database)];
@@ -212,14 +217,14 @@ impl Names {
             number(place as u64),
             number(sample.sent_us),
             number(sample.latency_us),
-            self.place(&sample.outcome.to_string()),
-            self.place(sample.client.as_str()),
+            self.intern(&sample.outcome.to_string()),
+            self.intern(sample.client.as_str()),
             served[0],
             served[1],
         ]
     }
 
-    fn place(&mut self, name: &str) -> i64 {
+    fn intern(&mut self, name: &str) -> i64 {
         if let Some(place) = self.places.get(name) {
             return *place;
         }

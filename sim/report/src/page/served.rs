@@ -1,20 +1,21 @@
-//! How many requests each backend and each database answered, column by column.
+//! Response counts per backend and per database, in time buckets.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use squall_record::{Name, RunRecord, Sample};
+use squall_record::{Name, RequestRecord, RunRecord};
 
-/// The most columns in which requests are counted.
+/// Maximum number of time buckets.
 const COLUMNS_MAX: u64 = 150;
 
-/// How long a column may be, in milliseconds.
+/// Candidate bucket widths, in milliseconds.
 const STEPS_MS: [u64; 7] = [1000, 2000, 5000, 10_000, 30_000, 60_000, 600_000];
 
-/// So many have a colour of their own, those who answered most; the others share one.
+/// Number of chart colours. Each of the busiest servers has its own colour, and all other servers
+/// share the last one.
 const SERVERS_MAX: usize = 7;
 
-/// How many requests each backend or database answered, column by column.
+/// The number of responses from each backend or database per time bucket.
 #[derive(Debug, Serialize)]
 pub(super) struct ServedCounts<'a> {
     by: &'static str,
@@ -30,25 +31,27 @@ struct Server<'a> {
     counts: Vec<u32>,
 }
 
-type NameOf = fn(&Sample) -> Option<&Name>;
+type NameOf = fn(&RequestRecord) -> Option<&Name>;
 
 impl<'a> ServedCounts<'a> {
-    /// By backend and by database, as far as answers tell; else how many were answered at all.
-    pub(super) fn of(record: &'a RunRecord) -> Vec<Self> {
+    /// Returns counts by backend and by database if the responses name them, otherwise total
+    /// counts.
+    pub(super) fn from_record(record: &'a RunRecord) -> Vec<Self> {
         let kinds: [(_, NameOf); 2] = [
             ("backend", |sample| sample.backend.as_ref()),
             ("database", |sample| sample.database.as_ref()),
         ];
-        let is_told = |of: &NameOf| record.samples.iter().any(|sample| of(sample).is_some());
-        let told = kinds.iter().filter(|(_, of)| is_told(of));
-        let mut all: Vec<Self> = told.map(|(by, of)| Self::by(record, by, *of)).collect();
-        if all.is_empty() && !record.samples.is_empty() {
-            all.push(Self::by(record, "", |_| None));
+        let is_reported = |of: &NameOf| record.requests.iter().any(|sample| of(sample).is_some());
+        let reported = kinds.iter().filter(|(_, of)| is_reported(of));
+        let mut all: Vec<Self> =
+            reported.map(|(by, of)| Self::grouped_by(record, by, *of)).collect();
+        if all.is_empty() && !record.requests.is_empty() {
+            all.push(Self::grouped_by(record, "", |_| None));
         }
         all
     }
 
-    fn by(record: &'a RunRecord, by: &'static str, of: NameOf) -> Self {
+    fn grouped_by(record: &'a RunRecord, by: &'static str, of: NameOf) -> Self {
         let phases = &record.summary.phases;
         let from_ms = phases.first().map_or(0, |phase| phase.from_ms);
         let to_ms = phases.last().map_or(0, |phase| phase.to_ms);
@@ -56,8 +59,8 @@ impl<'a> ServedCounts<'a> {
         let step_ms = STEPS_MS.iter().find(long_enough).unwrap_or(&3_600_000);
         let columns = (to_ms - from_ms).div_ceil(*step_ms).max(1) as usize;
         let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
-        let name = |sample: &'a Sample| of(sample).map_or("answered", Name::as_str);
-        for sample in record.samples.iter().filter(|sample| sample.is_ok()) {
+        let name = |sample: &'a RequestRecord| of(sample).map_or("ok", Name::as_str);
+        for sample in record.requests.iter().filter(|sample| sample.is_ok()) {
             *totals.entry(name(sample)).or_default() += 1;
         }
         let mut order: Vec<(&str, u64)> = totals.into_iter().collect();
@@ -72,7 +75,7 @@ impl<'a> ServedCounts<'a> {
         let mut servers: Vec<Server<'_>> =
             known.iter().map(|name| Server { name, counts: vec![0; columns] }).collect();
         let mut failed = vec![0; columns];
-        for sample in &record.samples {
+        for sample in &record.requests {
             let column = sample.sent_us.saturating_sub(from_ms * 1000) / (step_ms * 1000);
             let column = (column as usize).min(columns - 1);
             if !sample.is_ok() {

@@ -1,33 +1,49 @@
-//! Rows of cells, padded to columns.
+//! A text table with padded columns, for the terminal or Markdown.
 
 use std::io::{self, Write};
 
 use anstyle::Style;
 
-/// Rows with the same number of cells, for the terminal.
+use super::wrap::visible_width;
+
+/// A table whose cells may contain ANSI styles.
 pub struct TextTable {
     widths: Vec<usize>,
     rows: Vec<(Style, Vec<String>)>,
+    indent: &'static str,
     separator: &'static str,
 }
 
+impl Default for TextTable {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl TextTable {
-    pub fn new(columns: usize) -> Self {
-        Self { widths: vec![0; columns], rows: Vec::new(), separator: "   " }
+    /// Creates a table that is indented by two spaces, with three spaces between columns.
+    pub fn new() -> Self {
+        Self { widths: Vec::new(), rows: Vec::new(), indent: "  ", separator: "   " }
     }
 
-    pub(super) fn separated_by(mut self, separator: &'static str) -> Self {
-        self.separator = separator;
-        self
+    #[must_use]
+    pub fn unindented(self) -> Self {
+        Self { indent: "", ..self }
+    }
+
+    #[must_use]
+    pub fn separated_by(self, separator: &'static str) -> Self {
+        Self { separator, ..self }
     }
 
     pub fn row<const N: usize>(&mut self, style: Style, cells: [&str; N]) {
         self.add(style, cells.map(str::to_owned).to_vec());
     }
 
-    pub(crate) fn add(&mut self, style: Style, cells: Vec<String>) {
+    pub fn add(&mut self, style: Style, cells: Vec<String>) {
+        self.widths.resize(self.widths.len().max(cells.len()), 0);
         for (width, cell) in self.widths.iter_mut().zip(&cells) {
-            *width = (*width).max(cell.chars().count());
+            *width = (*width).max(visible_width(cell));
         }
         self.rows.push((style, cells));
     }
@@ -36,19 +52,25 @@ impl TextTable {
         self.rows.is_empty()
     }
 
-    /// Writes all rows, without spaces at their ends.
-    pub fn write(&self, out: &mut impl Write) -> io::Result<()> {
+    /// Returns all rows without trailing spaces.
+    pub fn render(&self) -> String {
+        let mut text = String::new();
         for (style, cells) in &self.rows {
             let cells = cells.iter().zip(&self.widths);
-            let cells = cells.map(|(cell, width)| format!("{cell:width$}"));
+            let cells =
+                cells.map(|(cell, width)| cell.clone() + &" ".repeat(width - visible_width(cell)));
             let line = cells.collect::<Vec<_>>().join(self.separator);
-            let line = line.trim_end_matches([' ', '|']);
-            writeln!(out, "  {style}{line}{style:#}")?;
+            text +=
+                &format!("{}{style}{}{style:#}\n", self.indent, line.trim_end_matches([' ', '|']));
         }
-        Ok(())
+        text
     }
 
-    /// The same as a table of GitHub's Markdown; the first row is its head.
+    pub fn write(&self, out: &mut impl Write) -> io::Result<()> {
+        out.write_all(self.render().as_bytes())
+    }
+
+    /// Writes the table in GitHub Flavored Markdown, with the first row as the header.
     pub fn write_markdown(&self, out: &mut impl Write) -> io::Result<()> {
         for (number, (_, cells)) in self.rows.iter().enumerate() {
             let cells = cells.iter().map(|cell| cell.replace('|', "\\|"));

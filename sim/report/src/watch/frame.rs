@@ -1,64 +1,64 @@
-//! What can be seen at an instant, as plain data.
+//! The state of a run at one time, as plain data.
 
-use squall_record::{Happening, Line, Name, Phase, Pod, Summary};
+use squall_record::{Line, Name, Phase, Pod, Summary, TimedEvent};
 
 use super::faults::FaultPeriod;
 
-/// The seconds of which [`WatchFrame::answers`] tells.
+/// Number of seconds that [`WatchFrame::responses`] covers.
 pub const SECONDS: usize = 60;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct WatchFrame<'a> {
-    /// The instant, in microseconds since the run began.
+    /// The frame's time, in microseconds since the start of the run.
     pub at_us: u64,
     pub end_us: u64,
-    /// What the clocks of the system say, in seconds since 1970.
+    /// Simulated wall-clock time, in seconds since the Unix epoch.
     pub clock_s: u64,
     pub summary: &'a Summary,
-    /// The phase; none before the first.
+    /// The current phase, or `None` before the first one.
     pub phase: Option<PhaseAt<'a>>,
-    /// The pods or containers that there are, by name.
+    /// The existing pods or containers, sorted by name.
     pub pods: Vec<&'a Pod>,
-    /// Who gets each service's traffic, by the service's name.
+    /// The ready endpoints of each service, sorted by service name.
     pub endpoints: Vec<(&'a Name, &'a [Name])>,
     pub backends: Vec<ServedRate<'a>>,
-    /// Which databases were behind it.
+    /// Recent response counts per database.
     pub databases: Vec<ServedRate<'a>>,
-    /// Answers and failures of each of the last seconds; the last one is not over.
-    pub answers: Vec<AnswerCounts>,
-    /// Requests without an answer yet, and the longest that one of them waits, in microseconds.
+    /// Successes and failures in each recent second. The last second is incomplete.
+    pub responses: Vec<ResponseCounts>,
+    /// The number of requests in flight, and the age of the oldest in microseconds.
     pub waiting: (u64, u64),
-    /// What is broken now, in the order in which it broke.
+    /// The active faults, ordered by start time.
     pub faults: Vec<FaultPeriod<'a>>,
-    pub happenings: &'a [Happening],
-    /// What the processes have written up to now.
+    pub events: &'a [TimedEvent],
+    /// The log lines written so far.
     pub lines: &'a [Line],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PhaseAt<'a> {
     pub phase: &'a Phase,
-    /// Which one of all phases it is, counted from 1.
+    /// 1-based number of the phase.
     pub number: usize,
-    pub of: usize,
+    pub total: usize,
 }
 
-/// How much one member has answered lately.
+/// Recent response counts of one backend or database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServedRate<'a> {
     pub name: &'a Name,
     pub second: u64,
-    /// Requests in the last ten seconds.
+    /// Requests served in the last ten seconds.
     pub ten_seconds: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct AnswerCounts {
+pub struct ResponseCounts {
     pub ok: u64,
     pub failed: u64,
 }
 
-impl AnswerCounts {
+impl ResponseCounts {
     pub(super) fn add(&mut self, is_ok: bool) {
         self.ok += u64::from(is_ok);
         self.failed += u64::from(!is_ok);

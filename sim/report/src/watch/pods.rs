@@ -1,25 +1,25 @@
-//! Pods and endpoints over time, by name.
+//! Pods and endpoints over time, indexed by name.
 
 use std::collections::BTreeMap;
 
-use squall_record::{Change, Name, Pod, State};
+use squall_record::{Name, Pod, State, StateChange};
 
-/// Every pod and every service's endpoints, whenever they changed.
+/// The state history of every pod and of every service's endpoints.
 #[derive(Debug)]
 pub(super) struct PodTimeline<'a> {
-    /// `None` once it was gone.
+    /// Each pod's states. `None` means that the pod was deleted.
     pods: BTreeMap<&'a Name, History<Option<&'a Pod>>>,
     endpoints: BTreeMap<&'a Name, History<&'a [Name]>>,
 }
 
-/// From when on something was how, in order.
+/// Values with the time at which each took effect, in time order.
 type History<T> = Vec<(u64, T)>;
 
 impl<'a> PodTimeline<'a> {
-    pub(super) fn new(changes: &'a [Change]) -> Self {
+    pub(super) fn new(changes: &'a [StateChange]) -> Self {
         let mut pods: BTreeMap<_, History<_>> = BTreeMap::new();
         let mut endpoints: BTreeMap<_, History<&[Name]>> = BTreeMap::new();
-        for Change { at_us, state } in changes {
+        for StateChange { at_us, state } in changes {
             let (name, pod) = match state {
                 State::Pod(pod) => (&pod.name, Some(pod)),
                 State::PodGone { name } => (name, None),
@@ -34,7 +34,8 @@ impl<'a> PodTimeline<'a> {
         Self { pods, endpoints }
     }
 
-    /// Each pod or container that there ever was, by name, with its states: from when to when it was how.
+    /// Returns every pod or container of the run, sorted by name, with its states as `(from_us,
+    /// to_us, state)`.
     pub(super) fn lanes(
         &self,
         end_us: u64,
@@ -60,15 +61,17 @@ impl<'a> PodTimeline<'a> {
         now.collect()
     }
 
-    /// The first instant from `from_us` on at which everything of a host is ready: a pod, or all
-    /// pods of a workload. At once for what has no pods. `None` when that instant never comes.
+    /// Returns the first time at or after `from_us` at which the pod, or all pods of the workload,
+    /// named `host` are ready. Returns `from_us` if `host` has no pods, and `None` if it never
+    /// becomes ready.
     pub(super) fn ready_from(&self, host: &Name, from_us: u64) -> Option<u64> {
         let mut instants = self.readiness(host, from_us).into_iter();
         instants.find_map(|(at_us, is_ready)| is_ready.then_some(at_us))
     }
 
-    /// When a host was ready again that went away at `from_us` or soon after. At once for who never did.
-    pub(super) fn back_from(&self, host: &Name, from_us: u64) -> Option<u64> {
+    /// Returns the time at which a host recovered after going down at or after `from_us`. Returns
+    /// `from_us` if it never went down.
+    pub(super) fn recovery_time(&self, host: &Name, from_us: u64) -> Option<u64> {
         let instants = self.readiness(host, from_us);
         let mut instants = instants.into_iter().skip_while(|(_, is_ready)| *is_ready).peekable();
         if instants.peek().is_none() {
@@ -77,9 +80,10 @@ impl<'a> PodTimeline<'a> {
         instants.find_map(|(at_us, is_ready)| is_ready.then_some(at_us))
     }
 
-    /// Whether everything of a host is ready, at `from_us` and whenever that may have changed.
+    /// Returns whether all pods of a host are ready, at `from_us` and at each later state change.
     fn readiness(&self, host: &Name, from_us: u64) -> Vec<(u64, bool)> {
-        let is_of_host = |history: &&History<_>| history.iter().any(|(_, pod)| is_of(*pod, host));
+        let is_of_host =
+            |history: &&History<_>| history.iter().any(|(_, pod)| belongs_to(*pod, host));
         let of_host: Vec<_> = self.pods.values().filter(is_of_host).collect();
         let changes = of_host.iter().flat_map(|history| history.iter());
         let later = changes.map(|(at_us, _)| *at_us).filter(|at| *at > from_us);
@@ -93,9 +97,9 @@ impl<'a> PodTimeline<'a> {
     }
 }
 
-fn is_of(pod: Option<&Pod>, host: &Name) -> bool {
+fn belongs_to(pod: Option<&Pod>, host: &Name) -> bool {
     pod.is_some_and(|pod| {
-        // A scenario may mean one of several by its number.
+        // A scenario can refer to one replica by its number.
         let rest = host.as_str().strip_prefix(pod.workload.as_str());
         let number = rest.and_then(|rest| rest.strip_prefix('-'));
         pod.name == *host

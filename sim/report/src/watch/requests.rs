@@ -1,39 +1,40 @@
-//! Requests in the order of their answers: who served lately, how many came back in each second.
+//! Requests in completion order, for recent counts per server and per second.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{Name, Sample};
+use squall_record::{Name, RequestRecord};
 
-use super::frame::{AnswerCounts, SECONDS, ServedRate};
+use super::frame::{ResponseCounts, SECONDS, ServedRate};
 
 const SECOND_US: u64 = 1_000_000;
 
 #[derive(Debug)]
 pub(super) struct RequestTimeline<'a> {
-    samples: &'a [Sample],
-    ended: Vec<&'a Sample>,
-    /// What came back in each second of the run.
-    seconds: Vec<AnswerCounts>,
+    samples: &'a [RequestRecord],
+    ended: Vec<&'a RequestRecord>,
+    /// Completed requests in each second of the run.
+    seconds: Vec<ResponseCounts>,
     pub(super) backends: Servers<'a>,
     pub(super) databases: Servers<'a>,
 }
 
-/// Who is named by a field of the samples: that field, and all names in it.
+/// An accessor for a request's backend or database field, and all values of that field.
 #[derive(Debug)]
-pub(super) struct Servers<'a>(fn(&Sample) -> Option<&Name>, BTreeSet<&'a Name>);
+pub(super) struct Servers<'a>(fn(&RequestRecord) -> Option<&Name>, BTreeSet<&'a Name>);
 
 impl<'a> RequestTimeline<'a> {
-    pub(super) fn new(samples: &'a [Sample]) -> Self {
-        let mut ended: Vec<&Sample> = samples.iter().collect();
+    pub(super) fn new(samples: &'a [RequestRecord]) -> Self {
+        let mut ended: Vec<&RequestRecord> = samples.iter().collect();
         ended.sort_by_key(|sample| sample.ended_us());
-        let mut seconds: Vec<AnswerCounts> = Vec::new();
+        let mut seconds: Vec<ResponseCounts> = Vec::new();
         for sample in &ended {
             let second = (sample.ended_us() / SECOND_US) as usize;
-            seconds.resize(seconds.len().max(second + 1), AnswerCounts::default());
+            seconds.resize(seconds.len().max(second + 1), ResponseCounts::default());
             seconds[second].add(sample.is_ok());
         }
-        let servers =
-            |of: fn(&Sample) -> Option<&Name>| Servers(of, samples.iter().filter_map(of).collect());
+        let servers = |of: fn(&RequestRecord) -> Option<&Name>| {
+            Servers(of, samples.iter().filter_map(of).collect())
+        };
         Self {
             samples,
             seconds,
@@ -43,7 +44,8 @@ impl<'a> RequestTimeline<'a> {
         }
     }
 
-    /// Those who have served lately, and those who are there and serve at some time.
+    /// Returns recent response counts per server. Includes servers that responded recently, and
+    /// those that exist now and respond at any time in the run.
     pub(super) fn served(
         &self,
         Servers(of, names): &Servers<'a>,
@@ -66,12 +68,12 @@ impl<'a> RequestTimeline<'a> {
         served.collect()
     }
 
-    /// What came back in each of the last seconds, of which the last is not over.
-    pub(super) fn answers(&self, at_us: u64) -> Vec<AnswerCounts> {
+    /// Returns the completed requests in each recent second. The last second is incomplete.
+    pub(super) fn responses(&self, at_us: u64) -> Vec<ResponseCounts> {
         let now = (at_us / SECOND_US) as usize;
         let first = (now + 1).saturating_sub(SECONDS);
         let before = (first..now).map(|second| self.seconds.get(second).copied());
-        let mut last = AnswerCounts::default();
+        let mut last = ResponseCounts::default();
         for sample in self.ended_within(at_us, at_us % SECOND_US + 1) {
             last.add(sample.is_ok());
         }
@@ -79,7 +81,7 @@ impl<'a> RequestTimeline<'a> {
         answers.chain([last]).collect()
     }
 
-    /// How many are without an answer, and the longest that one waits.
+    /// Returns the number of requests in flight and the age of the oldest.
     pub(super) fn waiting(&self, at_us: u64) -> (u64, u64) {
         let sent = self.samples.partition_point(|s| s.sent_us <= at_us);
         let ended = self.ended.partition_point(|s| s.ended_us() <= at_us);
@@ -91,8 +93,8 @@ impl<'a> RequestTimeline<'a> {
         (waiting as u64, longest)
     }
 
-    /// Those that ended at `at_us` or in so much time before.
-    fn ended_within(&self, at_us: u64, span_us: u64) -> &[&'a Sample] {
+    /// Returns the requests that completed in the `span_us` up to and including `at_us`.
+    fn ended_within(&self, at_us: u64, span_us: u64) -> &[&'a RequestRecord] {
         let until = |us: u64| self.ended.partition_point(|s| s.ended_us() <= us);
         let start = at_us.checked_sub(span_us).map_or(0, until);
         &self.ended[start..until(at_us)]

@@ -1,4 +1,4 @@
-//! A stretch of a history, drawn.
+//! Tests of history diagrams.
 
 use std::collections::BTreeMap;
 
@@ -6,16 +6,17 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use squall_record::{
-    Event, Failure, Happening, Invariant, Line, Log, Outcome, RunRecord, Sample, Summary, Verdict,
+    Event, Failure, HttpResult, Invariant, Line, Log, RequestRecord, RunRecord, Summary,
+    TimedEvent, Verdict,
 };
-use squall_report::history::draw::{DrawnStretch, draw, svg, text};
+use squall_report::history::draw::{DiagramWindow, draw, svg, text};
 
-fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> Sample {
-    Sample {
+fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> RequestRecord {
+    RequestRecord {
         client: client.into(),
         sent_us,
         latency_us,
-        outcome: Outcome::Status(200),
+        outcome: HttpResult::Status(200),
         backend: None,
         database: None,
         value,
@@ -32,18 +33,18 @@ fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {
     }
 }
 
-fn record(samples: Vec<Sample>, lines: Vec<Line>, blames: Vec<usize>) -> RunRecord {
+fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> RunRecord {
     let broken = Invariant {
-        name: "increments-linearizable".to_owned(),
-        holds: Some(false),
+        name: "counter/linearizable".to_owned(),
+        passed: Some(false),
         detail: "2 increments answered 13, sent at 12.340 s and 12.341 s".to_owned(),
-        figures: BTreeMap::new(),
+        metrics: BTreeMap::new(),
         blames,
     };
     RunRecord {
         summary: Summary {
             scenario: "by hand".to_owned(),
-            world: Default::default(),
+            platform: Default::default(),
             seed: 1,
             verdict: Verdict::Failed,
             virtual_ms: 0,
@@ -52,12 +53,12 @@ fn record(samples: Vec<Sample>, lines: Vec<Line>, blames: Vec<usize>) -> RunReco
             trace_hash: String::new(),
             phases: vec![],
             invariants: vec![broken],
-            not_played: vec![],
-            remarks: vec![],
+            ignored: vec![],
+            notes: vec![],
         },
-        samples,
-        journeys: Default::default(),
-        happenings: vec![],
+        requests: samples,
+        request_traces: Default::default(),
+        events: vec![],
         changes: vec![],
         log: Log { lines, dropped: 0 },
         epoch_us: 0,
@@ -65,7 +66,7 @@ fn record(samples: Vec<Sample>, lines: Vec<Line>, blames: Vec<usize>) -> RunReco
     }
 }
 
-/// What `lock-early-release` does: two instances read 12, and both write 13.
+/// Returns the history of `lock-early-release`: two instances read 12, and both write 13.
 fn lost_update() -> RunRecord {
     let mut samples = vec![
         sample("increments", 12_300_000, 20_000, Some(12)),
@@ -76,8 +77,8 @@ fn lost_update() -> RunRecord {
         sample("increments", 12_380_000, 60_000, None),
         sample("increments", 13_000_000, 60_000, Some(14)),
     ];
-    samples[4].outcome = Outcome::Status(503);
-    samples[5].outcome = Outcome::Failure(Failure::Timeout);
+    samples[4].outcome = HttpResult::Status(503);
+    samples[5].outcome = HttpResult::Failure(Failure::Timeout);
     let lines = vec![
         line(12_318_000, "counter-0", "wrote", 12),
         line(12_350_000, "counter-1", "read", 12),
@@ -92,13 +93,13 @@ fn lost_update() -> RunRecord {
         },
     ];
     let mut record = record(samples, lines, vec![1, 2]);
-    record.happenings.push(Happening::new(12_352_000, "etcd0", Event::Paused));
+    record.events.push(TimedEvent::new(12_352_000, "etcd0", Event::Paused));
     record
 }
 
-fn drawn(record: &RunRecord, clients: &[&str], around_us: Option<u64>) -> (String, String) {
+fn render(record: &RunRecord, clients: &[&str], around_us: Option<u64>) -> (String, String) {
     let clients: Vec<String> = clients.iter().map(|name| (*name).to_owned()).collect();
-    let stretch = DrawnStretch::of(record, &clients, around_us).unwrap();
+    let stretch = DiagramWindow::select(record, &clients, around_us).unwrap();
     let drawing = draw(record, &clients, stretch);
     let (mut letters, mut picture) = (Vec::new(), Vec::new());
     text::write(&drawing, &mut letters).unwrap();
@@ -107,59 +108,62 @@ fn drawn(record: &RunRecord, clients: &[&str], around_us: Option<u64>) -> (Strin
 }
 
 #[test]
-fn a_lost_update_is_seen() {
-    let (letters, _) = drawn(&lost_update(), &[], None);
+fn diagram_shows_lost_update() {
+    let (letters, _) = render(&lost_update(), &[], None);
     let expected = include_str!("draw.expected");
     assert_eq!(letters, expected, "\n{letters}");
 }
 
 #[test]
-fn another_time_is_drawn_on_request() {
-    let (letters, _) = drawn(&lost_update(), &["fetches"], Some(13_000_000));
+fn diagram_is_centred_on_given_time() {
+    let (letters, _) = render(&lost_update(), &["fetches"], Some(13_000_000));
     assert!(letters.starts_with("around 13.000 s\n"), "{letters}");
     assert!(letters.contains("├─"), "{letters}");
     assert!(!letters.contains("increments"), "{letters}");
 }
 
 #[test]
-fn without_a_breach_the_beginning_is_drawn() {
+fn diagram_without_violation_shows_first_requests() {
     let mut record = lost_update();
-    record.summary.invariants[0].holds = Some(true);
-    let (letters, _) = drawn(&record, &["increments"], None);
-    assert!(letters.starts_with("no invariant blames a request; the first of them\n"), "{letters}");
-    record.samples.clear();
-    assert_eq!(DrawnStretch::of(&record, &[], None), None);
+    record.summary.invariants[0].passed = Some(true);
+    let (letters, _) = render(&record, &["increments"], None);
+    assert!(
+        letters.starts_with("no invariant violation lists a request; showing the first requests\n"),
+        "{letters}"
+    );
+    record.requests.clear();
+    assert_eq!(DiagramWindow::select(&record, &[], None), None);
 }
 
 #[test]
-fn a_picture_marks_what_is_blamed_and_escapes_what_it_is_told() {
+fn svg_marks_violations_and_escapes_labels() {
     let mut record = lost_update();
-    record.happenings[0].event = Event::Fault("<paused> & \"more\"".to_owned());
-    let (_, picture) = drawn(&record, &[], None);
+    record.events[0].event = Event::Fault("<paused> & \"more\"".to_owned());
+    let (_, picture) = render(&record, &[], None);
     assert!(picture.contains(">13!</text>"), "{picture}");
     assert!(picture.contains(">12→13!</text>"), "{picture}");
     assert!(picture.contains("etcd0 &lt;paused&gt; &amp; &quot;more&quot;"));
-    assert!(picture.contains("stroke-dasharray"), "the one that nobody knows of");
+    assert!(picture.contains("stroke-dasharray"), "the indeterminate request is dashed");
 }
 
 #[test]
-fn too_much_to_show_is_counted_and_what_is_blamed_is_shown() {
-    let mut samples: Vec<Sample> =
+fn overflowing_bars_are_counted_and_marked_bars_kept() {
+    let mut samples: Vec<RequestRecord> =
         (0..200).map(|at| sample("increments", 1000 + at, 500, Some(at as i64))).collect();
     samples.push(sample("increments", 1100, 500, Some(7)));
-    let (letters, _) = drawn(&record(samples, vec![], vec![7, 200]), &[], None);
+    let (letters, _) = render(&record(samples, vec![], vec![7, 200]), &[], None);
     assert!(letters.contains(" more\n"), "{letters}");
     assert_eq!(letters.matches("7!").count(), 3, "two bars and the legend:\n{letters}");
 }
 
-fn samples() -> impl Strategy<Value = Vec<Sample>> {
+fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
     let outcome = prop_oneof![
-        Just(Outcome::Status(200)),
-        Just(Outcome::Status(503)),
-        Just(Outcome::Failure(Failure::Timeout))
+        Just(HttpResult::Status(200)),
+        Just(HttpResult::Status(503)),
+        Just(HttpResult::Failure(Failure::Timeout))
     ];
     let one = (0..3_u8, any::<u64>(), 0..100_000_000_u64, option::of(any::<i64>()), outcome);
-    let one = one.prop_map(|(client, sent_us, latency_us, value, outcome)| Sample {
+    let one = one.prop_map(|(client, sent_us, latency_us, value, outcome)| RequestRecord {
         outcome,
         ..sample(&format!("client{client}"), sent_us >> (client * 20), latency_us, value)
     });
@@ -169,9 +173,9 @@ fn samples() -> impl Strategy<Value = Vec<Sample>> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// No line is wider than a terminal, and all text of the picture is text.
+    /// Text lines fit a terminal, and all text in the SVG is escaped.
     #[test]
-    fn any_record_can_be_drawn(
+    fn diagram_renders_arbitrary_records(
         samples in samples(),
         lines in vec((any::<u64>(), 0..3_u8, any::<bool>(), any::<i64>()), 0..20),
         blames in vec(0..50_usize, 0..3),
@@ -182,8 +186,8 @@ proptest! {
             line(at_us, &format!("a-very-long-name-of-a-pod-{host}"), op, value)
         });
         let record = record(samples, lines.collect(), blames);
-        if DrawnStretch::of(&record, &[], around_us).is_some() {
-            let (letters, picture) = drawn(&record, &[], around_us);
+        if DiagramWindow::select(&record, &[], around_us).is_some() {
+            let (letters, picture) = render(&record, &[], around_us);
             let lanes = letters.lines().skip(1).take_while(|line| !line.starts_with("├─7"));
             for line in lanes {
                 prop_assert!(line.chars().count() <= 106, "{}", line);

@@ -1,7 +1,7 @@
-//! The reports that `squall run` writes as files, of a run in which every text tries to be markup.
+//! Tests of the report files, using a record whose strings all contain markup.
 
 use serde_json::Value;
-use squall_record::{Event, Made, Played, Player, Replay, RunRecord, Verdict};
+use squall_record::{BuildInfo, ContainerInfo, Event, Implementation, Replay, RunRecord, Verdict};
 use squall_report::text::TextReport;
 use squall_report::{json, junit, markdown, page, perfetto};
 
@@ -14,30 +14,30 @@ fn hostile() -> RunRecord {
     summary.phases[0].name = HOSTILE.to_owned();
     summary.phases[0].expectations[0].actual = HOSTILE.to_owned();
     summary.invariants[0].detail = HOSTILE.to_owned();
-    summary.not_played[0].what = HOSTILE.to_owned();
-    summary.remarks[0] = HOSTILE.to_owned();
-    record.samples[0].backend = Some(HOSTILE.into());
-    record.samples[6].request = Some(HOSTILE.into());
-    record.happenings[0].event = Event::Fault(HOSTILE.to_owned());
-    record.origin.about = Some(HOSTILE.to_owned());
+    summary.ignored[0].what = HOSTILE.to_owned();
+    summary.notes[0] = HOSTILE.to_owned();
+    record.requests[0].backend = Some(HOSTILE.into());
+    record.requests[6].request = Some(HOSTILE.into());
+    record.events[0].event = Event::Fault(HOSTILE.to_owned());
+    record.origin.description = Some(HOSTILE.to_owned());
     record.origin.replay =
         Some(Replay { program: "squall".to_owned(), arguments: "a<b>.yaml --seed 7".to_owned() });
     record
 }
 
 #[test]
-fn every_report_says_who_played_whom_and_when() {
+fn every_report_lists_implementations_and_date() {
     let mut record = crate::text::record();
-    record.origin.cast = vec![Played {
+    record.origin.containers = vec![ContainerInfo {
         name: "cache".to_owned(),
         image: Some("redis:7".to_owned()),
-        by: Player::RealProgram,
+        implementation: Implementation::RealProgram,
         program: "/usr/bin/redis-server".to_owned(),
         version: Some("7.0.15".to_owned()),
         assumed: vec!["it computes nothing".to_owned()],
     }];
-    record.origin.made =
-        Some(Made { squall: "0.1.0".to_owned(), date: "2026-12-24 18:00 UTC".to_owned() });
+    record.origin.build =
+        Some(BuildInfo { squall: "0.1.0".to_owned(), date: "2026-12-24 18:00 UTC".to_owned() });
     let text = |out: &mut Vec<u8>, record: &RunRecord| TextReport::new(out).record(record);
     for write in [text, page::write, markdown::write, junit::write] {
         let report = written(write, &record);
@@ -52,7 +52,7 @@ fn every_report_says_who_played_whom_and_when() {
         }
     }
     let report: Value = serde_json::from_str(&written(json::write, &record)).unwrap();
-    assert_eq!(report["cast"][0]["by"], "real-program");
+    assert_eq!(report["containers"][0]["implementation"], "real-program");
     assert_eq!(report["squall"], "0.1.0");
 }
 
@@ -63,7 +63,7 @@ fn written(write: fn(&mut Vec<u8>, &RunRecord) -> std::io::Result<()>, of: &RunR
 }
 
 #[test]
-fn no_text_of_a_run_becomes_markup_of_the_page() {
+fn html_page_escapes_all_record_text() {
     let page = written(page::write, &hostile());
     assert!(!page.contains("<img"));
     assert_eq!(page.matches("</script>").count(), 4);
@@ -77,42 +77,42 @@ fn no_text_of_a_run_becomes_markup_of_the_page() {
 }
 
 #[test]
-fn a_real_run_has_no_command_that_follows_its_requests() {
+fn docker_run_page_has_no_why_command() {
     let mut record = hostile();
-    record.summary.world = squall_record::World::Docker;
+    record.summary.platform = squall_record::PlatformKind::Docker;
     assert!(written(page::write, &record).contains("\"why\":null"));
 }
 
 #[test]
-fn junit_has_a_case_for_each_judgement() {
+fn junit_has_one_case_per_check() {
     let xml = written(junit::write, &hostile());
     let document = roxmltree::Document::parse(&xml).unwrap();
     let all = |name| document.descendants().filter(move |node| node.has_tag_name(name));
     let names: Vec<_> = all("testcase").map(|node| node.attribute("name")).collect();
-    let expected = ["success", "longest stall", "success", "every-request-answered"];
+    let expected = ["success", "max latency", "success", "every-request-answered"];
     assert_eq!(names, expected.map(Some));
     let root = document.root_element();
     assert_eq!(root.attribute("tests"), Some("4"));
     assert_eq!(root.attribute("failures"), Some("2"));
-    // What nobody could judge has not passed.
+    // An inconclusive check counts as an error.
     assert_eq!(root.attribute("errors"), Some("1"));
     let failure = all("failure").next().unwrap();
     assert!(failure.text().unwrap().contains("squall run a<b>.yaml --seed 7"));
 }
 
 #[test]
-fn a_run_of_which_nothing_is_expected_is_not_green() {
+fn junit_reports_error_for_run_without_checks() {
     let mut record = crate::text::record();
     record.summary.phases.clear();
     record.summary.invariants.clear();
-    record.summary.verdict = Verdict::Unknown;
+    record.summary.verdict = Verdict::Inconclusive;
     let xml = written(junit::write, &record);
     let document = roxmltree::Document::parse(&xml).unwrap();
     assert_eq!(document.root_element().attribute("errors"), Some("1"));
 }
 
 #[test]
-fn a_trace_has_a_lane_for_each_host_and_slices_that_do_not_cross() {
+fn perfetto_has_lane_per_host_without_overlapping_slices() {
     let trace: Value = serde_json::from_str(&written(perfetto::write, &hostile())).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let of = |ph: &'static str| events.iter().filter(move |event| event["ph"] == ph);
@@ -134,11 +134,13 @@ fn a_trace_has_a_lane_for_each_host_and_slices_that_do_not_cross() {
 }
 
 #[test]
-fn markdown_says_first_what_is_broken() {
+fn markdown_lists_failed_checks_first() {
     let text = written(markdown::write, &hostile());
     let lines: Vec<&str> = text.lines().skip(1).collect();
     assert!(
-        lines[0].starts_with("### ❌") && lines[0].ends_with("1 of 7 requests failed"),
+        lines[0].starts_with("### ❌")
+            && lines[0]
+                .ends_with("failed: every-request-answered is violated; 1 more failed check"),
         "{text}"
     );
     assert!(lines[2].starts_with("- **success** in "), "{text}");

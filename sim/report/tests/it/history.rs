@@ -1,15 +1,15 @@
-//! The history of a run, in Jepsen's form.
+//! Tests of the Jepsen-style history export.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
-use squall_record::{Failure, Fate, Outcome, Sample};
+use squall_record::{Failure, HttpResult, Outcome, RequestRecord};
 use squall_report::history::{EntryKind, HistoryEntry, edn, operations, write_json_lines};
 
-fn sample(client: &str, sent_us: u64, latency_us: u64, outcome: Outcome) -> Sample {
-    Sample {
+fn sample(client: &str, sent_us: u64, latency_us: u64, outcome: HttpResult) -> RequestRecord {
+    RequestRecord {
         client: client.into(),
         sent_us,
         latency_us,
@@ -22,22 +22,23 @@ fn sample(client: &str, sent_us: u64, latency_us: u64, outcome: Outcome) -> Samp
     }
 }
 
-fn history(samples: &[Sample]) -> Vec<HistoryEntry<'_>> {
+fn history(samples: &[RequestRecord]) -> Vec<HistoryEntry<'_>> {
     operations(&samples.iter().collect::<Vec<_>>()).collect()
 }
 
-fn lines(samples: &[Sample]) -> (String, String) {
+fn lines(samples: &[RequestRecord]) -> (String, String) {
     let (mut json, mut clojure) = (Vec::new(), Vec::new());
-    let all: Vec<&Sample> = samples.iter().collect();
+    let all: Vec<&RequestRecord> = samples.iter().collect();
     write_json_lines(operations(&all), &mut json).unwrap();
     edn::write(operations(&all), &mut clojure).unwrap();
     (String::from_utf8(json).unwrap(), String::from_utf8(clojure).unwrap())
 }
 
-/// A transfer that is done, one that is refused, one that nobody knows of, and a read.
-fn story() -> Vec<Sample> {
-    let ok = Outcome::Status(200);
-    let transfer = |sent_us, latency_us, outcome| Sample {
+/// Returns four requests: three transfers, with the outcomes ok, indeterminate and failed, and one
+/// read.
+fn example_requests() -> Vec<RequestRecord> {
+    let ok = HttpResult::Status(200);
+    let transfer = |sent_us, latency_us, outcome| RequestRecord {
         request: Some("{\"sender\":\"u1\",\"amount\":5}".into()),
         ..sample("transfer", sent_us, latency_us, outcome)
     };
@@ -45,16 +46,16 @@ fn story() -> Vec<Sample> {
     read.body = Some("[{\"holder\":\"u1\",\"balance\":-5}]\n".into());
     vec![
         transfer(10, 15, ok),
-        transfer(20, 10, Outcome::Failure(Failure::Timeout)),
-        transfer(40, 2, Outcome::Status(503)),
+        transfer(20, 10, HttpResult::Failure(Failure::Timeout)),
+        transfer(40, 2, HttpResult::Status(503)),
         read,
     ]
 }
 
 #[test]
-fn a_history_in_lines_of_json() {
+fn history_serializes_as_json_lines() {
     assert_eq!(
-        lines(&story()).0,
+        lines(&example_requests()).0,
         r#"{"process":0,"type":"invoke","f":"transfer","value":{"sender":"u1","amount":5},"time":10000,"index":0}
 {"process":1,"type":"invoke","f":"transfer","value":{"sender":"u1","amount":5},"time":20000,"index":1}
 {"process":0,"type":"ok","f":"transfer","value":{"sender":"u1","amount":5},"time":25000,"index":2}
@@ -68,8 +69,8 @@ fn a_history_in_lines_of_json() {
 }
 
 #[test]
-fn a_history_as_clojure_s_data() {
-    let clojure = lines(&story()).1;
+fn history_serializes_as_edn() {
+    let clojure = lines(&example_requests()).1;
     let lines: Vec<&str> = clojure.lines().collect();
     assert_eq!(
         lines[3],
@@ -83,9 +84,9 @@ fn a_history_as_clojure_s_data() {
 }
 
 #[test]
-fn every_json_has_its_clojure() {
+fn json_values_convert_to_edn() {
     let value = |text: &str| {
-        let mut one = sample("a b", 1, 1, Outcome::Status(200));
+        let mut one = sample("a b", 1, 1, HttpResult::Status(200));
         one.request = Some(text.into());
         let clojure = lines(&[one]).1;
         let line = clojure.lines().next().unwrap().to_owned();
@@ -100,7 +101,7 @@ fn every_json_has_its_clojure() {
         (r#"{"a":[1,2.5,-3e300],"b":{"c d":null}}"#, r#"{"a" [1 2.5 -3e+300], "b" {"c d" nil}}"#),
         ("18446744073709551615", "18446744073709551615N"),
         ("-9223372036854775808", "-9223372036854775808"),
-        // What is not JSON is a text.
+        // Invalid JSON becomes a string.
         ("/x/3", r#""/x/3""#),
         ("say \"\\\"\n\t\r\u{1}\u{7f}é", r#""say \"\\\"\n\t\r\u0001\u007fé""#),
     ] {
@@ -109,18 +110,19 @@ fn every_json_has_its_clojure() {
 }
 
 #[test]
-fn the_number_that_a_client_reads_is_the_answer_where_no_answer_is_kept() {
-    let mut read = sample("count", 0, 1, Outcome::Status(200));
+fn extracted_value_is_used_if_body_is_not_recorded() {
+    let mut read = sample("count", 0, 1, HttpResult::Status(200));
     read.value = Some(7);
     assert_eq!(history(&[read.clone()])[1].value, 7);
     read.body = Some("{\"n\":8}".into());
     assert_eq!(history(&[read])[1].value["n"], 8);
 }
 
-/// What was answered in the microsecond in which another was sent may not have been seen by it.
+/// If a request is sent in the same microsecond in which another completes, the history must not
+/// order the two.
 #[test]
-fn what_happens_at_once_overlaps() {
-    let ok = Outcome::Status(200);
+fn operations_in_same_microsecond_are_concurrent() {
+    let ok = HttpResult::Status(200);
     let samples = [sample("a", 0, 10, ok), sample("b", 10, 0, ok)];
     let order: Vec<_> =
         history(&samples).iter().map(|one| (one.f, one.kind, one.process)).collect();
@@ -135,18 +137,18 @@ fn what_happens_at_once_overlaps() {
     );
 }
 
-fn samples() -> impl Strategy<Value = Vec<Sample>> {
+fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
     let outcome = prop_oneof![
-        (100..=599_u16).prop_map(Outcome::Status),
-        Just(Outcome::Status(200)),
-        Just(Outcome::Failure(Failure::Timeout)),
-        Just(Outcome::Failure(Failure::Overload)),
+        (100..=599_u16).prop_map(HttpResult::Status),
+        Just(HttpResult::Status(200)),
+        Just(HttpResult::Failure(Failure::Timeout)),
+        Just(HttpResult::Failure(Failure::Overload)),
     ];
     let one = (0..30_u64, 0..9_u64, outcome, option::of("\\PC{0,8}"));
     vec(one, 0..40).prop_map(|all| {
-        let mut samples: Vec<Sample> = all
+        let mut samples: Vec<RequestRecord> = all
             .into_iter()
-            .map(|(sent_us, latency_us, outcome, request)| Sample {
+            .map(|(sent_us, latency_us, outcome, request)| RequestRecord {
                 request: request.map(Into::into),
                 ..sample("load", sent_us, latency_us, outcome)
             })
@@ -158,7 +160,7 @@ fn samples() -> impl Strategy<Value = Vec<Sample>> {
 
 proptest! {
     #[test]
-    fn a_process_does_one_thing_at_a_time_and_nothing_after_info(samples in samples()) {
+    fn process_is_sequential_and_retired_after_info(samples in samples()) {
         let history = history(&samples);
         prop_assert_eq!(history.len(), samples.len() * 2);
         let mut open: BTreeMap<usize, u64> = BTreeMap::new();
@@ -169,15 +171,15 @@ proptest! {
             prop_assert!(at == 0 || history[at - 1].time_ns <= operation.time_ns);
             let process = operation.process;
             if operation.kind == EntryKind::Invoke {
-                prop_assert!(!gone.contains(&process), "{} comes back", process);
-                // It takes the lowest number that is free.
+                prop_assert!(!gone.contains(&process), "process {} was reused after `info`", process);
+                // An invocation takes the lowest free process number.
                 for lower in 0..process {
                     prop_assert!(open.contains_key(&lower) || gone.contains(&lower));
                 }
                 prop_assert!(open.insert(process, operation.time_ns).is_none());
                 prop_assert!(operation.error.is_none());
             } else {
-                prop_assert!(open.remove(&process).is_some(), "{} did nothing", process);
+                prop_assert!(open.remove(&process).is_some(), "process {} has no open invocation", process);
                 if operation.kind == EntryKind::Info {
                     gone.insert(process);
                 }
@@ -186,14 +188,14 @@ proptest! {
             }
         }
         prop_assert!(open.is_empty());
-        for (kind, fate) in [("ok", Fate::Acknowledged), ("fail", Fate::Refused), ("info", Fate::Unknown)] {
-            let count = samples.iter().filter(|sample| sample.fate() == fate).count();
+        for (kind, outcome) in [("ok", Outcome::Ok), ("fail", Outcome::Failed), ("info", Outcome::Indeterminate)] {
+            let count = samples.iter().filter(|sample| sample.classify() == outcome).count();
             prop_assert_eq!(ended.get(kind).copied().unwrap_or(0), count);
         }
     }
 
     #[test]
-    fn a_line_is_one_operation(samples in samples()) {
+    fn each_entry_is_one_line(samples in samples()) {
         let (json, clojure) = lines(&samples);
         for line in json.lines() {
             prop_assert!(serde_json::from_str::<serde_json::Value>(line).is_ok(), "{}", line);

@@ -1,9 +1,9 @@
-//! Reports of records that are written down here.
+//! Tests of reports, built from hand-written records.
 #![allow(clippy::unwrap_used)]
 
 mod draw;
 mod files;
 mod history;
-mod journey;
+mod request_trace;
 mod text;
 mod watch;

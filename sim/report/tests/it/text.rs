@@ -1,21 +1,21 @@
-//! What a run looks like on a terminal that shows no colours.
+//! Tests of the terminal report.
 
 use std::collections::BTreeMap;
 
 use squall_record::{
-    Event, Expectation, Failure, Happening, Invariant, Latency, Log, NotPlayed, Outcome, Phase,
-    RunRecord, Sample, Summary, Verdict,
+    Event, Expectation, Failure, HttpResult, IgnoredSetting, Invariant, Latency, Log, Phase,
+    RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
 };
-use squall_report::text::TextReport;
+use squall_report::text::{TextReport, Verbosity};
 
-fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> Sample {
+fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> RequestRecord {
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
-    Sample {
+    RequestRecord {
         request: None,
         client: "load".into(),
         sent_us: sent_ms * 1000,
         latency_us: latency_ms * 1000,
-        outcome: status.map_or(Outcome::Failure(Failure::Timeout), Outcome::Status),
+        outcome: status.map_or(HttpResult::Failure(Failure::Timeout), HttpResult::Status),
         backend: served(["backend1", "backend2"]),
         database: served(["postgres-slave1", "postgres-slave2"]),
         value: None,
@@ -24,7 +24,7 @@ fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> 
 }
 
 pub(crate) fn record() -> RunRecord {
-    let mut samples: Vec<Sample> =
+    let mut samples: Vec<RequestRecord> =
         (0..6_usize).map(|n| sample(5000 + 500 * n as u64, 2, Some(200), n)).collect();
     samples[3].latency_us = 1_250_000;
     samples.push(sample(8000, 3000, None, 0));
@@ -44,22 +44,22 @@ pub(crate) fn record() -> RunRecord {
             by_database: count(&[("postgres-slave1", 3), ("postgres-slave2", 3)]),
             answers: Default::default(),
             latency_ms: Some(Latency { p50: 2.0, p90: 1250.0, p99: 1250.0, max: 1250.0 }),
-            longest_stall_ms: 3000.0,
+            max_latency_ms: 3000.0,
             longest_outage_ms: None,
-            unnoticed: Vec::new(),
+            ineffective_faults: Vec::new(),
             off_since: BTreeMap::new(),
             expectations: vec![
                 Expectation {
                     what: "success".to_owned(),
                     expected: "100%".to_owned(),
                     actual: "85.7%".to_owned(),
-                    holds: Some(false),
+                    passed: Some(false),
                 },
                 Expectation {
-                    what: "longest stall".to_owned(),
+                    what: "max latency".to_owned(),
                     expected: "< 5s".to_owned(),
                     actual: "3.000 s".to_owned(),
-                    holds: Some(true),
+                    passed: Some(true),
                 },
             ],
         },
@@ -75,22 +75,22 @@ pub(crate) fn record() -> RunRecord {
             by_database: BTreeMap::new(),
             answers: Default::default(),
             latency_ms: None,
-            longest_stall_ms: 0.0,
+            max_latency_ms: 0.0,
             longest_outage_ms: None,
-            unnoticed: Vec::new(),
+            ineffective_faults: Vec::new(),
             off_since: BTreeMap::new(),
             expectations: vec![Expectation {
                 what: "success".to_owned(),
                 expected: "100%".to_owned(),
                 actual: "nothing to count".to_owned(),
-                holds: None,
+                passed: None,
             }],
         },
     ];
     RunRecord {
         summary: Summary {
             scenario: "kill-follower".to_owned(),
-            world: Default::default(),
+            platform: Default::default(),
             seed: 7,
             verdict: Verdict::Failed,
             virtual_ms: 12_000,
@@ -98,25 +98,25 @@ pub(crate) fn record() -> RunRecord {
             events: 4321,
             trace_hash: "00c0ffee".to_owned(),
             phases,
-            not_played: vec![
-                not_played(3, "logging"),
-                not_played(7, "logging"),
-                not_played(8, "ulimits"),
-                not_played(5, "mem_limit: no program runs out of memory here"),
-                not_played(9, "mem_limit: no program runs out of memory here"),
+            ignored: vec![
+                ignored_setting(3, "logging"),
+                ignored_setting(7, "logging"),
+                ignored_setting(8, "ulimits"),
+                ignored_setting(5, "mem_limit: no program runs out of memory here"),
+                ignored_setting(9, "mem_limit: no program runs out of memory here"),
             ],
-            remarks: vec!["http delay 1s: nginx got no HTTP request that it concerns".to_owned()],
+            notes: vec!["http delay 1s: nginx got no HTTP request that it concerns".to_owned()],
             invariants: vec![Invariant {
-                figures: std::collections::BTreeMap::new(),
+                metrics: std::collections::BTreeMap::new(),
                 blames: Vec::new(),
                 name: "every-request-answered".to_owned(),
-                holds: Some(false),
+                passed: Some(false),
                 detail: "1 of 7 not answered".to_owned(),
             }],
         },
-        samples,
-        journeys: Default::default(),
-        happenings: vec![Happening::new(6_000_000, "postgres-slave2", Event::Killed)],
+        requests: samples,
+        request_traces: Default::default(),
+        events: vec![TimedEvent::new(6_000_000, "postgres-slave2", Event::Killed)],
         changes: vec![],
         log: Log::default(),
         epoch_us: 0,
@@ -124,8 +124,8 @@ pub(crate) fn record() -> RunRecord {
     }
 }
 
-fn not_played(line: u32, what: &str) -> NotPlayed {
-    NotPlayed { file: "docker-compose.yml".to_owned(), line, what: what.to_owned() }
+fn ignored_setting(line: u32, what: &str) -> IgnoredSetting {
+    IgnoredSetting { file: "docker-compose.yml".to_owned(), line, what: what.to_owned() }
 }
 
 fn written() -> Vec<u8> {
@@ -142,32 +142,68 @@ fn written() -> Vec<u8> {
 }
 
 #[test]
-fn a_run_reads_without_colours() {
+fn plain_text_report_matches_snapshot() {
     let plain = anstream::adapter::strip_bytes(&written()).into_vec();
     let plain = String::from_utf8(plain).unwrap();
     assert_eq!(plain, include_str!("text.expected"), "\n{plain}");
 }
 
+fn one_screen(record: &RunRecord) -> String {
+    let mut text = TextReport::with_layout(Vec::new(), Verbosity::Normal, 120);
+    text.record(record).unwrap();
+    String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
+}
+
 #[test]
-fn an_absence_ends_with_the_step_that_undoes_it() {
-    // The only request that fails is sent after 6.5 s.
-    let told = |steps: &[(u64, Event)]| {
+fn long_lists_keep_failed_checks_and_harmful_faults() {
+    let mut record = record();
+    let failed = record.summary.invariants[0].clone();
+    let passed = |n| Invariant { name: format!("ok-{n}"), passed: Some(true), ..failed.clone() };
+    record.summary.invariants.splice(0..0, (0..20).map(passed));
+    // The only failing request is sent at 8 s.
+    let fault = |n: u64| TimedEvent::new(5_000_000 + n * 1000, "a", Event::Fault(format!("f{n}")));
+    record.events = (0..30).map(fault).collect();
+    let text = one_screen(&record);
+    assert!(text.lines().count() <= 40, "{text}");
+    assert!(text.contains("a: f29") && text.contains("and 22 more"), "{text}");
+    let (_, checks) = text.split_once("CHECKS\n").unwrap();
+    let marks: Vec<_> = checks.lines().filter_map(|line| line.split_whitespace().next()).collect();
+    assert_eq!(marks[..4], ["FAIL", "FAIL", "INCONCLUSIVE", "PASS"], "{text}");
+}
+
+#[test]
+fn inconclusive_headline_gives_the_reason() {
+    let mut record = record();
+    record.summary.verdict = Verdict::Inconclusive;
+    record.summary.invariants.clear();
+    record.summary.phases.remove(0);
+    let headline = "kill-follower: cannot evaluate success in \"silence\" (nothing to count)";
+    assert!(one_screen(&record).contains(headline), "{}", one_screen(&record));
+    record.summary.phases.clear();
+    assert!(one_screen(&record).contains("kill-follower: the scenario has no checks"));
+}
+
+#[test]
+fn outage_ends_at_the_step_that_undoes_it() {
+    // The only failing request is sent after 6.5 s.
+    let reported = |steps: &[(u64, Event)]| {
         let mut record = record();
-        record.samples = vec![sample(6_100, 2, Some(200), 0), sample(7_000, 2, None, 1)];
-        let step = |(at_ms, event): &(u64, Event)| Happening::new(at_ms * 1000, "a", event.clone());
-        record.happenings = steps.iter().map(step).collect();
+        record.requests = vec![sample(6_100, 2, Some(200), 0), sample(7_000, 2, None, 1)];
+        let step =
+            |(at_ms, event): &(u64, Event)| TimedEvent::new(at_ms * 1000, "a", event.clone());
+        record.events = steps.iter().map(step).collect();
         let mut text = TextReport::new(Vec::new());
         text.summary(&record).unwrap();
         String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
     };
-    let drain = told(&[
+    let drain = reported(&[
         (5_000, Event::Drained),
         (6_500, Event::Uncordoned),
-        (6_600, Event::PowerGone),
-        (8_000, Event::PowerBack),
+        (6_600, Event::PowerLost),
+        (8_000, Event::PowerRestored),
     ]);
     assert!(drain.contains("no request fails, the slowest takes 2.0 ms"), "{drain}");
-    let kill = told(&[
+    let kill = reported(&[
         (5_000, Event::Killed),
         (6_500, Event::Ran("ls".to_owned())),
         (8_000, Event::Started),
@@ -176,13 +212,13 @@ fn an_absence_ends_with_the_step_that_undoes_it() {
 }
 
 #[test]
-fn colours_are_there_for_those_who_see_them() {
+fn text_report_contains_ansi_colours() {
     let written = String::from_utf8(written()).unwrap();
     assert!(written.contains("\u{1b}[31m"), "{written}");
 }
 
 #[test]
-fn json_is_one_object_with_the_verdict() {
+fn json_report_is_one_object_with_verdict() {
     let mut out = Vec::new();
     squall_report::json::write(&mut out, &record()).unwrap();
     let json: serde_json::Value = serde_json::from_slice(&out).unwrap();

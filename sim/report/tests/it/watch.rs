@@ -1,12 +1,12 @@
-//! What can be seen of a run at an instant.
+//! Tests of the dashboard's data model.
 
 use std::collections::BTreeMap;
 
 use squall_record::{
-    Change, Event, Failure, Happening, Line, Log, Outcome, Phase, Pod, RunRecord, Sample, State,
-    Summary, Verdict,
+    Event, Failure, HttpResult, Line, Log, Phase, Pod, RequestRecord, RunRecord, State,
+    StateChange, Summary, TimedEvent, Verdict,
 };
-use squall_report::watch::{AnswerCounts, Watch};
+use squall_report::watch::{ResponseCounts, Watch};
 
 fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
     Phase {
@@ -21,23 +21,23 @@ fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
         by_database: BTreeMap::new(),
         answers: Default::default(),
         latency_ms: None,
-        longest_stall_ms: 0.0,
+        max_latency_ms: 0.0,
         longest_outage_ms: None,
-        unnoticed: Vec::new(),
+        ineffective_faults: Vec::new(),
         off_since: BTreeMap::new(),
         expectations: vec![],
     }
 }
 
-fn sample(sent_ms: u64, latency_ms: u64, backend: Option<&str>) -> Sample {
-    Sample {
+fn sample(sent_ms: u64, latency_ms: u64, backend: Option<&str>) -> RequestRecord {
+    RequestRecord {
         request: None,
         client: "load".into(),
         sent_us: sent_ms * 1000,
         latency_us: latency_ms * 1000,
         outcome: match backend {
-            Some(_) => Outcome::Status(200),
-            None => Outcome::Failure(Failure::Timeout),
+            Some(_) => HttpResult::Status(200),
+            None => HttpResult::Failure(Failure::Timeout),
         },
         backend: backend.map(Into::into),
         database: backend.map(|_| "pg1".into()),
@@ -46,8 +46,8 @@ fn sample(sent_ms: u64, latency_ms: u64, backend: Option<&str>) -> Sample {
     }
 }
 
-fn pod(at_ms: u64, name: &str, status: &str, ready: bool) -> Change {
-    Change {
+fn pod(at_ms: u64, name: &str, status: &str, ready: bool) -> StateChange {
+    StateChange {
         at_us: at_ms * 1000,
         state: State::Pod(Pod {
             name: name.into(),
@@ -61,25 +61,25 @@ fn pod(at_ms: u64, name: &str, status: &str, ready: bool) -> Change {
     }
 }
 
-fn happening(at_ms: u64, host: &str, event: Event) -> Happening {
-    Happening::new(at_ms * 1000, host, event)
+fn timed_event(at_ms: u64, host: &str, event: Event) -> TimedEvent {
+    TimedEvent::new(at_ms * 1000, host, event)
 }
 
-fn begins(happening: Happening, number: u32) -> Happening {
+fn begins(timed: TimedEvent, number: u32) -> TimedEvent {
     let begins = Some(number);
-    Happening { begins, ..happening }
+    TimedEvent { begins, ..timed }
 }
 
-fn ends(happening: Happening, numbers: &[u32]) -> Happening {
+fn ends(timed: TimedEvent, numbers: &[u32]) -> TimedEvent {
     let ends = numbers.to_vec();
-    Happening { ends, ..happening }
+    TimedEvent { ends, ..timed }
 }
 
 fn record() -> RunRecord {
     RunRecord {
         summary: Summary {
             scenario: "by hand".to_owned(),
-            world: Default::default(),
+            platform: Default::default(),
             seed: 1,
             verdict: Verdict::Passed,
             virtual_ms: 60_000,
@@ -88,12 +88,12 @@ fn record() -> RunRecord {
             trace_hash: String::new(),
             phases: vec![phase("calm", 5, 20), phase("storm", 20, 60)],
             invariants: vec![],
-            not_played: vec![],
-            remarks: vec![],
+            ignored: vec![],
+            notes: vec![],
         },
-        samples: vec![],
-        journeys: Default::default(),
-        happenings: vec![],
+        requests: vec![],
+        request_traces: Default::default(),
+        events: vec![],
         changes: vec![],
         log: Log::default(),
         epoch_us: 1_735_689_600 * S,
@@ -104,7 +104,7 @@ fn record() -> RunRecord {
 const S: u64 = 1_000_000;
 
 #[test]
-fn a_phase_is_that_of_the_instant() {
+fn frame_has_current_phase() {
     let record = record();
     let watch = Watch::new(&record);
     let of = |at_us| watch.at(at_us).phase.map(|at| (at.phase.name.clone(), at.number));
@@ -112,27 +112,27 @@ fn a_phase_is_that_of_the_instant() {
     assert_eq!(of(5 * S), Some(("calm".to_owned(), 1)));
     assert_eq!(of(20 * S - 1), Some(("calm".to_owned(), 1)));
     assert_eq!(of(20 * S), Some(("storm".to_owned(), 2)));
-    // Beyond the end there is the end.
+    // Times after the end are clamped.
     assert_eq!(watch.at(999 * S).at_us, 60 * S);
     assert_eq!(watch.at(61 * S).clock_s, 1_735_689_660);
     assert_eq!(watch.phases_us().collect::<Vec<_>>(), [5 * S, 20 * S]);
 }
 
 #[test]
-fn pods_come_change_and_go() {
+fn frame_tracks_pod_and_endpoint_changes() {
     let mut record = record();
     record.changes = vec![
         pod(0, "b-2", "Pending", false),
         pod(0, "b-1", "Running", true),
         pod(3_000, "b-2", "Running", true),
-        Change {
+        StateChange {
             at_us: 4 * S,
             state: State::Endpoints {
                 service: "backend".into(),
                 ready: vec!["10.42.0.1:8000".into()],
             },
         },
-        Change { at_us: 9 * S, state: State::PodGone { name: "b-1".into() } },
+        StateChange { at_us: 9 * S, state: State::PodGone { name: "b-1".into() } },
     ];
     let watch = Watch::new(&record);
     let pods = |at_us| {
@@ -143,7 +143,7 @@ fn pods_come_change_and_go() {
     assert_eq!(pods(S), ["b-1 Running", "b-2 Pending"]);
     assert_eq!(pods(3 * S), ["b-1 Running", "b-2 Running"]);
     assert_eq!(pods(9 * S), ["b-2 Running"]);
-    // Backwards it is the same.
+    // Seeking backwards gives the same state.
     assert_eq!(pods(S), ["b-1 Running", "b-2 Pending"]);
     assert!(watch.at(3 * S).endpoints.is_empty());
     let endpoints = watch.at(4 * S).endpoints;
@@ -152,20 +152,20 @@ fn pods_come_change_and_go() {
 }
 
 #[test]
-fn a_fault_is_in_force_until_what_names_it() {
+fn fault_is_active_until_event_ends_its_id() {
     let mut record = record();
     let fault = |words: &str| Event::Fault(words.to_owned());
-    let repair = |words: &str| Event::Mended(words.to_owned());
-    record.happenings = vec![
-        begins(happening(6_000, "a", fault("cpu stress")), 1),
-        begins(happening(6_000, "b", fault("cpu stress")), 1),
-        // The same words at the same time, and not the same fault.
-        begins(happening(7_000, "a", fault("cpu stress")), 2),
-        begins(happening(8_000, "network", fault("loss 25%")), 3),
-        ends(happening(10_000, "a", repair("cpu stress over")), &[1]),
-        ends(happening(10_000, "b", repair("cpu stress over")), &[]),
-        happening(11_000, "network", repair("healed")),
-        ends(happening(12_000, "network", repair("healed")), &[2, 3]),
+    let repair = |words: &str| Event::Healed(words.to_owned());
+    record.events = vec![
+        begins(timed_event(6_000, "a", fault("cpu stress")), 1),
+        begins(timed_event(6_000, "b", fault("cpu stress")), 1),
+        // An overlapping fault with the same description is still a separate fault.
+        begins(timed_event(7_000, "a", fault("cpu stress")), 2),
+        begins(timed_event(8_000, "network", fault("loss 25%")), 3),
+        ends(timed_event(10_000, "a", repair("cpu stress over")), &[1]),
+        ends(timed_event(10_000, "b", repair("cpu stress over")), &[]),
+        timed_event(11_000, "network", repair("healed")),
+        ends(timed_event(12_000, "network", repair("healed")), &[2, 3]),
     ];
     let watch = Watch::new(&record);
     let now = |at_us| {
@@ -184,7 +184,7 @@ fn a_fault_is_in_force_until_what_names_it() {
 }
 
 #[test]
-fn a_kill_is_shown_until_whom_it_befell_is_ready_again() {
+fn kill_is_shown_until_target_is_ready() {
     let mut record = record();
     record.changes = vec![
         pod(0, "p-backend-1", "running", true),
@@ -192,8 +192,8 @@ fn a_kill_is_shown_until_whom_it_befell_is_ready_again() {
         pod(6_000, "p-backend-2", "exited (137)", false),
         pod(30_000, "p-backend-2", "running", true),
     ];
-    let kill = |host: &str| happening(6_000, host, Event::Killed);
-    // The pod, its workload, its number; another pod; nobody.
+    let kill = |host: &str| timed_event(6_000, host, Event::Killed);
+    // Targets: the pod, its workload, its replica number, another pod, and a name without pods.
     for (host, until) in [
         ("p-backend-2", 30),
         ("backend", 30),
@@ -201,7 +201,7 @@ fn a_kill_is_shown_until_whom_it_befell_is_ready_again() {
         ("p-backend-1", 9),
         ("network", 9),
     ] {
-        record.happenings = vec![kill(host)];
+        record.events = vec![kill(host)];
         let watch = Watch::new(&record);
         assert_eq!(watch.at(until * S - 1).faults.len(), 1, "{host}");
         assert!(watch.at(until * S).faults.is_empty(), "{host}");
@@ -209,10 +209,10 @@ fn a_kill_is_shown_until_whom_it_befell_is_ready_again() {
 }
 
 #[test]
-fn who_served_is_counted_by_the_time_of_the_answer() {
+fn served_counts_use_response_time() {
     let mut record = record();
     record.changes = vec![pod(0, "b-3", "Running", true)];
-    record.samples = vec![
+    record.requests = vec![
         sample(5_000, 100, Some("b-1")),
         sample(5_500, 9_000, Some("b-2")),
         sample(6_000, 2_000, None),
@@ -225,28 +225,28 @@ fn who_served_is_counted_by_the_time_of_the_answer() {
         let each = served.iter().map(|one| (one.name.as_str(), one.second, one.ten_seconds));
         each.collect::<Vec<_>>()
     };
-    // b-3 is there and serves later; b-2 is neither there nor has it answered yet.
+    // b-3 exists and serves later. b-2 does not exist and has not responded yet.
     assert_eq!(served(6 * S), [("b-1", 1, 1), ("b-3", 0, 0)]);
     assert_eq!(served(14_500_000), [("b-1", 1, 2), ("b-2", 1, 1), ("b-3", 0, 0)]);
     assert_eq!(served(40 * S), [("b-3", 0, 0)]);
     assert_eq!(watch.at(14_500_000).databases[0].ten_seconds, 3);
-    // Two are on their way at 7 s, the older one for 1.5 s.
+    // At 7 s two requests are in flight, the older one for 1.5 s.
     assert_eq!(watch.at(7 * S).waiting, (2, 1_500_000));
     assert_eq!(watch.at(40 * S).waiting, (0, 0));
 }
 
 #[test]
-fn the_last_minute_is_counted_by_seconds() {
+fn responses_are_counted_per_second_for_last_minute() {
     let mut record = record();
-    record.samples = vec![
+    record.requests = vec![
         sample(0, 0, Some("b")),
         sample(100, 899, Some("b")),
         sample(100, 900, Some("b")),
         sample(1_200, 300, None),
     ];
     let watch = Watch::new(&record);
-    let answers = |at_us| watch.at(at_us).answers;
-    let of = |ok, failed| AnswerCounts { ok, failed };
+    let answers = |at_us| watch.at(at_us).responses;
+    let of = |ok, failed| ResponseCounts { ok, failed };
     assert_eq!(answers(0), [of(1, 0)]);
     assert_eq!(answers(S - 1), [of(2, 0)]);
     assert_eq!(answers(S), [of(2, 0), of(1, 0)]);
@@ -256,14 +256,14 @@ fn the_last_minute_is_counted_by_seconds() {
 }
 
 #[test]
-fn nothing_of_the_future_is_told() {
+fn frame_excludes_later_events_and_logs() {
     let mut record = record();
-    record.happenings = vec![happening(5_000, "a", Event::Note("x".to_owned()))];
+    record.events = vec![timed_event(5_000, "a", Event::Note("x".to_owned()))];
     record.log.lines = vec![Line { at_us: 6 * S, host: "a".into(), text: "y".to_owned() }];
     let watch = Watch::new(&record);
     let seen = |at_us| {
         let frame = watch.at(at_us);
-        (frame.happenings.len(), frame.lines.len())
+        (frame.events.len(), frame.lines.len())
     };
     assert_eq!(seen(5 * S - 1), (0, 0));
     assert_eq!(seen(5 * S), (1, 0));

@@ -1,6 +1,6 @@
-// What somebody does with the page of a run, in Chromium: see run.sh.
-// Arguments: a folder for screenshots, then the pages: of a run that passed, one that failed, one with many requests, one
-// with two runs, and one of a sweep.
+// Browser tests of the HTML report, in Chromium. See run.sh.
+// Arguments: a screenshot directory, then the pages of a passed run, a failed run, a run with many
+// requests, a comparison and a sweep.
 'use strict';
 
 const assert = require('node:assert/strict');
@@ -11,9 +11,9 @@ const [pictures, passed, failed, many, compared, swept] = process.argv.slice(2);
 const DESK = {width: 1280, height: 900};
 const PHONE = {width: 360, height: 740};
 
-// Where a point is in the window; `drawn` and `runs` are the page's own.
+// Returns a point's position in the window. `rendered` and `runs` are globals of the page.
 const whereIs = (page, kind, at) => page.evaluate(([kind, at]) => {
-  const [{chart, box: charts}] = drawn.values();
+  const [{chart, box: charts}] = rendered.values();
   const series = chart.getOption().series.findIndex((one) => one.type === 'scatter' && one.name === kind);
   const [x, y] = chart.convertToPixel({seriesIndex: series}, chart.getOption().series[series].data[at]);
   const box = charts.getBoundingClientRect();
@@ -26,9 +26,9 @@ async function clickPoint(page, kind, at) {
   await page.mouse.click(left + x, top + y);
 }
 
-// How much ink there is on the canvas around a place.
+// Counts the opaque canvas pixels around a position.
 const inkAt = (page, {x, y}) => page.evaluate(([x, y]) => {
-  // The library draws many points on a layer of their own.
+  // ECharts renders large series on a separate canvas.
   return [...document.querySelectorAll('.charts canvas')].reduce((ink, canvas) => {
     const scale = canvas.width / canvas.clientWidth;
     const pixels = canvas.getContext('2d').getImageData((x - 2) * scale, (y - 2) * scale, 4 * scale, 4 * scale).data;
@@ -39,45 +39,45 @@ const inkAt = (page, {x, y}) => page.evaluate(([x, y]) => {
 const sideways = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
 const tests = {
-  async 'points are drawn, and a click on one opens its request'(page) {
-    for (const at of [0, 500, 2000]) assert.ok(await inkAt(page, await whereIs(page, 'answered', at)) > 0, `point ${at}`);
-    // The slowest stands apart from the others.
+  async 'clicking a point opens its request'(page) {
+    for (const at of [0, 500, 2000]) assert.ok(await inkAt(page, await whereIs(page, 'ok', at)) > 0, `point ${at}`);
+    // The slowest point does not overlap any other.
     const slowest = await page.evaluate(() => runs[0].data.ok.reduce((slow, point) => point[2] > slow[2] ? point : slow)[0]);
-    const place = await whereIs(page, 'answered', slowest);
+    const place = await whereIs(page, 'ok', slowest);
     await page.mouse.move(place.left + place.x, place.top + place.y);
     assert.match(await page.locator('.tip').innerText(), /^30\d\.\d ms · 200\s+backend/);
-    await clickPoint(page, 'answered', slowest);
+    await clickPoint(page, 'ok', slowest);
     const dialog = page.locator('dialog');
     const text = await dialog.innerText();
     assert.match(text, new RegExp(`^Request ${slowest}\\s[^]*outcome\\s+200\\s+latency\\s+30\\d`));
-    assert.match(text, /Its path[^]*postgres-slave2/);
-    assert.ok(await dialog.locator('svg path, svg line').count() > 5, 'the path is drawn');
+    assert.match(text, /Trace[^]*postgres-slave2/);
+    assert.ok(await dialog.locator('svg path, svg line').count() > 5, 'the trace is rendered');
     await page.screenshot({path: `${pictures}/request.png`});
     await page.keyboard.press('Escape');
     assert.equal(await dialog.isVisible(), false);
   },
 
-  async 'a request whose path the page does not have shows the command that finds it'(page) {
+  async 'a request without a trace shows the why command'(page) {
     await page.evaluate(() => { location.hash = 'request=700'; });
     const text = await page.locator('dialog').innerText();
     assert.ok(text.includes('squall why scenarios/postgres-compose/kill-follower.yaml --seed 1 --request 700'), text);
   },
 
-  async 'each part of the report is there'(page) {
+  async 'the page has all sections'(page) {
     const text = await page.locator('body').innerText();
-    for (const part of ['kill-follower', '✓ passed', 'What must hold', 'every-request-answered', 'postgres-slave2',
-      'killed', 'Accepted and not played', 'worker_processes', 'squall run']) {
+    for (const part of ['kill-follower', '✓ passed', 'Checks', 'every-request-answered', 'postgres-slave2',
+      'killed', 'Ignored settings', 'worker_processes', 'squall run']) {
       assert.ok(text.includes(part), part);
     }
     await page.screenshot({path: `${pictures}/light.png`, fullPage: true});
-    // The picture of the README: as far as the charts go.
+    // The README's screenshot, cropped below the charts.
     const {y, height} = await page.locator('.charts').boundingBox();
     await page.screenshot({path: `${pictures}/picture.png`, fullPage: true, clip: {x: 0, y: 0, width: DESK.width, height: y + height + 16}});
     await page.emulateMedia({colorScheme: 'dark'});
     await page.screenshot({path: `${pictures}/dark.png`, fullPage: true});
   },
 
-  async 'columns of requests are counted, and say so'(page) {
+  async 'the request rate chart has a tooltip'(page) {
     await page.locator('.served').first().scrollIntoViewIfNeeded();
     const plot = await page.locator('.served .plot').first().boundingBox();
     await page.mouse.move(plot.x + plot.width / 2, plot.y + plot.height / 2);
@@ -86,12 +86,12 @@ const tests = {
 
   async 'a click on a fault zooms, and a button shows the whole run again'(page) {
     const wide = () => page.evaluate(() => {
-      const [{shown}] = drawn.values();
+      const [{shown}] = rendered.values();
       return Math.round(shown[1] - shown[0]);
     });
     const whole = await wide();
-    await page.locator('.story-line').scrollIntoViewIfNeeded();
-    const plot = await page.locator('.story-line .plot').boundingBox();
+    await page.locator('.timeline').scrollIntoViewIfNeeded();
+    const plot = await page.locator('.timeline .plot').boundingBox();
     await page.mouse.click(plot.x + plot.width / 2, plot.y + 36);
     assert.ok(await wide() < whole / 2);
     await page.screenshot({path: `${pictures}/zoomed.png`});
@@ -99,7 +99,7 @@ const tests = {
     assert.equal(await wide(), whole);
   },
 
-  async 'a click on a lane shows what its container wrote then, and can be sent as a link'(page) {
+  async 'clicking a lane opens the log at that time and updates the URL'(page) {
     await page.locator('.lanes').scrollIntoViewIfNeeded();
     const plot = await page.locator('.lanes .plot').boundingBox();
     await page.mouse.click(plot.x + plot.width / 2, plot.y + 2.5 * 24);
@@ -122,18 +122,18 @@ const tests = {
     assert.match(await page.locator('dialog mark').innerText(), new RegExp(`^${time}`));
   },
 
-  async 'a link leads to a moment'(page) {
+  async 'a link with a time zooms to it'(page) {
     await page.goto('about:blank');
     await page.goto(`${pathToFileURL(passed).href}#t=00:27`);
-    const [from, to] = await page.evaluate(() => [...drawn.values()][0].shown);
+    const [from, to] = await page.evaluate(() => [...rendered.values()][0].shown);
     assert.ok(from > 15000 && from < 27000 && to > 27000 && to < 40000, `${from} to ${to}`);
     const {y} = await page.locator('.charts').boundingBox();
     assert.ok(Math.abs(y) < 2, 'the charts are at the top');
   },
 
-  async 'two runs lie below each other, and each has a page'(page) {
+  async 'a comparison stacks both runs and links to each'(page) {
     await page.goto(pathToFileURL(compared).href);
-    assert.match(await page.locator('#overview').innerText(), /What differs[^]*run: Latency[^]*other: Latency/);
+    assert.match(await page.locator('#overview').innerText(), /Differences[^]*run: Latency[^]*other: Latency/);
     assert.equal(await page.locator('article:visible').count(), 0);
     await page.screenshot({path: `${pictures}/compared.png`, fullPage: true});
     await page.getByRole('link', {name: 'other'}).click();
@@ -142,7 +142,7 @@ const tests = {
     assert.equal(await page.locator('#overview').isVisible(), true);
   },
 
-  async 'a sweep leads to each run that failed'(page) {
+  async 'a sweep links to each failed run'(page) {
     await page.goto(pathToFileURL(swept).href);
     await page.screenshot({path: `${pictures}/swept.png`, fullPage: true});
     const link = page.locator('.seeds a').first();
@@ -154,28 +154,28 @@ const tests = {
     assert.equal(await page.locator('article:visible').count(), 1);
   },
 
-  async 'a phone needs no scrolling sideways, and shows first what must hold'(page) {
+  async 'the phone layout fits the width and shows checks first'(page) {
     await page.setViewportSize(PHONE);
     assert.equal(await sideways(page), 0);
     const top = async (part) => (await page.locator(part).boundingBox()).y;
-    assert.ok(await top('.must') < await top('.charts'));
-    assert.ok(await top('.must') < PHONE.height, 'in the first window');
-    assert.ok(await inkAt(page, await whereIs(page, 'answered', 500)) > 0, 'the charts follow');
+    assert.ok(await top('.checks') < await top('.charts'));
+    assert.ok(await top('.checks') < PHONE.height, 'in the first window');
+    assert.ok(await inkAt(page, await whereIs(page, 'ok', 500)) > 0, 'the charts follow');
     await page.screenshot({path: `${pictures}/phone.png`, fullPage: true});
     await page.locator('a[href^="#request"]').first().click();
     assert.equal(await sideways(page), 0);
     await page.screenshot({path: `${pictures}/phone-request.png`});
   },
 
-  async 'paper has light colours, and charts that fit'(page) {
+  async 'printing restores the screen layout afterwards'(page) {
     await page.emulateMedia({colorScheme: 'dark'});
     await page.pdf({path: `${pictures}/print.pdf`, format: 'A4', preferCSSPageSize: true});
     assert.equal(await page.evaluate(() => document.documentElement.className), '', 'the screen is as before');
   },
 
-  async 'a failure says so, and is another shape and colour'(page) {
+  async 'a failed request has its own shape and colour'(page) {
     await page.goto(pathToFileURL(failed).href);
-    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+and 1 of 7 requests failed while backend1 was away/);
+    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+success in "one at a time" was 85.7%/);
     assert.match(await page.locator('.latency .key').innerText(), /✕\s*failed/);
     const colours = await page.evaluate(({x, y}) => {
       const canvas = document.querySelector('.charts canvas');
@@ -189,12 +189,12 @@ const tests = {
     await page.screenshot({path: `${pictures}/failed.png`, fullPage: true});
   },
 
-  async 'many requests stay quick, and the page says what it leaves out'(page) {
+  async 'a large run loads quickly and notes the downsampling'(page) {
     const began = Date.now();
     await page.goto(pathToFileURL(many).href);
-    assert.ok(await inkAt(page, await whereIs(page, 'answered', 500)) > 0);
+    assert.ok(await inkAt(page, await whereIs(page, 'ok', 500)) > 0);
     assert.ok(Date.now() - began < 5000, `${Date.now() - began} ms`);
-    assert.match(await page.locator('.story').innerText(), /The points are \d+ of \d+ requests/);
+    assert.match(await page.locator('.content').innerText(), /The chart plots \d+ of \d+ requests/);
     await page.screenshot({path: `${pictures}/many.png`});
   },
 };
@@ -202,7 +202,7 @@ const tests = {
 async function main() {
   const args = ['--disable-gpu', '--no-first-run', '--disable-background-networking', '--disable-component-update',
     '--disable-sync'];
-  // Chromium refuses its sandbox to root.
+  // Chromium's sandbox does not work as root.
   if (process.getuid() === 0) args.push('--no-sandbox');
   const executablePath = process.env.CHROMIUM ?? '/usr/bin/chromium';
   const browser = await chromium.launch({executablePath, headless: true, args});

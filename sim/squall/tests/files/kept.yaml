@@ -1,6 +1,6 @@
 scenario: a failure that is known
 seed: 7
-fails: [success in "killed"]
+expected: {failures: [success in "killed"]}
 system: {compose: docker-compose.yml}
 clients:
   - {name: load, get: "http://localhost:8080/", rate: 20/s, timeout: 1s}
@@ -10,4 +10,4 @@ phases:
     steps: [{kill: shop, for: 2s}]
     expect: {success: 100%}
 variants:
-  mended: {fails: [], phases: {killed: {steps: []}}}
+  fixed: {expected: {failures: []}, phases: {killed: {steps: []}}}

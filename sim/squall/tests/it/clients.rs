@@ -1,4 +1,4 @@
-//! The clients that services bring, over the host's own network.
+//! Tests the PostgreSQL and HTTP client libraries over a simulated host's network.
 
 use squall::{Host, Test, millis, secs};
 use squall_clients::{postgres, reqwest};
@@ -7,13 +7,13 @@ use tokio_postgres::{Config, NoTls};
 use crate::library::hello;
 
 #[test]
-fn a_url_of_a_database_counts_in_full() {
+fn postgres_client_honours_all_url_parameters() {
     let mut test = Test::new("dialing");
     test.image("db", "postgres:16").env("POSTGRES_PASSWORD", "secret");
     let seen = test.workload("dialer", async |host: Host| {
-        // The first host does not exist, the second is there.
+        // The first host does not exist; the second does.
         let url =
-            "postgres://postgres:secret@nobody,db/postgres?connect_timeout=1&keepalives_idle=5";
+            "postgres://postgres:secret@missing,db/postgres?connect_timeout=1&keepalives_idle=5";
         let dial = async |more: &str| {
             let config: Config = format!("{url}{more}").parse().unwrap();
             let (client, connection) = postgres::connect(&host.net, &config, NoTls).await?;
@@ -30,7 +30,7 @@ fn a_url_of_a_database_counts_in_full() {
         .map(|answer| answer.map_err(|error| squall_host::launch::chain(&error)))
     });
     test.check("as in the URL", move |run| {
-        let [any, writes, reads] = run.saw(&seen);
+        let [any, writes, reads] = run.output(&seen);
         assert_eq!((any, writes), (&Ok(42), &Ok(42)));
         let refused = reads.as_ref().unwrap_err();
         assert!(refused.contains("database is not read only"), "{refused}");
@@ -39,7 +39,7 @@ fn a_url_of_a_database_counts_in_full() {
 }
 
 #[test]
-fn calls_are_written_as_with_reqwest() {
+fn http_client_has_the_reqwest_api() {
     let mut test = hello();
     let seen = test.workload("caller", async |host: Host| {
         let client = reqwest::Client::new(&host.net).timeout(secs(2));
@@ -54,16 +54,16 @@ fn calls_are_written_as_with_reqwest() {
             .unwrap();
         let text = client.get("http://api/greeting").send().await.unwrap();
         let wrong = client.post("http://api/").json(&[1, 2]).send().await.unwrap();
-        let nobody = client.get("http://nobody/").timeout(millis(500)).send();
+        let missing = client.get("http://missing/").timeout(millis(500)).send();
         (
             by.contains_key("by"),
             text.text().await.unwrap(),
             wrong.error_for_status().err().unwrap().to_string(),
-            nobody.await.err().unwrap().is_connect(),
+            missing.await.err().unwrap().is_connect(),
         )
     });
     test.check("what came back", move |run| {
-        let (by, text, wrong, is_connect) = run.saw(&seen);
+        let (by, text, wrong, is_connect) = run.output(&seen);
         assert!(*by && text == "hi" && *is_connect);
         assert_eq!(wrong, "http://api/: 405 Method Not Allowed");
     });

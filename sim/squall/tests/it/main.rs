@@ -1,4 +1,4 @@
-//! Scenarios as Rust tests, and what they print when they fail.
+//! Integration tests of the Rust test API and its failure output.
 #![allow(clippy::unwrap_used)]
 
 mod clients;

@@ -16,9 +16,10 @@ fn run_postgres(seed: u64) -> String {
     test.seeds(seed).try_run().unwrap_or_else(|failure| panic!("{failure}")).summary.trace_hash
 }
 
-/// Planning executes the init script in SQLite, which takes process-wide locks while other threads fork.
+/// Planning executes the init script in SQLite, which takes process-wide locks. Runs that other
+/// threads fork at that moment must not be affected.
 #[test]
-fn parallel_runs_have_the_traces_of_sequential_runs() {
+fn parallel_and_sequential_runs_produce_identical_traces() {
     const THREADS: u64 = 8;
     const SEEDS: u64 = 25;
     let run_all = || (0..SEEDS).map(run_postgres).collect::<Vec<_>>();

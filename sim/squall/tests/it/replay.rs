@@ -1,5 +1,5 @@
-//! What a failing test prints, as `cargo test` shows it, and that the printed command plays the same
-//! again: failing tests are run in a child process, and then once more by what they printed.
+//! Tests the output of a failing test under `cargo test`, and that its replay command reproduces
+//! the run. Failing tests run in a child process, then again with the printed command.
 
 use std::process::Command;
 
@@ -12,7 +12,7 @@ async fn sleep(_: Host, shutdown: Shutdown) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Fails with about one seed in eight.
+/// Returns a test that fails for about one seed in eight.
 fn fragile() -> Test {
     let mut test = Test::new("fragile");
     test.service("api", sleep);
@@ -21,8 +21,8 @@ fn fragile() -> Test {
         getrandom::fill(&mut bytes).unwrap();
         bytes[0]
     });
-    test.check("the draw is good", move |run| {
-        let drawn = *run.saw(&drawn);
+    test.check("the byte is large enough", move |run| {
+        let drawn = *run.output(&drawn);
         assert!(drawn >= 32, "drew {drawn}");
     });
     test
@@ -37,7 +37,7 @@ fn fails_with_some_seed() {
 #[test]
 #[ignore = "fails, for the tests below"]
 #[cfg(feature = "proptest")]
-fn fails_whatever_breaks() {
+fn fails_with_generated_faults() {
     use squall::strategies::{Budget, config, faults, for_all};
     let budget = Budget::new(["api", "db"], secs(20));
     for_all(config(30, 1), faults(budget), |faults| {
@@ -45,15 +45,15 @@ fn fails_whatever_breaks() {
         test.service("api", sleep);
         test.service("db", sleep);
         test.check("the api lives", |run| {
-            let mut happenings = run.record.happenings.iter();
-            assert!(!happenings.any(|h| h.host.as_str() == "api" && h.event == Event::Killed));
+            let mut events = run.record.events.iter();
+            assert!(!events.any(|h| h.host.as_str() == "api" && h.event == Event::Killed));
         });
         test.faults(faults).seeds(5);
         test
     });
 }
 
-/// Runs a failing test of this file, as cargo does; what it printed.
+/// Runs a failing test of this file as Cargo would, and returns its output.
 fn failing(test: &str, env: &[(&str, &str)]) -> String {
     let output = Command::new(std::env::current_exe().unwrap())
         .args(["--ignored", "--exact", test])
@@ -69,7 +69,7 @@ fn failing(test: &str, env: &[(&str, &str)]) -> String {
     text + &errors
 }
 
-/// What stands between two texts, the first time.
+/// Returns the text between the first `before` and the next `after`.
 fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
     let (_, rest) = text.split_once(before).unwrap_or_else(|| panic!("no {before:?} in\n{text}"));
     rest.split(after).next().unwrap()
@@ -80,13 +80,13 @@ fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
     let text = failing("replay::fails_with_some_seed", &[]);
     let seed = between(&text, "fragile, seed ", "\n").to_owned();
     assert_ne!(seed, "0", "the first seeds pass, so the replay has something to leave out");
-    let drew = between(&text, "the draw is good   drew ", "\n").to_owned();
+    let drew = between(&text, "the byte is large enough   drew ", "\n").to_owned();
     let trace = between(&text, ", trace ", ")").to_owned();
     let command = format!(
         "replay: SQUALL_SEED={seed} cargo test -p squall -- --exact replay::fails_with_some_seed"
     );
     assert!(text.contains(&command), "{text}");
-    // The line of the test that runs it.
+    // The panic is attributed to the test's own line.
     assert!(text.contains("panicked at sim/squall/tests/it/replay.rs:"), "{text}");
 
     let again = failing("replay::fails_with_some_seed", &[("SQUALL_SEED", &seed)]);
@@ -95,33 +95,33 @@ fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
 }
 
 #[test]
-fn the_environment_looks_further() {
-    // Every seed from the failing one on, whatever the test says.
+fn seed_range_variable_overrides_the_test_seeds() {
+    // `SQUALL_SEEDS` overrides the test's seeds.
     let text = failing("replay::fails_with_some_seed", &[("SQUALL_SEEDS", "200..1000")]);
     let seed: u64 = between(&text, "fragile, seed ", "\n").parse().unwrap();
     assert!((200..1000).contains(&seed), "{text}");
     let text = failing("replay::fails_with_some_seed", &[("SQUALL_SEED", "x")]);
-    assert!(text.contains("SQUALL_SEED=x is not a seed"), "{text}");
+    assert!(text.contains("invalid seed in SQUALL_SEED=x"), "{text}");
 }
 
 #[test]
 #[cfg(feature = "proptest")]
-fn a_failing_property_prints_the_smallest_schedule_and_how_to_play_it() {
-    let text = failing("replay::fails_whatever_breaks", &[]);
+fn failing_property_prints_the_shrunk_schedule_and_replay() {
+    let text = failing("replay::fails_with_generated_faults", &[]);
     for wanted in [
-        "of 30 cases one fails; this is the smallest like it",
+        "one of 30 cases failed; this is the shrunk case",
         "\nwhatever breaks, seed 5\n",
-        "✗ broken   the api lives   assertion failed: ",
+        "FAIL   the api lives   assertion failed: ",
         "  faults:\n    test.fault(kill(\"api\").lasting(millis(50)));\n  \
-         replay: cargo test -p squall -- --exact replay::fails_whatever_breaks\n",
+         replay: cargo test -p squall -- --exact replay::fails_with_generated_faults\n",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");
     }
-    // Again it is the same, to the last event.
+    // A second run produces an identical trace.
     let trace = |text: &str| between(text, ", trace ", ")").to_owned();
-    let again = failing("replay::fails_whatever_breaks", &[]);
+    let again = failing("replay::fails_with_generated_faults", &[]);
     assert_eq!(trace(&again), trace(&text));
-    // As pasted.
+    // The printed fault, pasted into a test, reproduces the trace.
     let mut test = Test::new("whatever breaks");
     test.service("api", sleep);
     test.service("db", sleep);

@@ -1,4 +1,4 @@
-//! What a report tells of services and workloads: their answers, and why they ended.
+//! Tests that reports show the responses of services and workloads, and why they exited.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,9 +11,9 @@ use squall::invariant::EveryRequestAnswered;
 use squall::{Host, Shutdown, Test, secs};
 use squall_clients::reqwest;
 
-use crate::library::{assert_says, fails, hello};
+use crate::library::{assert_contains, fails, hello};
 
-/// Turns everybody away, and says why.
+/// A server that rejects every request with status 422 and a reason.
 async fn closed(host: Host, _: Shutdown) -> io::Result<()> {
     let listener = host.net.listen(([0, 0, 0, 0], 80).into())?;
     let turn_away = async || (StatusCode::UNPROCESSABLE_ENTITY, "the shop\n is closed");
@@ -21,7 +21,7 @@ async fn closed(host: Host, _: Shutdown) -> io::Result<()> {
 }
 
 #[test]
-fn answers_are_shown_with_their_status() {
+fn report_shows_example_responses_by_status() {
     let mut test = Test::new("closed");
     test.service("shop", closed);
     test.client("load", "http://shop/").rate(5);
@@ -32,31 +32,31 @@ fn answers_are_shown_with_their_status() {
             client.get("http://shop/").send().await.unwrap();
         }
     });
-    assert_says(
+    assert_contains(
         &fails(&test),
-        &["  answers    422: the shop is closed\n", "done: 3 answers 422 (the shop is closed)"],
+        &["responses", "422: the shop is closed\n", "done: 3 responses 422 (the shop is closed)"],
     );
 }
 
 #[test]
-fn a_service_that_cannot_start_says_why() {
+fn report_shows_why_a_service_failed_to_start() {
     let mut test = Test::new("alone");
     test.service("shop", async |host: Host, _: Shutdown| {
         host.out.line("looking for the database");
         host.net.connect_name("db", 5432).await.map(drop)
     });
     test.invariant(EveryRequestAnswered);
-    assert_says(
+    assert_contains(
         &fails(&test),
         &["test-shop-1 exited with status 1: looking for the database; failed to lookup"],
     );
 }
 
-/// As tokio-postgres counts its statements.
+/// A process-wide counter, like tokio-postgres's statement counter.
 static COUNTED: AtomicU64 = AtomicU64::new(1);
 
 #[test]
-fn what_a_library_counts_in_the_process_does_not_change_a_run() {
+fn process_wide_counter_does_not_change_a_run() {
     let mut test = hello();
     test.workload("counter", async |host: Host| {
         for _ in 0..20 {

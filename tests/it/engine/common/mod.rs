@@ -1,4 +1,4 @@
-//! A server that echoes and a client, for tests of what happens on the wire between them.
+//! An echo server and a client, shared by the network tests.
 
 use std::io;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ pub(crate) fn host(control: &Control, name: &str, last: u8) -> HostId {
     })
 }
 
-/// Answers each byte with itself.
+/// Runs an echo server on port 80.
 pub(crate) async fn echo(
     host: Host,
     shutdown: Shutdown,
@@ -41,7 +41,7 @@ pub(crate) async fn connect(host: &Host) -> io::Result<TcpStream> {
     host.net.connect("10.0.0.2:80".parse().unwrap()).await
 }
 
-pub(crate) async fn ask(stream: &mut TcpStream) -> io::Result<u8> {
+pub(crate) async fn ping(stream: &mut TcpStream) -> io::Result<u8> {
     stream.write_all(b"x").await?;
     stream.read_u8().await
 }
@@ -55,8 +55,8 @@ pub(crate) fn both_ways(control: &Control, link: Link) {
     control.set_link(SERVER, CLIENT, link);
 }
 
-/// What the client returned.
-pub(crate) fn story<T, F, Fut>(seed: u64, client: F) -> T
+/// Runs `client` against the echo server and returns its result.
+pub(crate) fn run_client<T, F, Fut>(seed: u64, client: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Host, Control) -> Fut + Send + 'static,
@@ -65,7 +65,8 @@ where
     traced(seed, client).0
 }
 
-/// What the client returned, and the trace: one line for each packet sent, lost and delivered.
+/// Runs `client` against the echo server and returns its result and the trace, which has one line
+/// per packet sent, lost or delivered.
 pub(crate) fn traced<T, F, Fut>(seed: u64, client: F) -> (T, String)
 where
     T: Send + 'static,
@@ -85,8 +86,8 @@ where
             })
         });
         let handle = control.clone();
-        let task = control.run_beside(user, move |host| Box::pin(client(host, handle)));
-        task.await.expect("the client ends by itself")
+        let task = control.exec(user, move |host| Box::pin(client(host, handle)));
+        task.await.expect("the client task should complete")
     });
     let value = outcome.unwrap().value;
     let bytes = std::mem::take(&mut *trace.0.lock().unwrap());
@@ -107,7 +108,8 @@ impl io::Write for Buffer {
     }
 }
 
-/// When the client sent TCP data, in milliseconds since the start, with sequence number and length.
+/// Returns the time (ms since start), sequence number and length of each TCP data segment that the
+/// client sent.
 pub(crate) fn data_sent(trace: &str) -> Vec<(f64, u64, u64)> {
     let number = |line: &str, key: &str| -> Option<u64> {
         let mut words = line.split_whitespace();

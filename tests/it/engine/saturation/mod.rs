@@ -1,5 +1,5 @@
-//! One axum service under Poisson arrivals, and what queueing theory says of it. Shared by the test
-//! and by the example that prints the curve.
+//! Measures one axum service under Poisson arrivals and computes the prediction of queueing theory.
+//! Shared by the CPU tests and the `saturation` example.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -16,14 +16,15 @@ use squall_fault::cpu::{CpuLoad, CpuModel};
 use squall_host::Host;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-/// What a request costs: hyper reads it, calls the handler and writes the answer within one poll.
+/// Service time per request: hyper reads it, calls the handler and writes the response in one poll.
 pub(crate) const SERVICE: Duration = Duration::from_millis(1);
 const LATENCY: Duration = Duration::from_micros(100);
-/// tokio's timers fire on whole milliseconds. A way that takes up to one more, evenly, makes
-/// arrivals Poisson again, as long as hardly two packets share a link: so there are many clients.
+/// Uniform link jitter. tokio's timers fire on whole milliseconds, so up to 1 ms of jitter is
+/// needed to restore Poisson arrivals. This works only if packets rarely share a link, so the load
+/// is spread over many clients.
 const JITTER: Duration = Duration::from_millis(1);
 const CLIENTS: u8 = 40;
-/// Of each client, open when the load begins.
+/// Connections per client that are opened before the load starts.
 const CONNECTIONS: usize = 8;
 
 pub(crate) struct Setup {
@@ -32,17 +33,16 @@ pub(crate) struct Setup {
     pub(crate) stress: Vec<CpuLoad>,
     pub(crate) per_second: f64,
     pub(crate) requests: u32,
-    /// After which the client gives up.
+    /// Client request timeout.
     pub(crate) timeout: Duration,
 }
 
 pub(crate) struct Measured {
-    /// Of the requests that were answered in time: how long they took beyond the way there and back
-    /// and [`SERVICE`].
+    /// Mean queueing delay of successful requests: latency minus the round trip and [`SERVICE`].
     pub(crate) wait: Duration,
-    /// From sending to the answer, of these.
+    /// 99th percentile latency of successful requests.
     pub p99: Duration,
-    /// Answers in time in each second of load.
+    /// Responses per second that arrived within the timeout.
     pub(crate) goodput: f64,
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn measure(setup: Setup) -> Measured {
                 })
             });
             let setup = setup.clone();
-            control.run_beside(client, move |host| Box::pin(load(host, setup)))
+            control.exec(client, move |host| Box::pin(load(host, setup)))
         });
         let loads = futures::future::join_all(loads).await;
         summary(loads.into_iter().map(Option::unwrap).collect())
@@ -110,7 +110,7 @@ impl Pool {
         Some(sender)
     }
 
-    async fn ask(&self) -> Option<()> {
+    async fn request(&self) -> Option<()> {
         let mut sender = self.connection().await?;
         sender.ready().await.ok()?;
         let request = hyper::Request::get("/").header("host", "server");
@@ -121,16 +121,16 @@ impl Pool {
     }
 }
 
-/// One client's part: how long the load lasted, and what each answer took that came in time.
+/// Generates one client's load. Returns its duration and the latency of each successful request.
 async fn load(host: Host, setup: Arc<Setup>) -> (Duration, Vec<Duration>) {
-    sleep(Duration::from_secs(1)).await; // the server listens
+    sleep(Duration::from_secs(1)).await; // wait until the server listens
     let pool = Pool { host, idle: Arc::default() };
     let mut open = Vec::new();
     for _ in 0..CONNECTIONS {
         open.push(pool.connection().await.unwrap());
     }
     pool.idle.lock().unwrap().extend(open);
-    sleep(Duration::from_secs(1)).await; // the server has accepted all, and rests
+    sleep(Duration::from_secs(1)).await; // wait until the server has accepted all connections and is idle
 
     let took = Arc::new(Mutex::new(Vec::new()));
     let mut asking = tokio::task::JoinSet::new();
@@ -144,7 +144,7 @@ async fn load(host: Host, setup: Arc<Setup>) -> (Duration, Vec<Duration>) {
         let (pool, took, limit) = (pool.clone(), took.clone(), setup.timeout);
         asking.spawn(async move {
             let sent = Instant::now();
-            if let Ok(Some(())) = timeout(limit, pool.ask()).await {
+            if let Ok(Some(())) = timeout(limit, pool.request()).await {
                 took.lock().unwrap().push(sent.elapsed());
             }
         });
@@ -167,13 +167,13 @@ fn summary(loads: Vec<(Duration, Vec<Duration>)>) -> Measured {
     }
 }
 
-/// The mean time that a request waits before its service in M/D/c, where all of `cores` together are
-/// used to `utilisation`: exact for one core (Pollaczek-Khinchine), within about 1 % for more
-/// (Cosmetatos 1976, on M/M/c).
+/// Returns the mean queueing delay in an M/D/c queue with `cores` servers at the given
+/// `utilisation`. Exact for one core (Pollaczek-Khinchine), within about 1 % for more (Cosmetatos
+/// 1976, based on M/M/c).
 pub(crate) fn theory(cores: u32, utilisation: f64, service: Duration) -> Duration {
     let c = f64::from(cores);
     let offered = c * utilisation;
-    // Erlang's C: an arrival finds all cores busy in M/M/c.
+    // Erlang C formula: the probability that an arrival finds all cores busy in M/M/c.
     let mut term = 1.0;
     let mut others = 1.0;
     for n in 1..cores {

@@ -1,4 +1,4 @@
-"""Answers each request with what `probe` of a program's file says: 200 if that succeeds, and 503 if not."""
+"""Runs the program's `probe` function for each request and returns its output: status 200 on success, otherwise 503."""
 
 import http.server
 import subprocess
@@ -11,14 +11,14 @@ class Probe(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         try:
             done = subprocess.run(COMMAND, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=4)
-            status, said = 200 if done.returncode == 0 else 503, done.stdout
+            status, output = 200 if done.returncode == 0 else 503, done.stdout
         except subprocess.TimeoutExpired:
-            status, said = 503, b"no answer in time"
+            status, output = 503, b"no answer in time"
         if status != 200:
-            print(said.decode(errors="replace").strip()[-200:])
+            print(output.decode(errors="replace").strip()[-200:])
         self.send_response(status)
         self.end_headers()
-        self.wfile.write(said)
+        self.wfile.write(output)
 
     def log_message(self, *_):
         pass

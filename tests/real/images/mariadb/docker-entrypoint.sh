@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes the database and the users that MARIADB_* or MYSQL_* describe, runs the scripts in /docker-entrypoint-initdb.d once,
-# and starts the server as its own user.
+# Creates the database and users from MARIADB_* or MYSQL_*, runs the scripts in /docker-entrypoint-initdb.d once, and
+# starts the server as the mysql user.
 set -euo pipefail
 
-setting() { # NAME: the value of MARIADB_NAME or MYSQL_NAME, or what the file in ..._FILE has
+setting() { # NAME: prints MARIADB_NAME or MYSQL_NAME, or the contents of the file in ..._FILE
   local name file
   for name in "MARIADB_$1" "MYSQL_$1"; do
     file=${name}_FILE
@@ -35,8 +35,8 @@ if [ ! -d "$data/mysql" ]; then
 
   "$@" --skip-networking --socket=/run/mysqld/first.sock &
   server=$!
-  ask=(mariadb --protocol=socket --socket=/run/mysqld/first.sock -uroot)
-  for _ in $(seq 60); do "${ask[@]}" -e 'SELECT 1' >/dev/null 2>&1 && break; sleep 0.5; done
+  client=(mariadb --protocol=socket --socket=/run/mysqld/first.sock -uroot)
+  for _ in $(seq 60); do "${client[@]}" -e 'SELECT 1' >/dev/null 2>&1 && break; sleep 0.5; done
 
   database=$(setting DATABASE) user=$(setting USER) password=$(setting PASSWORD)
   {
@@ -48,13 +48,13 @@ if [ ! -d "$data/mysql" ]; then
     echo "CREATE USER 'root'@'%' IDENTIFIED BY '${root//\'/\'\'}';"
     echo "GRANT ALL ON *.* TO 'root'@'%' WITH GRANT OPTION;"
     echo "ALTER USER 'root'@'localhost' IDENTIFIED BY '${root//\'/\'\'}';"
-  } | "${ask[@]}"
+  } | "${client[@]}"
   export MYSQL_PWD=$root
   for script in /docker-entrypoint-initdb.d/*; do
     case $script in
       *.sh) if [ -x "$script" ]; then "$script"; else . "$script"; fi ;;
-      *.sql) "${ask[@]}" $database < "$script" ;;
-      *.sql.gz) gunzip -c "$script" | "${ask[@]}" $database ;;
+      *.sql) "${client[@]}" $database < "$script" ;;
+      *.sql.gz) gunzip -c "$script" | "${client[@]}" $database ;;
     esac
   done
   unset MYSQL_PWD

@@ -1,4 +1,4 @@
-# The `node` of the tag's version comes from the npm registry, which has it as a package.
+# Installs the `node` version of the image tag from its npm package.
 FROM debian:bookworm-slim AS packages
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates npm
 RUN npm config set --global cafile /etc/ssl/certs/ca-certificates.crt

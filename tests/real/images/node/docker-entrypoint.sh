@@ -1,5 +1,5 @@
 #!/bin/sh
-# An option or a file is for `node`; anything else is a command.
+# Passes options and script files to `node`; runs anything else as a command.
 case ${1:-} in
   -* | *.js) set -- node "$@" ;;
   *) command -v "${1:-node}" >/dev/null || set -- node "$@" ;;

@@ -1,4 +1,4 @@
-# Debian's Apache and PHP, with the settings where the official image has them.
+# Debian's Apache and PHP, with the configuration paths of the official image.
 FROM debian:bookworm-slim
 ENV PHP_INI_DIR=/usr/local/etc/php PHP_VERSION=8.2 APACHE_CONFDIR=/etc/apache2 APACHE_ENVVARS=/etc/apache2/envvars
 RUN apt-get update \

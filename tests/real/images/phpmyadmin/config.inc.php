@@ -1,5 +1,5 @@
 <?php
-// The servers of PMA_HOST or PMA_HOSTS, and `db` without them.
+// Servers come from PMA_HOSTS or PMA_HOST. Default: `db`.
 $cfg['blowfish_secret'] = str_repeat('not a secret ', 3);
 $cfg['AllowArbitraryServer'] = (bool) getenv('PMA_ARBITRARY');
 foreach (explode(',', getenv('PMA_HOSTS') ?: getenv('PMA_HOST') ?: 'db') as $i => $host) {

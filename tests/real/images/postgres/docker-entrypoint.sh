@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes the database that POSTGRES_DB, POSTGRES_USER and POSTGRES_PASSWORD describe, runs the scripts in
-# /docker-entrypoint-initdb.d once, and starts the server as its own user.
+# Creates the database from POSTGRES_DB, POSTGRES_USER and POSTGRES_PASSWORD, runs the scripts in
+# /docker-entrypoint-initdb.d once, and starts the server as the postgres user.
 set -euo pipefail
 
-setting() { # NAME DEFAULT: its value, or what the file in NAME_FILE has
+setting() { # NAME DEFAULT: prints the variable NAME, or the contents of the file in NAME_FILE
   local file=$1_FILE
   if [ -n "${!file:-}" ]; then cat "${!file}"; else echo "${!1:-$2}"; fi
 }
@@ -35,13 +35,13 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   echo "host all all all $method" >> "$PGDATA/pg_hba.conf"
 
   pg_ctl -D "$PGDATA" -o "-c listen_addresses=''" -w start
-  ask=(psql -v ON_ERROR_STOP=1 --no-psqlrc --username "$user")
-  if [ "$database" != postgres ]; then "${ask[@]}" --dbname postgres -c "CREATE DATABASE \"$database\""; fi
+  client=(psql -v ON_ERROR_STOP=1 --no-psqlrc --username "$user")
+  if [ "$database" != postgres ]; then "${client[@]}" --dbname postgres -c "CREATE DATABASE \"$database\""; fi
   for script in /docker-entrypoint-initdb.d/*; do
     case $script in
       *.sh) if [ -x "$script" ]; then "$script"; else . "$script"; fi ;;
-      *.sql) "${ask[@]}" --dbname "$database" -f "$script" ;;
-      *.sql.gz) gunzip -c "$script" | "${ask[@]}" --dbname "$database" ;;
+      *.sql) "${client[@]}" --dbname "$database" -f "$script" ;;
+      *.sql.gz) gunzip -c "$script" | "${client[@]}" --dbname "$database" ;;
     esac
   done
   pg_ctl -D "$PGDATA" -m fast -w stop

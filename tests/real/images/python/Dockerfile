@@ -1,4 +1,4 @@
-# Debian's Python, seen from /usr/local as in the official image: `python`, `pip` and site-packages are there.
+# Debian's Python, with `python`, `pip` and site-packages under /usr/local as in the official image.
 FROM debian:bookworm-slim
 ARG FLAVOUR
 ENV PATH=/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Options and a configuration file are for `redis-server`, which runs as its own user.
+# Passes options and configuration files to `redis-server`, which runs as the redis user.
 set -e
 case ${1:-} in -* | *.conf) set -- redis-server "$@" ;; esac
 if [ "$1" = redis-server ] && [ "$(id -u)" = 0 ]; then

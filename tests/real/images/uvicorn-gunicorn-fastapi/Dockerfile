@@ -1,4 +1,4 @@
-# The start script of the original does the same with more settings.
+# The original image's start script is equivalent but has more settings.
 FROM python:slim
 RUN pip install --no-cache-dir fastapi gunicorn 'uvicorn[standard]'
 COPY start.sh /

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Serves `app` of app/main.py or main.py with a worker for each processor, and at least two.
+# Serves `app` from app/main.py or main.py with one worker per CPU, and at least two.
 module=main
 [ -f /app/app/main.py ] && module=app.main
 workers=$(nproc)

@@ -1,4 +1,4 @@
-# Debian's WordPress, copied to where the official image keeps it until its first start.
+# Debian's WordPress, staged in /usr/src/wordpress as in the official image.
 FROM php:apache
 RUN apt-get update \
  && apt-get install -y --no-install-recommends php-bcmath php-gd php-intl php-mysql php-zip wordpress wordpress-theme-twentytwentythree \

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Puts WordPress into the volume at the first start, with settings that read WORDPRESS_* from the environment.
+# On first start, copies WordPress into the volume, with a configuration that reads WORDPRESS_* from the environment.
 set -e
 if [ "$1" = apache2-foreground ]; then
   if [ ! -e wp-includes/version.php ]; then cp -a /usr/src/wordpress/. .; fi

@@ -1,8 +1,8 @@
-//! The state, the batch that is being collected, and who waits for it.
+//! Group commit: the in-memory state, the open batch and its waiters.
 //!
-//! A change is made in memory first, so that the next one sees it, and its operation goes into the
-//! batch. Whoever answers waits until the batch that the answer rests on is durable; one that rests
-//! on what is durable already waits for nothing. One writer takes batches, one at a time.
+//! A change is applied in memory first, so that the next change observes it, and its operation is
+//! added to the open batch. Each response waits until the batch it depends on is durable. A single
+//! writer takes one batch at a time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::snapshot::to_json;
 use crate::store::{StoreDecision, StoreImage, StoreOperation, VersionedStore};
 
-/// The store as requests and the writer share it.
+/// The store, shared between request handlers and the log writer.
 #[derive(Debug)]
 pub(crate) struct SharedStore {
     state: Mutex<State>,
@@ -24,13 +24,13 @@ pub(crate) struct SharedStore {
 #[derive(Debug)]
 struct State {
     store: VersionedStore,
-    /// The batch that is being collected, as JSON.
+    /// JSON operations collected for the next log batch.
     operations: Vec<u8>,
     seq: u64,
-    /// The last batch that is durable.
+    /// Sequence number of the last durable batch.
     durable: u64,
     collected: Arc<Synced>,
-    /// Of the batch before, while it is being written.
+    /// Sync notification for the previous batch, while it is being written.
     written: Arc<Synced>,
     is_closed: bool,
 }
@@ -46,8 +46,8 @@ struct Synced {
 pub(crate) struct SyncWait(Option<Arc<Synced>>);
 
 impl SyncWait {
-    /// Returns once what the answer rests on is durable. If the log fails it never does: the process
-    /// ends, and nobody is told anything.
+    /// Waits until the batch is durable. If the log write fails, this never returns and the process
+    /// exits.
     pub(crate) async fn durable(self) {
         if let Some(synced) = self.0 {
             let mut done = std::pin::pin!(synced.done.notified());
@@ -59,16 +59,16 @@ impl SyncWait {
     }
 }
 
-/// A batch holds as much as it may: nothing was changed.
+/// Error: the next log batch is full, so the change was not applied.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct BatchFull;
 
 #[derive(Debug)]
 pub(crate) struct TakenBatch {
     pub(crate) seq: u64,
-    /// The operations as JSON, with commas between.
+    /// Comma-separated JSON operations.
     pub(crate) operations: Vec<u8>,
-    /// The state after it, if it was asked for.
+    /// The state after this batch, if requested.
     pub(crate) image: Option<StoreImage>,
     synced: Arc<Synced>,
 }
@@ -81,7 +81,7 @@ pub(crate) enum NextWrite {
 }
 
 impl SharedStore {
-    /// Goes on from a state that is durable.
+    /// Creates the shared store from a state that is durable up to `seq`.
     pub(crate) fn new(store: VersionedStore, seq: u64, batch_bytes_max: usize) -> Self {
         Self {
             state: Mutex::new(State {
@@ -98,21 +98,23 @@ impl SharedStore {
         }
     }
 
-    /// Reads; `look` gives the batch that its answer rests on as well.
-    pub(crate) fn look<R>(&self, look: impl FnOnce(&VersionedStore) -> (R, u64)) -> (R, SyncWait) {
+    /// Reads from the store. The closure returns its result and the batch that the result depends
+    /// on.
+    pub(crate) fn read<R>(&self, look: impl FnOnce(&VersionedStore) -> (R, u64)) -> (R, SyncWait) {
         let state = self.state.lock();
         let (answer, batch) = look(&state.store);
         (answer, state.wait(batch))
     }
 
-    /// Decides and changes in one step. `None` says that the change was made.
+    /// Atomically calls `decide` and applies the change that it returns, if any. Returns the
+    /// response from `decide` (`None` for a change) and a waiter for the log sync.
     pub(crate) fn change<R>(
         &self,
         decide: impl FnOnce(&VersionedStore) -> StoreDecision<R>,
     ) -> Result<(Option<R>, SyncWait), BatchFull> {
         let mut state = self.state.lock();
         let operation = match decide(&state.store) {
-            StoreDecision::Answer(answer, batch) => return Ok((Some(answer), state.wait(batch))),
+            StoreDecision::Respond(answer, batch) => return Ok((Some(answer), state.wait(batch))),
             StoreDecision::Change(operation) => operation,
         };
         if state.operations.len() >= self.batch_bytes_max {
@@ -128,7 +130,7 @@ impl SharedStore {
         Ok((None, wait))
     }
 
-    /// What must be written next, with the state after it if `with_image`.
+    /// Takes the next batch to write, including the resulting state if `with_image` is set.
     pub(crate) fn take(&self, with_image: bool) -> NextWrite {
         let mut state = self.state.lock();
         if state.operations.is_empty() {
@@ -143,7 +145,7 @@ impl SharedStore {
         NextWrite::Batch(TakenBatch { seq, operations, image, synced })
     }
 
-    /// Returns once there may be something to take.
+    /// Waits until a batch may be available.
     pub(crate) async fn work(&self) {
         self.work.notified().await;
     }
@@ -159,7 +161,7 @@ impl SharedStore {
         self.work.notify_one();
     }
 
-    /// The last batch that is durable.
+    /// Returns the sequence number of the last durable batch.
     pub(crate) fn durable(&self) -> u64 {
         self.state.lock().durable
     }
@@ -172,10 +174,10 @@ impl State {
         }
         to_json(&mut self.operations, &operation);
         let applied = self.store.apply(operation, self.seq);
-        applied.expect("what was decided on this state follows from it");
+        applied.expect("the operation was validated against this state");
     }
 
-    /// Batches before the one that is collected are durable or being written.
+    /// Returns a waiter that completes once log batch `batch` is durable.
     fn wait(&self, batch: u64) -> SyncWait {
         let synced = match batch {
             _ if batch <= self.durable => None,

@@ -1,24 +1,24 @@
-//! The files of a store's folder, by their names: `log-FIRST` has the batches from FIRST on,
-//! `snapshot-LAST` the state after batch LAST. Other files are not touched.
+//! File names in the data directory. `log-FIRST` holds the batches starting at FIRST, and
+//! `snapshot-LAST` the state after batch LAST. Other files are ignored.
 
 use squall_host::disk::Disk;
 
 use crate::error::Error;
 
-/// Sequence numbers of a folder's files, in order.
+/// Sorted sequence numbers of the files in a data directory.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct FolderFiles {
+pub(crate) struct DirectoryFiles {
     pub(crate) snapshots: Vec<u64>,
     pub(crate) segments: Vec<u64>,
     pub(crate) unfinished: bool,
 }
 
-impl FolderFiles {
-    /// What is in `folder`, which may be absent.
-    pub(crate) async fn list(disk: &Disk, folder: &str) -> Result<Self, Error> {
-        let names = disk.list(folder).await;
+impl DirectoryFiles {
+    /// Lists `directory`, which need not exist.
+    pub(crate) async fn list(disk: &Disk, directory: &str) -> Result<Self, Error> {
+        let names = disk.list(directory).await;
         let mut files = Self::default();
-        for name in names.map_err(Error::disk("list", folder))? {
+        for name in names.map_err(Error::disk("list", directory))? {
             match name.split_once('-') {
                 Some(("log", seq)) => files.segments.extend(parse(seq)),
                 Some(("snapshot", seq)) => files.snapshots.extend(parse(seq)),
@@ -32,33 +32,34 @@ impl FolderFiles {
         self.snapshots.is_empty() && self.segments.is_empty()
     }
 
-    /// Their paths: snapshots, then segments.
-    pub(crate) fn paths(&self, folder: &str) -> Vec<String> {
-        let snapshots = self.snapshots.iter().map(|last| snapshot(folder, *last));
-        let segments = self.segments.iter().map(|first| segment(folder, *first));
+    /// Returns the paths of the snapshots, then of the segments.
+    pub(crate) fn paths(&self, directory: &str) -> Vec<String> {
+        let snapshots = self.snapshots.iter().map(|last| snapshot(directory, *last));
+        let segments = self.segments.iter().map(|first| segment(directory, *first));
         snapshots.chain(segments).collect()
     }
 }
 
-/// The name of a snapshot that is being written.
+/// Temporary name of a snapshot that is being written.
 const UNFINISHED: &str = "unfinished";
 
-/// Where a snapshot is written before it gets its name.
-pub(crate) fn unfinished(folder: &str) -> String {
-    format!("{folder}/{UNFINISHED}")
+/// Returns the path to which a snapshot is written before it is renamed.
+pub(crate) fn unfinished(directory: &str) -> String {
+    format!("{directory}/{UNFINISHED}")
 }
 
-/// The log from batch `first` on.
-pub(crate) fn segment(folder: &str, first: u64) -> String {
-    format!("{folder}/log-{first:020}")
+/// Returns the path of the log segment that starts at batch `first`.
+pub(crate) fn segment(directory: &str, first: u64) -> String {
+    format!("{directory}/log-{first:020}")
 }
 
-/// The state after batch `last`.
-pub(crate) fn snapshot(folder: &str, last: u64) -> String {
-    format!("{folder}/snapshot-{last:020}")
+/// Returns the path of the snapshot taken after batch `last`.
+pub(crate) fn snapshot(directory: &str, last: u64) -> String {
+    format!("{directory}/snapshot-{last:020}")
 }
 
-/// Twenty digits, which all sequence numbers have, so that names are in their order.
+/// Parses the sequence number in a file name. It is padded to 20 digits so that file names sort
+/// numerically.
 fn parse(digits: &str) -> Option<u64> {
     let is_number = digits.len() == 20 && digits.bytes().all(|byte| byte.is_ascii_digit());
     is_number.then(|| digits.parse().ok()).flatten()

@@ -1,32 +1,32 @@
-//! The state that a folder's files make, or why they make none. Changes nothing.
+//! Rebuilds the state from a data directory without modifying it.
 //!
-//! It begins with the newest snapshot and goes on through the log, without a gap. Only the end of the
-//! last segment may be bad, and only as [`journal::is_torn`] says; anything else is damage, with which
-//! nobody may start as if nothing were.
+//! Recovery loads the newest snapshot and replays the log, which must have no gaps. Only the tail
+//! of the last segment may be invalid, and only if [`journal::is_torn`] accepts it. Anything else
+//! is corruption and prevents startup.
 
 use squall_host::disk::Disk;
 use squall_host::journal::{self, BadJournalLine, JournalLine};
 
-use super::files::{self, FolderFiles};
+use super::files::{self, DirectoryFiles};
 use super::{BATCH_START, LogBatch};
 use crate::error::{Error, StoreCorruption};
 use crate::snapshot;
 use crate::store::VersionedStore;
 
-/// A state and where it comes from.
+/// The result of recovery.
 #[derive(Debug)]
 pub(crate) struct RecoveredStore {
     pub(crate) store: VersionedStore,
-    /// The batch after which it is; 0 is the empty store before the first one.
+    /// The last applied batch; 0 for an empty store.
     pub(crate) seq: u64,
-    /// The batch of the snapshot that it began with.
+    /// Sequence number of the snapshot that recovery started from.
     pub(crate) base: u64,
-    /// The end of the log that a power loss cut off.
+    /// The tail of the log, if a power loss left a torn write.
     pub(crate) torn: Option<Torn>,
     pub(crate) is_new: bool,
 }
 
-/// What is left of a batch that nobody was told of.
+/// Location of a partially written batch, which was never acknowledged.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Torn {
     pub(crate) path: String,
@@ -34,18 +34,19 @@ pub(crate) struct Torn {
     pub(crate) bytes: usize,
 }
 
-/// The state after the last batch, or after batch `until`: then what is after it need not be whole.
+/// Recovers the store from its snapshot and log. If `until` is set, stops after that batch and
+/// tolerates corruption in later data.
 pub(crate) async fn recover(
     disk: &Disk,
-    folder: &str,
+    directory: &str,
     keys_max: usize,
     until: Option<u64>,
 ) -> Result<RecoveredStore, Error> {
-    let files = FolderFiles::list(disk, folder).await?;
+    let files = DirectoryFiles::list(disk, directory).await?;
     let limit = until.unwrap_or(u64::MAX);
     let base = files.snapshots.iter().rfind(|last| **last <= limit).copied();
     let mut replay = Replay {
-        folder,
+        directory,
         recovered: RecoveredStore {
             store: VersionedStore::new(keys_max),
             seq: base.unwrap_or(0),
@@ -56,22 +57,22 @@ pub(crate) async fn recover(
         limit,
     };
     if let Some(last) = base {
-        let path = files::snapshot(folder, last);
+        let path = files::snapshot(directory, last);
         let file = disk.read(&path).await.map_err(Error::disk("read", &path))?;
         let read = snapshot::read(&file, last, keys_max);
         replay.recovered.store = read.map_err(|(at, found)| {
-            // Nothing is whole but what an older snapshot has, if there is one.
+            // Only an older snapshot, if there is one, is still usable.
             let older = files.snapshots.iter().rfind(|older| **older < last);
             replay.recovered.seq = older.copied().unwrap_or(0);
             replay.damaged(&path, at, found)
         })?;
     }
-    // A segment that is followed by one that begins no later than the state ends adds nothing.
+    // Skip segments that the snapshot fully covers.
     let next = replay.recovered.seq + 1;
     let from = files.segments.iter().rposition(|first| *first <= next);
     let segments = &files.segments[from.unwrap_or(0)..];
     for (index, first) in segments.iter().enumerate() {
-        let path = files::segment(folder, *first);
+        let path = files::segment(directory, *first);
         let file = disk.read(&path).await.map_err(Error::disk("read", &path))?;
         let is_last = index + 1 == segments.len();
         replay.segment(&path, journal::content(&file), *first, is_last)?;
@@ -79,7 +80,7 @@ pub(crate) async fn recover(
     let recovered = replay.recovered;
     match until {
         Some(asked) if asked != recovered.seq => Err(Error::NoSuchSequence {
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             asked,
             first: recovered.base,
             last: recovered.seq,
@@ -89,7 +90,7 @@ pub(crate) async fn recover(
 }
 
 struct Replay<'a> {
-    folder: &'a str,
+    directory: &'a str,
     recovered: RecoveredStore,
     limit: u64,
 }
@@ -111,7 +112,7 @@ impl Replay<'_> {
             };
             let batch: LogBatch = serde_json::from_slice(json)
                 .map_err(|error| self.damaged(path, at, format!("no batch: {error}")))?;
-            // In this file and across files: a state that was reached cannot lack what led to it.
+            // Sequence numbers must be consecutive, within and across segments.
             if batch.seq != expected || batch.seq > self.recovered.seq + 1 {
                 let expected = expected.min(self.recovered.seq + 1);
                 let found = format!("batch {} where {expected} is expected", batch.seq);
@@ -137,7 +138,7 @@ impl Replay<'_> {
 
     fn damaged(&self, path: &str, offset: usize, found: String) -> Error {
         Error::Corrupt(Box::new(StoreCorruption {
-            folder: self.folder.to_owned(),
+            directory: self.directory.to_owned(),
             file: path.to_owned(),
             offset,
             found,

@@ -1,8 +1,9 @@
-//! The one task that writes: all that waits in one append and one sync, then the next (group commit).
+//! The log writer task. It writes all pending operations with one append and one sync (group
+//! commit).
 //!
-//! A batch is written only once the one before is durable; [`super::recovery`] rests on it. When the
-//! log has grown long, the state after a batch becomes a snapshot beside the writing, and the log
-//! goes on in a new segment. An error of the disk ends the task and with it the service.
+//! A batch is written only after the previous one is durable; [`super::recovery`] relies on this.
+//! When the log grows too long, a snapshot is written concurrently and the log continues in a new
+//! segment. A disk error terminates the task and the service.
 
 use std::sync::Arc;
 
@@ -12,25 +13,25 @@ use tokio::task::JoinSet;
 use super::commit::{NextWrite, SharedStore, TakenBatch};
 use super::{batch_frame, files};
 use crate::error::Error;
-use crate::figures::KvstoreMetrics;
+use crate::metrics::KvstoreMetrics;
 use crate::snapshot;
 
 pub(crate) struct LogWriter {
     pub(crate) disk: Disk,
-    pub(crate) folder: String,
+    pub(crate) directory: String,
     pub(crate) commit: Arc<SharedStore>,
-    pub(crate) figures: Arc<KvstoreMetrics>,
-    /// A log that is shorter is left as it is.
+    pub(crate) counters: Arc<KvstoreMetrics>,
+    /// Minimum log size for compaction, in bytes.
     pub(crate) compact_bytes: u64,
     pub(crate) snapshot_bytes: u64,
 }
 
 impl LogWriter {
-    /// Writes until nothing will come any more; the first batch is `seq`.
+    /// Writes batches, starting at `seq`, until the store is closed.
     pub(crate) async fn run(mut self, seq: u64) -> Result<(), Error> {
-        let mut segment = files::segment(&self.folder, seq);
+        let mut segment = files::segment(&self.directory, seq);
         let mut log_bytes: u64 = 0;
-        // At most one; dropped with this task.
+        // Holds at most one snapshot task, which is aborted with this task.
         let mut snapshots = JoinSet::new();
         loop {
             let limit = self.compact_bytes.max(2 * self.snapshot_bytes);
@@ -50,11 +51,12 @@ impl LogWriter {
             log_bytes += self.write(&segment, &batch).await?;
             self.commit.synced(&batch);
             if let Some(image) = batch.image {
-                let (disk, folder, next) = (self.disk.clone(), self.folder.clone(), batch.seq + 1);
-                segment = files::segment(&folder, next);
+                let (disk, directory, next) =
+                    (self.disk.clone(), self.directory.clone(), batch.seq + 1);
+                segment = files::segment(&directory, next);
                 log_bytes = 0;
                 snapshots.spawn(async move {
-                    snapshot::write(&disk, &folder, batch.seq, &image, next).await
+                    snapshot::write(&disk, &directory, batch.seq, &image, next).await
                 });
             }
             if let Some(done) = snapshots.try_join_next() {
@@ -68,7 +70,7 @@ impl LogWriter {
         let length = frame.len() as u64;
         let done = self.disk.append_to_log(segment, frame.into()).await;
         done.map_err(Error::disk("append to and sync", segment))?;
-        self.figures.wrote(length);
+        self.counters.wrote(length);
         Ok(length)
     }
 
@@ -80,7 +82,7 @@ impl LogWriter {
             Ok(length) => self.snapshot_bytes = length?,
             Err(error) => std::panic::resume_unwind(error.into_panic()),
         }
-        self.figures.compacted();
+        self.counters.compacted();
         Ok(())
     }
 }

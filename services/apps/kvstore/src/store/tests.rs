@@ -1,4 +1,4 @@
-//! The state machine against a model that is written down as simply as the contract is.
+//! Tests the state machine against a simple reference model.
 
 #![allow(clippy::unwrap_used)]
 
@@ -35,7 +35,8 @@ fn request() -> impl Strategy<Value = Request> {
     ]
 }
 
-/// Values and versions; what was applied under which idempotency key, oldest first.
+/// The reference model: versioned values, and applied transactions by idempotency key, oldest
+/// first.
 #[derive(Default)]
 struct Model {
     entries: HashMap<String, (String, i64)>,
@@ -104,22 +105,23 @@ fn list(store: &VersionedStore) -> Vec<(String, String, i64)> {
     entries.map(|e| (e.key.to_owned(), e.value.to_owned(), e.version)).collect()
 }
 
-/// What the store says, and the operation if there is one.
+/// Validates a request against the store. Returns the operation to apply, or the reason that the
+/// request changes nothing.
 fn decide(store: &VersionedStore, request: &Request) -> Result<StoreOperation, &'static str> {
     match request {
         Request::Reset => Ok(StoreOperation::Reset),
         Request::Put(put, accept) => match store.put(put.clone(), *accept) {
             StoreDecision::Change(operation) => Ok(operation),
-            StoreDecision::Answer(NoPut::Equal, _) => Err("equal"),
-            StoreDecision::Answer(NoPut::Mismatch, _) => Err("mismatch"),
+            StoreDecision::Respond(PutSkipReason::Equal, _) => Err("equal"),
+            StoreDecision::Respond(PutSkipReason::Mismatch, _) => Err("mismatch"),
         },
         Request::Transaction(id, puts) => {
             let id = id.map(|id| format!("id-{id}"));
             match store.transaction(id, puts.clone()) {
                 StoreDecision::Change(operation) => Ok(operation),
-                StoreDecision::Answer(NoTransaction::Repeated, _) => Err("repeated"),
-                StoreDecision::Answer(NoTransaction::Reused, _) => Err("reused"),
-                StoreDecision::Answer(NoTransaction::Mismatch(current), _) => {
+                StoreDecision::Respond(TransactionSkipReason::Repeated, _) => Err("repeated"),
+                StoreDecision::Respond(TransactionSkipReason::Reused, _) => Err("reused"),
+                StoreDecision::Respond(TransactionSkipReason::Mismatch(current), _) => {
                     for entry in &current {
                         let (value, version, _) = store.get(&entry.key);
                         assert_eq!((&entry.value, entry.version), (&value, version));
@@ -136,7 +138,7 @@ fn decide(store: &VersionedStore, request: &Request) -> Result<StoreOperation, &
 
 proptest! {
     #[test]
-    fn it_does_what_the_contract_says(requests in vec(request(), 0..60)) {
+    fn store_matches_reference_model(requests in vec(request(), 0..60)) {
         let (mut model, mut store) = (Model::default(), VersionedStore::new(KEYS_MAX));
         let mut operations = Vec::new();
         for (batch, request) in requests.iter().enumerate() {
@@ -147,16 +149,16 @@ proptest! {
                     operations.push(operation.clone());
                     store.apply(operation, batch as u64).unwrap();
                 }
-                Err(said) => prop_assert_eq!(said, expected),
+                Err(reason) => prop_assert_eq!(reason, expected),
             }
             let mut entries: Vec<_> = model.entries.clone().into_iter()
                 .map(|(key, (value, version))| (key, value, version))
                 .collect();
             entries.sort();
             prop_assert_eq!(list(&store), entries);
-            prop_assert_eq!(store.repeats().in_order().len(), model.applied.len());
+            prop_assert_eq!(store.idempotency_keys().in_order().len(), model.applied.len());
         }
-        // Operations, written and read, lead to the same state.
+        // Replaying the serialized operations produces the same state.
         let mut again = VersionedStore::new(KEYS_MAX);
         for operation in operations {
             let text = serde_json::to_string(&operation).unwrap();
@@ -165,13 +167,13 @@ proptest! {
             again.apply(read, 0).unwrap();
         }
         prop_assert_eq!(list(&again), list(&store));
-        let repeats = |store: &VersionedStore| store.repeats().in_order().cloned().collect::<Vec<_>>();
+        let repeats = |store: &VersionedStore| store.idempotency_keys().in_order().cloned().collect::<Vec<_>>();
         prop_assert_eq!(repeats(&again), repeats(&store));
     }
 }
 
 #[test]
-fn answers_rest_on_the_batch_that_made_what_they_say() {
+fn responses_wait_for_the_batch_that_wrote_their_data() {
     let mut store = VersionedStore::new(8);
     let put =
         |key: &str, version| VersionedEntry { key: key.to_owned(), value: "1".to_owned(), version };
@@ -186,16 +188,18 @@ fn answers_rest_on_the_batch_that_made_what_they_say() {
     assert_eq!((store.get("a").2, store.get("b").2, store.get("c").2), (3, 4, 0));
     assert_eq!(store.entries().1, 4);
     match store.transaction(Some("x".to_owned()), vec![put("b", 0)]) {
-        StoreDecision::Answer(NoTransaction::Repeated, 4) => {}
+        StoreDecision::Respond(TransactionSkipReason::Repeated, 4) => {}
         other => panic!("{other:?}"),
     }
     match store.transaction(None, vec![put("a", 7), put("b", 7)]) {
-        StoreDecision::Answer(NoTransaction::Mismatch(current), 4) => assert_eq!(current.len(), 2),
+        StoreDecision::Respond(TransactionSkipReason::Mismatch(current), 4) => {
+            assert_eq!(current.len(), 2)
+        }
         other => panic!("{other:?}"),
     }
     store.apply(StoreOperation::Reset, 5).unwrap();
     assert_eq!(store.get("a").2, 5);
-    // A transaction that was applied before the reset is not applied after it.
+    // A transaction applied before the reset is not applied again after it.
     let again = store.transaction(Some("x".to_owned()), vec![put("b", 0)]);
-    assert_eq!(again, StoreDecision::Answer(NoTransaction::Repeated, 4));
+    assert_eq!(again, StoreDecision::Respond(TransactionSkipReason::Repeated, 4));
 }

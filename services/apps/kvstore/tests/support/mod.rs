@@ -1,4 +1,4 @@
-//! A store on a real socket, and a client that keeps its connection.
+//! Test helpers: a store on a real socket, and a keep-alive HTTP client.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,15 +7,15 @@ use squall_host::disk::Disk;
 use squall_host::launch::chain;
 use squall_host::net::TcpStream;
 use squall_host::output::StandardOutput;
-use squall_host::{Host, Launch, Shutdown, Trigger};
+use squall_host::{Host, ProcessSpec, Shutdown, Trigger};
 use squall_testing::{OutputLines, TestDisk};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::task::JoinHandle;
 
-/// The longest that anything here may take on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for each test operation, long enough for a loaded machine.
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The real network with a disk of the test's.
+/// Returns a host with the real network and the given test disk, and its captured output.
 pub(crate) fn host(disk: &TestDisk) -> (Host, OutputLines) {
     let lines = OutputLines::default();
     let mut host = Host::real();
@@ -24,16 +24,16 @@ pub(crate) fn host(disk: &TestDisk) -> (Host, OutputLines) {
     (host, lines)
 }
 
-fn launch(args: &[&str], env: &[(&str, &str)]) -> Launch {
+fn launch(args: &[&str], env: &[(&str, &str)]) -> ProcessSpec {
     let pair = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    Launch {
+    ProcessSpec {
         args: args.iter().map(|arg| (*arg).to_owned()).collect(),
         env: env.iter().map(pair).collect(),
-        ..Launch::default()
+        ..ProcessSpec::default()
     }
 }
 
-/// A command, and what it said and printed.
+/// Runs a kvstore subcommand and returns its result and output.
 pub(crate) async fn command(disk: &TestDisk, args: &[&str]) -> (Result<(), String>, String) {
     let (host, lines) = host(disk);
     let loaded = squall_kvstore::load(&launch(args, &[])).unwrap();
@@ -48,11 +48,11 @@ pub(crate) struct Service {
     ended: JoinHandle<Result<(), String>>,
 }
 
-/// A store in `/data`; waits until it listens or has ended.
+/// Starts a store in `/data` and waits until it listens or exits.
 pub(crate) async fn start(disk: &TestDisk, env: &[(&str, &str)]) -> Service {
     let (host, lines) = host(disk);
     let any = "127.0.0.1:0".parse().unwrap();
-    // A port that was free a moment ago.
+    // Pick a free port by binding and releasing it.
     let address = host.net.listen(any).unwrap().local_addr().unwrap();
     let listen = address.to_string();
     let mut all = vec![("LISTEN", &*listen), ("KVSTORE_DATA", "/data/")];
@@ -66,17 +66,17 @@ pub(crate) async fn start(disk: &TestDisk, env: &[(&str, &str)]) -> Service {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, up).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, up).await.unwrap();
     Service { address, stop, lines, ended }
 }
 
 impl Service {
-    /// How it ended.
-    pub(crate) async fn ended(self) -> Result<(), String> {
-        tokio::time::timeout(PATIENCE, self.ended).await.unwrap().unwrap()
+    /// Waits for the store to exit and returns its result.
+    pub(crate) async fn wait_for_exit(self) -> Result<(), String> {
+        tokio::time::timeout(TEST_TIMEOUT, self.ended).await.unwrap().unwrap()
     }
 
-    /// Dies as by SIGKILL, but for the sockets.
+    /// Aborts the store's task to approximate SIGKILL. Sockets are not handled as in a real kill.
     pub(crate) async fn kill(self) {
         self.ended.abort();
         assert!(self.ended.await.is_err());
@@ -87,16 +87,16 @@ impl Service {
         Client(BufReader::new(stream))
     }
 
-    /// One request on a connection of its own.
-    pub(crate) async fn ask(&self, request: &str, body: &str) -> (u16, String) {
-        self.client().await.ask(request, body).await
+    /// Sends one request on a new connection and returns the status and body.
+    pub(crate) async fn request(&self, request: &str, body: &str) -> (u16, String) {
+        self.client().await.request(request, body).await
     }
 }
 
 pub(crate) struct Client(pub(crate) BufReader<TcpStream>);
 
 impl Client {
-    /// `request` is the method, the path, and further headers, a line each.
+    /// Sends a request. `request` holds the method and path, then one extra header per line.
     pub(crate) async fn send(&mut self, request: &str, body: &[u8]) {
         let (first, headers) = request.split_once('\n').unwrap_or((request, ""));
         let headers: String = headers.lines().map(|header| format!("{header}\r\n")).collect();
@@ -106,8 +106,8 @@ impl Client {
         self.0.write_all(&[head.as_bytes(), body].concat()).await.unwrap();
     }
 
-    /// Status, head and body; `None` when the connection ends instead.
-    pub(crate) async fn answer(&mut self) -> Option<(u16, String, String)> {
+    /// Reads a response's status, headers and body. Returns `None` if the connection closes first.
+    pub(crate) async fn read_response(&mut self) -> Option<(u16, String, String)> {
         let exchange = async {
             let mut head = String::new();
             while !head.ends_with("\r\n\r\n") {
@@ -123,12 +123,12 @@ impl Client {
             let status = head.split(' ').nth(1).unwrap().parse().unwrap();
             Some((status, head, String::from_utf8(body).unwrap()))
         };
-        tokio::time::timeout(PATIENCE, exchange).await.unwrap()
+        tokio::time::timeout(TEST_TIMEOUT, exchange).await.unwrap()
     }
 
-    pub(crate) async fn ask(&mut self, request: &str, body: &str) -> (u16, String) {
+    pub(crate) async fn request(&mut self, request: &str, body: &str) -> (u16, String) {
         self.send(request, body.as_bytes()).await;
-        let (status, _, body) = self.answer().await.unwrap();
+        let (status, _, body) = self.read_response().await.unwrap();
         (status, body)
     }
 }

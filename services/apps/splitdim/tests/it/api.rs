@@ -1,25 +1,26 @@
-//! The API of scenarios/splitdim/README.md, request by request: statuses, bodies, methods, and the original's ways.
+//! Tests the API in scenarios/splitdim/README.md: statuses, bodies, methods and compatibility
+//! settings.
 
 use std::time::Duration;
 
-use squall_host::{Host, Launch, Shutdown};
+use squall_host::{Host, ProcessSpec, Shutdown};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
 
-use crate::common::memory::Memory;
-use crate::common::{Service, ask, connected, start};
+use crate::common::memory::MemoryNetwork;
+use crate::common::{Service, connect_with_retry, send_request, start};
 
 fn local(env: &[(&str, &str)]) -> Service {
-    start(&Memory::default(), 8_080, "local", env)
+    start(&MemoryNetwork::default(), 8_080, "local", env)
 }
 
 async fn status(service: &Service, method: &str, path: &str, body: &str) -> u16 {
-    let asked = ask(&service.host, service.port, method, path, body.as_bytes());
+    let asked = send_request(&service.host, service.port, method, path, body.as_bytes());
     asked.await.unwrap().status
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_seeds_example() {
+async fn transfer_clear_and_reset_match_original_example() {
     let service = local(&[]);
     assert_eq!(service.get("/api/accounts").await.body, "[]");
     assert_eq!(service.get("/api/clear").await.body, "[]");
@@ -40,7 +41,7 @@ async fn the_seeds_example() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bad_transfer_is_400_and_changes_nothing() {
+async fn invalid_transfer_returns_400_without_changes() {
     let service = local(&[]);
     for body in [
         "",
@@ -67,7 +68,7 @@ async fn a_bad_transfer_is_400_and_changes_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn methods_and_paths_are_exact() {
+async fn wrong_methods_and_unknown_paths_are_rejected() {
     let service = local(&[]);
     service.transfer("a", "b", 1).await;
     for path in ["/api/accounts", "/api/clear", "/api/reset"] {
@@ -93,7 +94,7 @@ async fn methods_and_paths_are_exact() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_original_answers_every_path_with_the_page() {
+async fn unknown_paths_return_index_page_when_configured() {
     let service = local(&[("UNKNOWN_PATHS", "page")]);
     let page = service.get("/").await;
     assert!(page.body.contains("SplitDim"));
@@ -108,7 +109,7 @@ async fn the_original_answers_every_path_with_the_page() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_balance_beyond_64_bits_is_refused_or_wraps() {
+async fn balance_overflow_returns_422_or_wraps() {
     let service = local(&[]);
     assert_eq!(service.transfer("a", "b", i64::MAX).await.status, 200);
     let answer = service.transfer("a", "c", 1).await;
@@ -123,16 +124,16 @@ async fn a_balance_beyond_64_bits_is_refused_or_wraps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_original_accepts_empty_names_in_mode_local() {
+async fn local_mode_accepts_empty_names_when_configured() {
     let service = local(&[("EMPTY_NAMES", "accept")]);
     assert_eq!(service.transfer("", "b", 1).await.status, 200);
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_the_bound_requests_are_refused_at_once_and_health_is_not() {
+async fn load_shedding_rejects_requests_but_not_health_checks() {
     let service = local(&[("IN_FLIGHT_MAX", "1")]);
-    // A client whose request never comes whole holds the one slot.
-    let mut slow = connected(&service.host, service.port).await.unwrap();
+    // A client that never sends its body occupies the only slot.
+    let mut slow = connect_with_retry(&service.host, service.port).await.unwrap();
     let head = b"POST /api/transfer HTTP/1.1\r\nhost: x\r\ncontent-length: 10\r\n\r\n";
     slow.write_all(head).await.unwrap();
     sleep(Duration::from_millis(10)).await;
@@ -146,7 +147,7 @@ async fn beyond_the_bound_requests_are_refused_at_once_and_health_is_not() {
         assert_eq!(service.get(path).await.status, 200, "{path}");
     }
     assert_eq!(service.metric("splitdim_shed_total").await, 4);
-    // Nor does it hold it for ever.
+    // The request timeout frees the slot.
     let mut answer = vec![0; 12];
     slow.read_exact(&mut answer).await.unwrap();
     assert_eq!(answer, b"HTTP/1.1 408");
@@ -154,34 +155,36 @@ async fn beyond_the_bound_requests_are_refused_at_once_and_health_is_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn told_to_stop_it_says_so_serves_on_and_ends() {
+async fn shutdown_fails_readiness_and_serves_during_delay() {
     let service = local(&[("SHUTDOWN_DELAY_MS", "5000")]);
     service.transfer("a", "b", 1).await;
-    let told = Instant::now();
+    let reported = Instant::now();
     service.stop.request();
     sleep(Duration::from_secs(1)).await;
     let ready = service.get("/readyz").await;
     assert_eq!((ready.status, service.get("/healthz").await.status), (503, 200));
     assert_eq!(service.transfer("a", "b", 1).await.status, 200);
     assert!(service.ended.await.unwrap());
-    assert!(told.elapsed() >= Duration::from_secs(5));
+    assert!(reported.elapsed() >= Duration::from_secs(5));
 }
 
 #[tokio::test]
-async fn it_works_on_real_sockets() {
+async fn serves_on_real_sockets() {
     let host = Host::real();
     let any = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let listen = any.local_addr().unwrap();
     drop(any);
-    let launch =
-        Launch { env: [("LISTEN".to_owned(), listen.to_string())].into(), ..Launch::default() };
+    let launch = ProcessSpec {
+        env: [("LISTEN".to_owned(), listen.to_string())].into(),
+        ..ProcessSpec::default()
+    };
     let loaded = squall_splitdim::load(&launch).unwrap();
     let (stop, shutdown) = Shutdown::new();
     let ended = tokio::spawn(loaded.start(host.clone(), shutdown));
     let body = br#"{"sender":"a","receiver":"b","amount":1}"#;
-    let transfer = ask(&host, listen.port(), "POST", "/api/transfer", body).await;
+    let transfer = send_request(&host, listen.port(), "POST", "/api/transfer", body).await;
     assert_eq!(transfer.unwrap().status, 200);
-    let clear = ask(&host, listen.port(), "GET", "/api/clear", b"").await.unwrap();
+    let clear = send_request(&host, listen.port(), "GET", "/api/clear", b"").await.unwrap();
     assert_eq!(clear.body, r#"[{"sender":"b","receiver":"a","amount":1}]"#);
     assert!(clear.head.contains("\r\ndate: "));
     stop.request();

@@ -1,5 +1,5 @@
-//! Transfers while the store loses requests and answers, is late, repeats, and lies: exact in mode
-//! `transactionalkvstore`, and not in the original's.
+//! Tests transfers against a store that drops, delays and duplicates requests and returns false
+//! errors. Balances stay correct in mode `transactionalkvstore`, but not in the original's modes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,27 +8,28 @@ use proptest::prelude::*;
 use squall_resilient::RandomGenerator;
 use tokio::time::sleep;
 
-use crate::common::memory::Memory;
-use crate::common::store::{FakeStore, Fate};
+use crate::common::memory::MemoryNetwork;
+use crate::common::store::{FakeStore, StoreBehavior};
 use crate::common::{self, Service, start};
 
 const SENDERS: u64 = 3;
 
-/// What a client knows of its transfer.
+/// The outcome of a transfer as observed by the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Known {
+enum ClientOutcome {
     Applied,
     Refused,
     Unknown,
 }
 
-/// Many clients at two instances, the senders few, each receiver new; then calm. What is wrong in the
-/// end, and how many transfers ended how.
-async fn story(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3]) {
-    let net = Memory::default();
+/// Runs eight clients against two instances under store faults, then stops the faults. Each
+/// transfer has a unique receiver. Returns the balance violations and the number of transfers per
+/// outcome.
+async fn run_workload(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3]) {
+    let net = MemoryNetwork::default();
     let store = FakeStore::start(&net);
     let instances: Vec<Service> = (0..2).map(|n| start(&net, 8_000 + n, mode, &[])).collect();
-    store.trouble(seed, trouble);
+    store.inject_random_faults(seed, trouble);
     let mut random = RandomGenerator::from_seed(seed);
     let mut clients = tokio::task::JoinSet::new();
     for client in 0..8_usize {
@@ -43,11 +44,12 @@ async fn story(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3])
                 let body =
                     serde_json::json!({"sender": sender, "receiver": receiver, "amount": amount});
                 let body = body.to_string();
-                let asked = common::ask(&host, port, "POST", "/api/transfer", body.as_bytes());
+                let asked =
+                    common::send_request(&host, port, "POST", "/api/transfer", body.as_bytes());
                 let known = match asked.await.map(|answer| answer.status) {
-                    Some(200) => Known::Applied,
-                    Some(503) => Known::Refused,
-                    _ => Known::Unknown,
+                    Some(200) => ClientOutcome::Applied,
+                    Some(503) => ClientOutcome::Refused,
+                    _ => ClientOutcome::Unknown,
                 };
                 done.push((sender, receiver, amount, known));
                 sleep(Duration::from_millis(random.bits() % 300)).await;
@@ -56,7 +58,7 @@ async fn story(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3])
         });
     }
     let transfers = clients.join_all().await.concat();
-    store.fate(|_| Fate::Done);
+    store.set_behavior(|_| StoreBehavior::Normal);
     sleep(Duration::from_secs(120)).await;
     let mut wrong = Vec::new();
     let mut senders = BTreeMap::new();
@@ -66,9 +68,9 @@ async fn story(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3])
         let times = -store.balance(&receiver) / amount;
         *senders.entry(sender.clone()).or_insert(0) += times * amount;
         let right = match known {
-            Known::Applied => times == 1,
-            Known::Refused => times == 0,
-            Known::Unknown => times == 0 || times == 1,
+            ClientOutcome::Applied => times == 1,
+            ClientOutcome::Refused => times == 0,
+            ClientOutcome::Unknown => times == 0 || times == 1,
         };
         if !right {
             wrong.push(format!("{sender} {receiver} {known:?}: {times} times"));
@@ -82,35 +84,35 @@ async fn story(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3])
     (wrong, counts)
 }
 
-/// On a clock that stands until everybody waits.
-fn play(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3]) {
+/// Runs `run_workload` on a runtime with paused time.
+fn run_with_paused_time(mode: &str, seed: u64, trouble: f64) -> (Vec<String>, [usize; 3]) {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().start_paused(true).build().unwrap();
-    runtime.block_on(story(mode, seed, trouble))
+    runtime.block_on(run_workload(mode, seed, trouble))
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn transactions_are_exact_whatever_the_store_does(seed: u64, trouble in 0.0..0.9) {
-        let (wrong, counts) = play("transactionalkvstore", seed, trouble);
+    fn transactional_mode_keeps_balances_correct_under_faults(seed: u64, trouble in 0.0..0.9) {
+        let (wrong, counts) = run_with_paused_time("transactionalkvstore", seed, trouble);
         prop_assert!(wrong.is_empty(), "{wrong:?} {counts:?}");
     }
 }
 
 #[test]
-fn without_trouble_everything_is_acknowledged() {
+fn all_transfers_succeed_without_faults() {
     for mode in ["transactionalkvstore", "resilientkvstore", "kvstore"] {
-        let (wrong, counts) = play(mode, 1, 0.0);
+        let (wrong, counts) = run_with_paused_time(mode, 1, 0.0);
         assert_eq!((wrong, counts), (Vec::new(), [96, 0, 0]), "{mode}");
     }
 }
 
 #[test]
-fn the_seeds_modes_are_not_exact_when_answers_are_lost() {
+fn non_transactional_modes_corrupt_balances_on_lost_responses() {
     for mode in ["resilientkvstore", "kvstore"] {
-        let (wrong, _) = play(mode, 1, 0.3);
+        let (wrong, _) = run_with_paused_time(mode, 1, 0.3);
         assert!(!wrong.is_empty(), "{mode}");
     }
 }

@@ -1,4 +1,4 @@
-//! SplitDim from outside: its API, its modes of storage, and money that is counted exactly.
+//! Black-box tests of SplitDim's API, storage modes and balance correctness.
 #![allow(clippy::unwrap_used)]
 
 mod api;

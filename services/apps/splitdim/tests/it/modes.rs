@@ -1,31 +1,31 @@
-//! The modes with a store: what each does when the store fails, is away, or is reset behind its back.
+//! Tests the store-backed modes when the store fails, is down, or is reset by another instance.
 
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::common::memory::Memory;
-use crate::common::store::{FakeStore, Fate, PORT};
-use crate::common::{Service, ask, connected, start};
+use crate::common::memory::MemoryNetwork;
+use crate::common::store::{FakeStore, PORT, StoreBehavior};
+use crate::common::{Service, connect_with_retry, send_request, start};
 
 const ALL: [&str; 3] = ["kvstore", "resilientkvstore", "transactionalkvstore"];
 const TRANSACTIONAL: &str = "transactionalkvstore";
 
-fn with_store(mode: &str) -> (Memory, FakeStore, Service) {
-    let net = Memory::default();
+fn with_store(mode: &str) -> (MemoryNetwork, FakeStore, Service) {
+    let net = MemoryNetwork::default();
     let store = FakeStore::start(&net);
     let service = start(&net, 8_080, mode, &[]);
     (net, store, service)
 }
 
-/// A port where nobody listens is refused at once.
+/// Starts an instance with no store, so its store connections are refused immediately.
 fn without_store(mode: &str) -> Service {
-    start(&Memory::default(), 8_080, mode, &[])
+    start(&MemoryNetwork::default(), 8_080, mode, &[])
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_seeds_example_in_every_mode() {
+async fn example_transfers_succeed_in_every_storage_mode() {
     for mode in ALL {
         let (_, store, service) = with_store(mode);
         assert_eq!(service.transfer("a", "b", 1).await.status, 200, "{mode}");
@@ -44,10 +44,10 @@ async fn the_seeds_example_in_every_mode() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_store_the_endless_loop_hangs_and_goes_on_when_its_client_left() {
+async fn kvstore_mode_retries_forever_after_client_disconnects() {
     let service = without_store("kvstore");
     let asked = service.transfer("a", "b", 1);
-    assert!(timeout(Duration::from_secs(60), asked).await.is_err(), "it was answered");
+    assert!(timeout(Duration::from_secs(60), asked).await.is_err(), "the transfer should hang");
     let before = service.metric("splitdim_store_calls_total").await;
     sleep(Duration::from_secs(60)).await;
     let after = service.metric("splitdim_store_calls_total").await;
@@ -60,7 +60,7 @@ async fn without_a_store_the_endless_loop_hangs_and_goes_on_when_its_client_left
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_store_every_other_request_is_answered_in_time() {
+async fn other_requests_fail_within_timeout_when_store_is_down() {
     for (mode, expected) in [("resilientkvstore", [503, 504]), (TRANSACTIONAL, [503, 503])] {
         let service = without_store(mode);
         let asked = Instant::now();
@@ -79,10 +79,10 @@ async fn without_a_store_every_other_request_is_answered_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_is_silent_leaves_transfers_certain_or_unknown() {
-    // Nothing can be sent: certainly not applied.
-    let net = Memory::default();
-    net.silence(PORT);
+async fn unresponsive_store_gives_503_if_unsent_and_504_if_sent() {
+    // Nothing can be sent, so the transfer is definitely not applied.
+    let net = MemoryNetwork::default();
+    net.blackhole(PORT);
     let service = start(&net, 8_080, TRANSACTIONAL, &[]);
     let asked = Instant::now();
     let answer = service.transfer("a", "b", 1).await;
@@ -90,12 +90,12 @@ async fn a_store_that_is_silent_leaves_transfers_certain_or_unknown() {
     assert!(answer.head.contains("retry-after"));
     assert!(asked.elapsed() <= Duration::from_millis(10_010));
 
-    // Something was sent: unknown. What waits behind it is certain, unless the first is given up just before,
-    // which happens when its last pause, drawn by chance, ends in those 20 ms.
+    // The first transfer was sent, so it is indeterminate. The one queued behind it definitely
+    // fails, unless the first one's random backoff ends in the 20 ms between their deadlines.
     let mut tries = 0;
     let (store, service) = loop {
         let (_, store, service) = with_store(TRANSACTIONAL);
-        store.fate(|_| Fate::CutBefore);
+        store.set_behavior(|_| StoreBehavior::CutBefore);
         let (first, second) = tokio::join!(service.transfer("a", "b", 1), async {
             sleep(Duration::from_millis(20)).await;
             service.transfer("c", "d", 1).await
@@ -108,20 +108,20 @@ async fn a_store_that_is_silent_leaves_transfers_certain_or_unknown() {
         }
     };
     let calls = service.metric("splitdim_store_calls_total").await;
-    store.fate(|_| Fate::Done);
+    store.set_behavior(|_| StoreBehavior::Normal);
     sleep(Duration::from_secs(60)).await;
     assert_eq!((store.balance("a"), store.balance("c")), (0, 0));
     let more = service.metric("splitdim_store_calls_total").await - calls;
-    assert!(more <= 1, "{more} calls for nobody");
+    assert!(more <= 1, "{more} store calls after all clients timed out");
     assert_eq!(service.transfer("a", "b", 1).await.status, 200);
     assert_eq!((store.balance("a"), store.sum()), (1, 0));
     assert_eq!(service.metric("splitdim_transfers_unknown_total").await, 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_originals_statuses() {
+async fn store_failure_returns_400_when_downstream_status_is_400() {
     let env = [("DOWNSTREAM_STATUS", "400")];
-    let service = start(&Memory::default(), 8_080, TRANSACTIONAL, &env);
+    let service = start(&MemoryNetwork::default(), 8_080, TRANSACTIONAL, &env);
     let answer = service.transfer("a", "b", 1).await;
     assert_eq!(answer.status, 400);
     assert!(answer.body.starts_with("Transfer request failed: "));
@@ -129,7 +129,7 @@ async fn the_originals_statuses() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_waits_goes_into_one_transaction() {
+async fn queued_transfers_are_batched() {
     let (_, store, service) = with_store(TRANSACTIONAL);
     service.transfer("a", "b", 1).await;
     let transfers = (0..50).map(|n| service.transfer("a", if n % 2 == 0 { "b" } else { "c" }, 1));
@@ -141,7 +141,7 @@ async fn what_waits_goes_into_one_transaction() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_transfer_that_does_not_fit_is_refused_alone() {
+async fn overflowing_transfer_does_not_fail_its_batch() {
     let (_, store, service) = with_store(TRANSACTIONAL);
     assert_eq!(service.transfer("a", "b", i64::MAX).await.status, 200);
     let (over, fits, other) = tokio::join!(
@@ -155,7 +155,7 @@ async fn a_transfer_that_does_not_fit_is_refused_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_store_refuses_does_not_take_others_with_it() {
+async fn transfer_rejected_by_store_does_not_fail_its_batch() {
     let (_, store, service) = with_store(TRANSACTIONAL);
     let long = "x".repeat(2_000);
     let mut transfers: Vec<_> = (0..10).map(|_| service.transfer("a", "b", 1)).collect();
@@ -169,11 +169,11 @@ async fn what_the_store_refuses_does_not_take_others_with_it() {
     let transfers = (0..20).map(|_| service.transfer("a", "b", 1));
     futures::future::join_all(transfers).await;
     let after = service.metric("splitdim_store_calls_total").await;
-    assert!(after - before < 10, "they still go alone: {before} {after}");
+    assert!(after - before < 10, "batching did not resume: {before} {after}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_value_that_is_no_balance_refuses_its_accounts_alone() {
+async fn invalid_stored_balance_fails_only_its_own_transfers() {
     let (_, store, service) = with_store(TRANSACTIONAL);
     let odd = ("a lot".to_owned(), 7);
     store.state().entries.insert("a".to_owned(), odd);
@@ -184,8 +184,8 @@ async fn a_value_that_is_no_balance_refuses_its_accounts_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reset_by_another_instance_brings_no_old_balance_back() {
-    let net = Memory::default();
+async fn reset_by_other_instance_does_not_restore_cached_balances() {
+    let net = MemoryNetwork::default();
     let store = FakeStore::start(&net);
     let instances = [1, 2].map(|n| start(&net, 8_090 + n, TRANSACTIONAL, &[]));
     for instance in &instances {
@@ -199,9 +199,9 @@ async fn a_reset_by_another_instance_brings_no_old_balance_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_does_not_say_what_it_has_is_read() {
+async fn empty_conflict_response_falls_back_to_get() {
     let (net, store, service) = with_store(TRANSACTIONAL);
-    store.state().tells = false;
+    store.state().returns_current_entries = false;
     store.state().lenient = true;
     let other = start(&net, 8_090, TRANSACTIONAL, &[]);
     for _ in 0..3 {
@@ -212,8 +212,8 @@ async fn a_store_that_does_not_say_what_it_has_is_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_instances_on_one_pair_both_get_on() {
-    let net = Memory::default();
+async fn contending_instances_both_make_progress() {
+    let net = MemoryNetwork::default();
     let store = FakeStore::start(&net);
     let instances = [1, 2].map(|n| start(&net, 8_090 + n, TRANSACTIONAL, &[]));
     let work = |service: Service| async move {
@@ -226,16 +226,20 @@ async fn two_instances_on_one_pair_both_get_on() {
     tokio::join!(work(first), work(second));
     assert_eq!((store.balance("a"), store.sum()), (400, 0));
     let each = began.elapsed() / 200;
-    assert!(each < Duration::from_millis(50), "{each:?} of virtual time a transfer");
+    assert!(each < Duration::from_millis(50), "{each:?} of virtual time per transfer");
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_third_put_fails_and_the_seeds_retries_get_through() {
+async fn resilient_mode_retries_failed_puts() {
     let (_, store, service) = with_store("resilientkvstore");
     let mut n = 0;
-    store.fate(move |path| {
+    store.set_behavior(move |path| {
         n += usize::from(path == "/api/put");
-        if path == "/api/put" && n % 3 == 0 { Fate::StatusBefore(500) } else { Fate::Done }
+        if path == "/api/put" && n % 3 == 0 {
+            StoreBehavior::StatusBefore(500)
+        } else {
+            StoreBehavior::Normal
+        }
     });
     for _ in 0..20 {
         assert_eq!(service.transfer("a", "b", 1).await.status, 200);
@@ -244,11 +248,11 @@ async fn every_third_put_fails_and_the_seeds_retries_get_through() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_receiver_is_undone() {
+async fn failed_receiver_update_undoes_sender_update() {
     let (_, store, service) = with_store("resilientkvstore");
-    store.fate(|path| match path {
-        "/api/get?id=b" => Fate::StatusBefore(500),
-        _ => Fate::Done,
+    store.set_behavior(|path| match path {
+        "/api/get?id=b" => StoreBehavior::StatusBefore(500),
+        _ => StoreBehavior::Normal,
     });
     let answer = service.transfer("a", "b", 1).await;
     assert!([503, 504].contains(&answer.status), "{answer:?}");
@@ -258,20 +262,20 @@ async fn a_failed_receiver_is_undone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_undo_stops_all_further_transfers() {
+async fn failed_undo_disables_transfers() {
     let (_, store, service) = with_store("resilientkvstore");
     let mut puts = 0;
-    store.fate(move |path| {
+    store.set_behavior(move |path| {
         puts += usize::from(path == "/api/put");
         match puts {
-            0 | 1 => Fate::Done,
-            _ => Fate::StatusBefore(500),
+            0 | 1 => StoreBehavior::Normal,
+            _ => StoreBehavior::StatusBefore(500),
         }
     });
     let answer = service.transfer("a", "b", 7).await;
     assert!([500, 504].contains(&answer.status), "{answer:?}");
     sleep(Duration::from_secs(120)).await;
-    store.fate(|_| Fate::Done);
+    store.set_behavior(|_| StoreBehavior::Normal);
     let answer = service.transfer("c", "d", 1).await;
     assert_eq!(answer.status, 503);
     assert!(answer.body.contains("THE STORE IS INCONSISTENT"), "{answer:?}");
@@ -285,17 +289,17 @@ async fn a_failed_undo_stops_all_further_transfers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_waits_for_transfers_in_progress_also_those_whose_client_left() {
+async fn shutdown_waits_for_transfers_of_disconnected_clients() {
     let (_, store, service) = with_store("resilientkvstore");
     let mut failing = 4;
-    store.fate(move |path| {
+    store.set_behavior(move |path| {
         if path == "/api/put" && failing > 0 {
             failing -= 1;
-            return Fate::StatusBefore(500);
+            return StoreBehavior::StatusBefore(500);
         }
-        Fate::Done
+        StoreBehavior::Normal
     });
-    let mut stream = connected(&service.host, service.port).await.unwrap();
+    let mut stream = connect_with_retry(&service.host, service.port).await.unwrap();
     let body = r#"{"sender":"a","receiver":"b","amount":1}"#;
     let length = body.len();
     let request =
@@ -309,22 +313,23 @@ async fn a_stop_waits_for_transfers_in_progress_also_those_whose_client_left() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_ends_at_the_grace_period() {
-    let net = Memory::default();
+async fn shutdown_is_bounded_by_grace_period() {
+    let net = MemoryNetwork::default();
     let service = start(&net, 8_080, "kvstore", &[("SHUTDOWN_GRACE_MS", "30000")]);
     let (host, port) = (service.host.clone(), service.port);
     let body = br#"{"sender":"a","receiver":"b","amount":1}"#;
-    let asked = tokio::spawn(async move { ask(&host, port, "POST", "/api/transfer", body).await });
+    let asked =
+        tokio::spawn(async move { send_request(&host, port, "POST", "/api/transfer", body).await });
     sleep(Duration::from_secs(1)).await;
-    let told = Instant::now();
+    let reported = Instant::now();
     service.stop.request();
     assert!(service.ended.await.unwrap());
-    assert_eq!(told.elapsed().as_secs(), 30);
+    assert_eq!(reported.elapsed().as_secs(), 30);
     assert_eq!(asked.await.unwrap(), None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_kept_connection_is_no_error() {
+async fn expired_pooled_connection_causes_no_retries() {
     let (_, store, service) = with_store("resilientkvstore");
     assert_eq!(service.transfer("a", "b", 1).await.status, 200);
     let calls = store.state().requests.len();

@@ -1,5 +1,5 @@
-// What somebody does with SplitDim's page, in Chromium, against a server that runs: see run.sh.
-// Arguments: the URL of a server in mode `local`, the URL of one whose store is away, a folder for screenshots.
+// Browser tests of SplitDim's page in Chromium; see run.sh. Arguments: the URL of a server in mode
+// `local`, the URL of a server whose store is down, and a screenshot directory.
 'use strict';
 
 const assert = require('node:assert/strict');
@@ -27,7 +27,7 @@ async function api(path, body) {
   return answer.text();
 }
 
-// Types and presses keys only, from wherever the focus is.
+// Enters a transfer using only the keyboard. The sender field must have focus.
 async function transferByKeyboard(page, sender, receiver, amount) {
   assert.equal(await focused(page), 'sender');
   await page.keyboard.type(sender);
@@ -41,7 +41,7 @@ async function transferByKeyboard(page, sender, receiver, amount) {
 }
 
 const tests = {
-  async 'the answers carry a policy that allows no inline script'() {
+  async 'the CSP header forbids inline scripts'() {
     for (const [path, type] of [['/', 'text/html'], ['/splitdim.js', 'text/javascript'], ['/splitdim.css', 'text/css']]) {
       const {status, headers} = await fetch(url + path);
       assert.equal(status, 200);
@@ -54,14 +54,14 @@ const tests = {
     assert.doesNotMatch(policy, /unsafe|\*|http/);
   },
 
-  async 'a transfer, the payments and a reset by keyboard alone'(page) {
-    await until(page, 'balances-empty', 'Nobody');
+  async 'transfer, settle and reset work by keyboard'(page) {
+    await until(page, 'balances-empty', 'No transfers');
     await page.keyboard.press('Tab');
     await transferByKeyboard(page, 'a', 'b', '1');
     await until(page, 'status', 'a paid 1 for b');
     await transferByKeyboard(page, 'b', 'c', '1');
     await until(page, 'status', 'b paid 1 for c');
-    // The lab's own example.
+    // The example from the original exercise.
     assert.equal(await api('/api/accounts'), '[{"holder":"a","balance":1},{"holder":"b","balance":0},{"holder":"c","balance":-1}]');
     assert.deepEqual(await rows(page), [['a', '+1'], ['b', '0'], ['c', '\u22121']]);
 
@@ -76,7 +76,7 @@ const tests = {
     assert.deepEqual(await payments(page), ['c pays a 1']);
     await page.screenshot({path: `${pictures}/desk.png`});
 
-    // Reset: Escape and the first Enter keep everything.
+    // In the reset dialog, Escape and Enter on the default button both cancel.
     await page.keyboard.press('Tab');
     assert.equal(await focused(page), 'reset-button');
     for (const key of ['Escape', 'Enter']) {
@@ -93,11 +93,11 @@ const tests = {
     await page.keyboard.press('Enter');
     await until(page, 'status', 'Everything is forgotten');
     assert.equal(await api('/api/accounts'), '[]');
-    await until(page, 'balances-empty', 'Nobody');
+    await until(page, 'balances-empty', 'No transfers');
     assert.deepEqual(await payments(page), []);
   },
 
-  async 'payments that are shown follow the next transfer'(page) {
+  async 'displayed payments update after a transfer'(page) {
     await api('/api/transfer', {sender: 'a', receiver: 'b', amount: 5});
     await page.click('#settle-button');
     await until(page, 'settle-list', 'b pays a');
@@ -106,14 +106,14 @@ const tests = {
     await until(page, 'status', 'b paid 5 for a');
     await idle(page);
     assert.deepEqual(await payments(page), []);
-    assert.equal(await text(page, 'settle-hint'), 'Nobody owes anything.');
+    assert.equal(await text(page, 'settle-hint'), 'All balances are settled.');
     await transferByKeyboard(page, 'c', 'a', '2');
     await until(page, 'status', 'c paid 2 for a');
     await idle(page);
     assert.deepEqual(await payments(page), ['a pays c 2']);
   },
 
-  async 'names with HTML in them are text'(page) {
+  async 'HTML in names is rendered as text'(page) {
     await page.click('#sender');
     await transferByKeyboard(page, HTML_NAME, 'Ann', '3');
     await until(page, 'status', HTML_NAME);
@@ -125,7 +125,7 @@ const tests = {
     assert.equal(await page.evaluate(() => window.broken), undefined);
   },
 
-  async 'what is above 2^53 keeps its digits'(page) {
+  async 'amounts above 2^53 keep their precision'(page) {
     await page.click('#sender');
     await transferByKeyboard(page, 'big', 'small', '9007199254740993');
     await until(page, 'status', '9007199254740993');
@@ -133,7 +133,7 @@ const tests = {
     assert.match(await api('/api/accounts'), /"balance":9007199254740993\b/);
   },
 
-  async 'an error of the server is shown as text, and what was typed stays'(page) {
+  async 'a server error is displayed and preserves the input'(page) {
     await page.click('#sender');
     await transferByKeyboard(page, 'a', 'a', '1');
     await until(page, 'error', 'The transfer was refused');
@@ -141,14 +141,14 @@ const tests = {
     assert.equal(await page.inputValue('#amount'), '1');
     assert.equal(await page.locator('#balances-stale').isVisible(), false);
     assert.equal(await api('/api/accounts'), '[]');
-    // The next success takes the error away.
+    // The next successful transfer clears the error.
     await page.fill('#receiver', 'b');
     await page.press('#receiver', 'Enter');
     await until(page, 'status', 'a paid 1 for b');
     assert.equal(await text(page, 'error'), '');
   },
 
-  async 'amounts that are none do not leave the page'(page) {
+  async 'invalid amounts are not submitted'(page) {
     await page.fill('#sender', 'a');
     await page.fill('#receiver', 'b');
     for (const amount of ['', '0', '-1', '1.5', '1e3', 'x']) {
@@ -159,7 +159,7 @@ const tests = {
     assert.equal(await api('/api/accounts'), '[]');
   },
 
-  async 'each kind of failure says what is known'(page) {
+  async 'error messages distinguish failed from indeterminate transfers'(page) {
     const answers = [
       [{status: 503, body: 'the store is away', headers: {'retry-after': '2'}}, /^The transfer was not applied: .*the store is away.*Try again in 2 s\.$/],
       [{status: 429, body: ''}, /^The transfer was not applied/],
@@ -183,7 +183,7 @@ const tests = {
     assert.equal(await api('/api/accounts'), '[]');
   },
 
-  async 'a second Enter while the first is under way is not a second transfer'(page) {
+  async 'pressing Enter during a transfer does not submit it again'(page) {
     let seen = 0;
     let release;
     const held = new Promise((resolve) => { release = resolve; });
@@ -199,7 +199,7 @@ const tests = {
     assert.match(await api('/api/accounts'), /"balance":7\b/);
   },
 
-  async 'on a phone nothing scrolls sideways and everything can be touched'(page) {
+  async 'the phone layout has no horizontal overflow and large touch targets'(page) {
     await page.setViewportSize(PHONE);
     await api('/api/transfer', {sender: LONG_NAME, receiver: HTML_NAME, amount: 9007199254740000});
     for (let i = 0; i < 20; i++) await api('/api/transfer', {sender: `u${i}`, receiver: 'Ann', amount: 10 + i});
@@ -237,7 +237,7 @@ const tests = {
     await page.screenshot({path: `${pictures}/desk-dark.png`});
   },
 
-  async 'without its store the real server says so, and so does the page'(page) {
+  async 'the page shows an error when the store is down'(page) {
     await page.goto(storeless);
     await until(page, 'error', 'The balances could not be read');
     await page.click('#sender');
@@ -261,7 +261,7 @@ async function main() {
     const context = await browser.newContext({viewport: DESK});
     const page = await context.newPage();
     page.setDefaultTimeout(20000);
-    // What the policy stops and what a script throws is written to the console; a failed request is, too.
+    // Collect CSP violations and uncaught exceptions, but not failed requests.
     const broken = [];
     page.on('pageerror', (error) => broken.push(error.message));
     page.on('console', (message) => {

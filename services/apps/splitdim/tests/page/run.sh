@@ -1,29 +1,29 @@
 #!/usr/bin/env bash
-# Plays somebody who uses SplitDim's page: Chromium without a window, against the real program on real sockets.
+# Tests SplitDim's page in headless Chromium against the real binary. Takes about 30 s.
 #
-#   services/apps/splitdim/tests/page/run.sh       about half a minute when squall-node is built
+# Usage: services/apps/splitdim/tests/page/run.sh
 #
-# Needs `cargo build --bin squall-node --features all` (or SQUALL_NODE=FILE), and from Debian:
-#   apt-get install --no-install-recommends chromium nodejs npm curl
-# It takes playwright-core (what tells Chromium what to do) from npm, into target/page, and leaves screenshots there.
+# Requires `cargo build --bin squall-service --features all` (or SQUALL_SERVICE=FILE), and on Debian:
+# `apt-get install --no-install-recommends chromium nodejs npm curl`
+# Installs playwright-core from npm into target/page and saves screenshots there.
 #
-# Settings: SQUALL_NODE, CHROMIUM (/usr/bin/chromium), PORT (18080; the next one is used, too)
+# Environment: SQUALL_SERVICE, CHROMIUM (/usr/bin/chromium), PORT (18080; PORT+1 is also used)
 #
-# Exit: 0 everything holds, 1 something does not, 2 nothing was shown since something is missing.
+# Exit status: 0 passed, 1 failed, 2 inconclusive because a prerequisite is missing.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../../../../.." && pwd)
-node_program=${SQUALL_NODE:-$root/target/debug/squall-node}
+node_program=${SQUALL_SERVICE:-$root/target/debug/squall-service}
 port=${PORT:-18080}
 work=$root/target/page
 
 missing() {
-    echo "nothing was shown: $*" >&2
+    echo "inconclusive: $*" >&2
     exit 2
 }
 
-[ -x "$node_program" ] || missing "no $node_program: cargo build --bin squall-node --features all"
+[ -x "$node_program" ] || missing "no $node_program: cargo build --bin squall-service --features all"
 for program in node npm curl "${CHROMIUM:-/usr/bin/chromium}"; do
     command -v "$program" >/dev/null || missing "no $program"
 done
@@ -37,11 +37,11 @@ fi
 running=()
 trap 'kill "${running[@]}" 2>/dev/null || true' EXIT
 
-# PORT NAME=VALUE...: a SplitDim there, ready.
+# start PORT NAME=VALUE...: starts SplitDim on PORT and waits until it responds.
 start() {
     local at=127.0.0.1:$1
     shift
-    curl -s "http://$at/" -o /dev/null && missing "somebody listens on $at already: PORT=..."
+    curl -s "http://$at/" -o /dev/null && missing "$at is already in use: set PORT"
     env LISTEN="$at" "$@" "$node_program" splitdim >>"$work/splitdim.log" 2>&1 &
     running+=($!)
     for _ in {1..100}; do
@@ -53,7 +53,7 @@ start() {
 
 : >"$work/splitdim.log"
 start "$port" KVSTORE_MODE=local
-# Nobody listens on port 1.
+# Port 1 is closed, so the store is unreachable.
 start "$((port + 1))" KVSTORE_MODE=transactionalkvstore KVSTORE_ADDR=127.0.0.1:1
 
 NODE_PATH=$work/node_modules node "$here/page.js" \

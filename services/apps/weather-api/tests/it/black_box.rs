@@ -1,9 +1,9 @@
-//! The routes and their answers, with Squall's PostgreSQL behind them.
+//! Tests the routes and their responses against the PostgreSQL emulator.
 
 use serde_json::{Value, json};
 
 use crate::pg;
-use crate::support::{Answer, Service};
+use crate::support::{HttpResponse, Service};
 
 async fn service(env: &[(&str, &str)]) -> (pg::Server, Service) {
     let database = pg::start(&[]).await;
@@ -11,11 +11,11 @@ async fn service(env: &[(&str, &str)]) -> (pg::Server, Service) {
     (database, service)
 }
 
-fn is(answer: &Answer, status: u16, body: &Value) {
+fn assert_response(answer: &HttpResponse, status: u16, body: &Value) {
     assert_eq!((answer.status, answer.json()), (status, body.clone()), "{answer:?}");
 }
 
-fn refused(answer: &Answer, status: u16, why: &str) {
+fn refused(answer: &HttpResponse, status: u16, why: &str) {
     assert_eq!(answer.status, status, "{answer:?}");
     assert!(answer.head.contains("application/problem+json"), "{answer:?}");
     let body = answer.json();
@@ -29,18 +29,22 @@ fn refused(answer: &Answer, status: u16, why: &str) {
 #[tokio::test]
 async fn cities_are_added_read_and_changed() {
     let (_database, service) = service(&[]).await;
-    is(&service.get("/Cities").await, 200, &json!([]));
-    is(&service.post("/Cities", r#"{"name":"Omsk"}"#).await, 200, &json!({ "id": 1 }));
-    is(&service.post("/cities/", r#"{"Name":null,"id":77}"#).await, 200, &json!({ "id": 2 }));
+    assert_response(&service.get("/Cities").await, 200, &json!([]));
+    assert_response(&service.post("/Cities", r#"{"name":"Omsk"}"#).await, 200, &json!({ "id": 1 }));
+    assert_response(
+        &service.post("/cities/", r#"{"Name":null,"id":77}"#).await,
+        200,
+        &json!({ "id": 2 }),
+    );
     let omsk = service.get("/CITIES/1").await;
-    is(&omsk, 200, &json!({ "id": 1, "name": "Omsk" }));
+    assert_response(&omsk, 200, &json!({ "id": 1, "name": "Omsk" }));
     assert!(omsk.head.contains("application/json") && !omsk.head.contains("x-cache"));
     let name = r#"{"name":"O'Brien \"; --"}"#;
     let changed = json!({ "id": 2, "name": "O'Brien \"; --" });
-    is(&service.put("/Cities/2", name).await, 200, &changed);
+    assert_response(&service.put("/Cities/2", name).await, 200, &changed);
     let both = json!([{ "id": 1, "name": "Omsk" }, changed]);
-    is(&service.get("/Cities").await, 200, &both);
-    is(&service.get("/Cities?limit=1&offset=1").await, 200, &json!([changed]));
+    assert_response(&service.get("/Cities").await, 200, &both);
+    assert_response(&service.get("/Cities?limit=1&offset=1").await, 200, &json!([changed]));
     refused(&service.get("/Cities/3").await, 404, "no city 3");
     refused(&service.put("/Cities/3", "{}").await, 404, "no city 3");
     service.end().await;
@@ -53,15 +57,15 @@ async fn forecasts_are_added_read_and_changed() {
     refused(&service.post("/Forecast/1", forecast).await, 404, "no city 1");
     service.post("/Cities", r#"{"name":"Omsk"}"#).await.id();
     service.post("/Cities", r#"{"name":"Tara"}"#).await.id();
-    is(&service.post("/Forecast/1", forecast).await, 200, &json!({ "id": 1 }));
+    assert_response(&service.post("/Forecast/1", forecast).await, 200, &json!({ "id": 1 }));
     let there = json!({ "id": 1, "cityId": 1, "dateTime": 1_701_000_000, "temperature": -12, "summary": "snow" });
-    is(&service.get("/forecast/1").await, 200, &there);
-    is(&service.get("/Forecast").await, 200, &json!([there]));
+    assert_response(&service.get("/forecast/1").await, 200, &there);
+    assert_response(&service.get("/Forecast").await, 200, &json!([there]));
     let change = r#"{"cityId":2,"dateTime":9007199254740993,"temperature":3}"#;
     let changed = json!({ "id": 1, "cityId": 2, "dateTime": 9_007_199_254_740_993_i64, "temperature": 3, "summary": null });
-    is(&service.put("/Forecast/1", change).await, 200, &changed);
-    is(&service.get("/Forecast/1").await, 200, &changed);
-    // Without a city it stays where it is.
+    assert_response(&service.put("/Forecast/1", change).await, 200, &changed);
+    assert_response(&service.get("/Forecast/1").await, 200, &changed);
+    // Without `cityId`, the forecast keeps its city.
     let stays = service.put("/Forecast/1", r#"{"dateTime":5,"temperature":4}"#).await;
     assert_eq!(stays.json()["cityId"], 2);
     let nowhere = r#"{"cityId":9,"dateTime":1,"temperature":3}"#;
@@ -73,7 +77,7 @@ async fn forecasts_are_added_read_and_changed() {
 }
 
 #[tokio::test]
-async fn bad_requests_are_refused_with_a_reason() {
+async fn invalid_requests_are_rejected_with_a_reason() {
     let (_database, service) = service(&[("BODY_BYTES_MAX", "2000")]).await;
     let long = format!(r#"{{"name":"{}"}}"#, "x".repeat(256));
     let longer = format!(r#"{{"name":"{}"}}"#, "x".repeat(2_000));
@@ -88,23 +92,23 @@ async fn bad_requests_are_refused_with_a_reason() {
     refused(&service.get("/nothing").await, 404, "path");
     refused(&service.post_once(&"k".repeat(256), "/Cities", "{}").await, 400, "Idempotency-Key");
     assert_eq!(service.post("/WeatherForecast", "{}").await.status, 405);
-    is(&service.get("/Cities").await, 200, &json!([]));
+    assert_response(&service.get("/Cities").await, 200, &json!([]));
     service.end().await;
 }
 
 #[tokio::test]
-async fn cities_come_with_their_newest_forecasts_in_both_modes() {
+async fn weather_forecast_lists_newest_forecasts_in_both_query_modes() {
     let (database, one) = service(&[]).await;
     let many = Service::ready(database.address, &[("WEATHER_FORECAST", "n-plus-1")]).await;
     for name in ["a", "b", "c"] {
         one.post("/Cities", &format!(r#"{{"name":"{name}"}}"#)).await.id();
     }
-    // Two of them at the same time: the later id is the newer.
+    // Two forecasts have the same time: the higher id counts as newer.
     for (city, time) in [(1, 10), (3, 7), (1, 30), (1, 20), (1, 20)] {
         let body = format!(r#"{{"dateTime":{time},"temperature":{time}}}"#);
         one.post(&format!("/Forecast/{city}"), &body).await.id();
     }
-    let times = |answer: &Answer| -> Vec<(i64, Vec<(i64, i64)>)> {
+    let times = |answer: &HttpResponse| -> Vec<(i64, Vec<(i64, i64)>)> {
         let list = answer.json();
         let cities = list.as_array().unwrap().iter();
         let forecast =
@@ -137,7 +141,7 @@ async fn cities_come_with_their_newest_forecasts_in_both_modes() {
 }
 
 #[tokio::test]
-async fn a_write_with_a_key_is_made_once_and_answered_the_same() {
+async fn idempotent_write_is_applied_once_with_same_response() {
     let (database, service) = service(&[]).await;
     let first = service.post_once("k1", "/Cities", r#"{"name":"Omsk"}"#).await;
     for _ in 0..2 {
@@ -146,10 +150,10 @@ async fn a_write_with_a_key_is_made_once_and_answered_the_same() {
     }
     let other = service.post_once("k1", "/Cities", r#"{"name":"Tomsk"}"#).await;
     refused(&other, 422, "another request");
-    // What was not there then is not there for this key.
+    // A 404 result is stored under the key as well.
     let early = r#"{"dateTime":1,"temperature":2}"#;
     refused(&service.post_once("k2", "/Forecast/99", early).await, 404, "no city 99");
-    // Eight at once are one.
+    // Eight concurrent requests with one key cause one write.
     let one = || service.post_once("k3", "/Cities", r#"{"name":"Tara"}"#);
     let eight = futures::future::join_all((0..8).map(|_| one())).await;
     assert!(eight.iter().all(|answer| answer.id() == eight[0].id()), "{eight:?}");
@@ -161,7 +165,7 @@ async fn a_write_with_a_key_is_made_once_and_answered_the_same() {
 }
 
 #[tokio::test]
-async fn it_says_how_it_is() {
+async fn health_and_metrics_endpoints_report_state() {
     let (_database, service) = service(&[]).await;
     assert_eq!(service.get("/healthz/live").await.body, "Healthy");
     assert_eq!(service.get("/Healthz/Ready").await.body, "Healthy");

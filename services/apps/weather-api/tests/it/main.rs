@@ -1,9 +1,9 @@
-//! The weather API from outside, with and without a database that answers.
+//! Black-box tests of the weather API, with and without an available database.
 #![allow(clippy::unwrap_used)]
 
 mod black_box;
 mod outage;
-#[path = "../../../../doubles/postgres/tests/it/support/mod.rs"]
+#[path = "../../../../emulators/postgres/tests/it/support/mod.rs"]
 mod pg;
 mod real;
 mod support;

@@ -1,4 +1,5 @@
-//! What clients meet when the database is away, hangs, refuses to write, or loses answers.
+//! Tests client-visible behaviour when the database is down, hangs, is read-only or loses
+//! responses.
 
 use std::net::SocketAddr;
 
@@ -6,28 +7,29 @@ use futures::future::join_all;
 use squall_host::Shutdown;
 
 use crate::pg;
-use crate::support::gate::{Gate, Mode};
-use crate::support::{self, Answer, Service, string, until};
+use crate::support::gate::{FaultProxy, Mode};
+use crate::support::{self, HttpResponse, Service, connection_string, until};
 
 const OMSK: &str = r#"{"name":"Omsk"}"#;
 
-/// A leader behind a gate. The short rest is for quick recovery.
-async fn gated(env: &[(&str, &str)]) -> (pg::Server, Gate, Service) {
+/// Starts a leader behind a fault proxy, and the service with a short breaker cooldown for quick
+/// recovery.
+async fn start_proxied(env: &[(&str, &str)]) -> (pg::Server, FaultProxy, Service) {
     let database = pg::start(&[]).await;
-    let gate = Gate::new(Mode::To(database.address));
+    let gate = FaultProxy::new(Mode::To(database.address));
     let mut all = vec![("BREAKER_REST_MS", "50")];
     all.extend(env);
     let service = Service::ready(gate.address, &all).await;
     (database, gate, service)
 }
 
-fn is_unavailable(answer: &Answer) -> bool {
+fn is_unavailable(answer: &HttpResponse) -> bool {
     answer.status == 503 && answer.head.contains("\nretry-after: ") && answer.outcome() == "notDone"
 }
 
 #[tokio::test]
-async fn without_a_database_reads_are_stale_and_writes_refused_until_it_is_back() {
-    let (database, gate, service) = gated(&[]).await;
+async fn outage_serves_stale_reads_and_rejects_writes_until_recovery() {
+    let (database, gate, service) = start_proxied(&[]).await;
     service.post("/Cities", OMSK).await.id();
     let fresh = service.get("/Cities/1").await;
     gate.set(Mode::Closed);
@@ -37,7 +39,7 @@ async fn without_a_database_reads_are_stale_and_writes_refused_until_it_is_back(
         for header in ["warning: 110 - \"response is stale\"", "x-cache: stale", "\nage: "] {
             assert!(stale.head.contains(header), "{stale:?}");
         }
-        // What was not read before is not known.
+        // A record that was never read is not cached.
         let unknown = service.get("/Cities/2").await;
         assert!(is_unavailable(&unknown), "{unknown:?}");
         let write = service.post("/Cities", OMSK).await;
@@ -51,14 +53,14 @@ async fn without_a_database_reads_are_stale_and_writes_refused_until_it_is_back(
     until(async || !service.get("/Cities/1").await.head.contains("x-cache")).await;
     assert!(service.log.text().contains("leader: answers again"), "{}", service.log.text());
     assert_eq!(service.get("/healthz/ready").await.body, "Healthy");
-    // Nothing of what was refused was done.
+    // None of the rejected writes was applied.
     assert_eq!(service.get("/Cities").await.json().as_array().unwrap().len(), 2);
     service.end().await;
 }
 
 #[tokio::test]
-async fn what_is_too_old_is_not_served() {
-    let (_database, gate, service) = gated(&[("STALE_MAX_MS", "0")]).await;
+async fn expired_cache_entry_is_not_served() {
+    let (_database, gate, service) = start_proxied(&[("STALE_MAX_MS", "0")]).await;
     service.post("/Cities", OMSK).await.id();
     service.get("/Cities/1").await;
     gate.set(Mode::Closed);
@@ -68,8 +70,8 @@ async fn what_is_too_old_is_not_served() {
 }
 
 #[tokio::test]
-async fn an_open_breaker_asks_nobody() {
-    let (_database, gate, service) = gated(&[("BREAKER_REST_MS", "3600000")]).await;
+async fn open_breaker_opens_no_connections() {
+    let (_database, gate, service) = start_proxied(&[("BREAKER_REST_MS", "3600000")]).await;
     gate.set(Mode::Closed);
     for _ in 0..20 {
         assert!(is_unavailable(&service.post("/Cities", OMSK).await));
@@ -84,16 +86,16 @@ async fn an_open_breaker_asks_nobody() {
 }
 
 #[tokio::test]
-async fn it_starts_without_a_database_and_makes_the_tables_later() {
+async fn service_starts_without_database_and_creates_tables_later() {
     let database = pg::start(&[]).await;
-    let gate = Gate::new(Mode::Closed);
+    let gate = FaultProxy::new(Mode::Closed);
     let service = Service::start(gate.address, &[("BREAKER_REST_MS", "50")]).await;
     assert!(is_unavailable(&service.get("/Cities").await));
     until(async || service.log.text().contains("tables: not yet")).await;
     gate.set(Mode::To(database.address));
     until(async || service.log.text().contains("tables: there")).await;
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
-    // And again, when they are lost.
+    // The tables are recreated after they are dropped.
     let client = database.connect().await;
     client.batch_execute("DROP TABLE cities").await.unwrap();
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
@@ -103,13 +105,13 @@ async fn it_starts_without_a_database_and_makes_the_tables_later() {
 }
 
 #[tokio::test]
-async fn a_write_whose_answer_is_lost_is_unknown_and_one_that_was_not_sent_is_not() {
-    let (database, gate, service) = gated(&[]).await;
+async fn write_with_lost_response_is_indeterminate_but_unsent_write_fails() {
+    let (database, gate, service) = start_proxied(&[]).await;
     service.post("/Cities", OMSK).await.id();
-    gate.set(Mode::LosesAnswers);
+    gate.set(Mode::DropResponses);
     let lost = service.post("/Cities", OMSK).await;
     assert_eq!((lost.status, lost.outcome().as_str()), (500, "unknown"), "{lost:?}");
-    // No connection comes about any more.
+    // New connections now fail.
     let refused = service.post("/Cities", OMSK).await;
     assert!(is_unavailable(&refused), "{refused:?}");
     gate.set(Mode::To(database.address));
@@ -121,25 +123,25 @@ async fn a_write_whose_answer_is_lost_is_unknown_and_one_that_was_not_sent_is_no
 }
 
 #[tokio::test]
-async fn a_write_that_is_not_answered_in_time_is_unknown() {
-    let (_database, gate, service) = gated(&[("STATEMENT_TIMEOUT_MS", "3000")]).await;
+async fn timed_out_write_is_indeterminate() {
+    let (_database, gate, service) = start_proxied(&[("STATEMENT_TIMEOUT_MS", "3000")]).await;
     join_all((0..8).map(|_| service.post("/Cities", OMSK))).await;
     let idle = "weather_pool_connections_idle{database=\"leader\"}";
     assert!(service.metric(idle).await > 1.0);
     gate.set(Mode::Silent);
     let late = service.post("/Cities", OMSK).await;
     assert_eq!((late.status, late.outcome().as_str()), (504, "unknown"), "{late:?}");
-    // The others are of no more use than the one that it was tried on.
+    // The timeout also discards the other idle connections.
     assert_eq!(service.metric(idle).await, 0.0);
     service.end().await;
 }
 
 #[tokio::test]
-async fn with_a_key_a_lost_answer_is_found_again() {
-    let (database, gate, service) = gated(&[]).await;
+async fn idempotency_key_recovers_lost_response() {
+    let (database, gate, service) = start_proxied(&[]).await;
     let before = service.post_once("k", "/Cities", OMSK).await.id();
-    gate.set(Mode::LosesAnswers);
-    // Nothing was committed: the answer to BEGIN is lost.
+    gate.set(Mode::DropResponses);
+    // Nothing was committed: the response to BEGIN is lost.
     let lost = service.post_once("l", "/Cities", OMSK).await;
     assert!(is_unavailable(&lost), "{lost:?}");
     gate.set(Mode::To(database.address));
@@ -156,7 +158,7 @@ async fn with_a_key_a_lost_answer_is_found_again() {
 }
 
 #[tokio::test]
-async fn two_thousand_requests_at_a_hanging_database_stay_bounded() {
+async fn queue_and_pool_stay_bounded_when_database_hangs() {
     let limits = [
         ("QUEUE_MAX", "64"),
         ("POOL_MAX", "8"),
@@ -164,7 +166,7 @@ async fn two_thousand_requests_at_a_hanging_database_stay_bounded() {
         ("CONNECT_TIMEOUT_MS", "1000"),
         ("STATEMENT_TIMEOUT_MS", "1000"),
     ];
-    let (database, gate, service) = gated(&limits).await;
+    let (database, gate, service) = start_proxied(&limits).await;
     service.post("/Cities", OMSK).await.id();
     assert_eq!(service.get("/Cities/1").await.status, 200);
     gate.set(Mode::Silent);
@@ -190,24 +192,24 @@ async fn two_thousand_requests_at_a_hanging_database_stay_bounded() {
     drop(load);
     assert!(deepest[0] <= 64.0 && deepest[1] <= 8.0 && deepest[2] <= 64.0, "{deepest:?}");
     let unknown = answers.iter().filter(|answer| answer.status == 504).count();
-    // Who had a connection does not know.
+    // Only writes that held a connection are indeterminate.
     assert!(unknown <= 8, "{unknown}");
     let rest = answers.iter().filter(|answer| answer.status != 504);
     for answer in rest {
         assert!(is_unavailable(answer), "{answer:?}");
     }
     assert!(service.metric("weather_shed_total{database=\"leader\"}").await > 0.0);
-    // What was read before is there all the while, and the rest when the database is.
+    // Cached reads work throughout; everything else recovers with the database.
     assert!(service.get("/Cities/1").await.head.contains("x-cache: stale"));
     gate.set(Mode::To(database.address));
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
     service.end().await;
 }
 
-/// A standby by its image's steps, on a port that is free.
+/// Starts a standby on a free port, using the image's entrypoint logic.
 async fn standby(of: SocketAddr) -> pg::Server {
     let disk = pg::disk::MemoryDisk::default();
-    let (host, log) = pg::machine(&disk);
+    let (host, log) = pg::test_host(&disk);
     let free = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = free.local_addr().unwrap();
     drop(free);
@@ -238,9 +240,9 @@ async fn pair() -> (pg::Server, pg::Server) {
 }
 
 #[tokio::test]
-async fn a_read_only_server_is_no_leader() {
+async fn writes_to_read_only_server_fail_with_503() {
     let (leader, standby) = pair().await;
-    let gate = Gate::new(Mode::To(leader.address));
+    let gate = FaultProxy::new(Mode::To(leader.address));
     let service = Service::ready(gate.address, &[("BREAKER_REST_MS", "50")]).await;
     service.post("/Cities", OMSK).await.id();
     gate.set(Mode::To(standby.address));
@@ -251,7 +253,7 @@ async fn a_read_only_server_is_no_leader() {
         assert!(is_unavailable(&keyed), "{keyed:?}");
     }
     assert!(service.log.text().contains("25006"), "{}", service.log.text());
-    // No connection to it is kept.
+    // No connection to the standby stays in the pool.
     assert_eq!(service.metric("weather_pool_connections_idle{database=\"leader\"}").await, 0.0);
     gate.set(Mode::To(leader.address));
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
@@ -261,11 +263,11 @@ async fn a_read_only_server_is_no_leader() {
 #[tokio::test]
 async fn reads_go_to_the_replica_and_fall_back_to_the_leader() {
     let (leader, standby) = pair().await;
-    let gate = Gate::new(Mode::To(standby.address));
-    let read = string(gate.address);
+    let gate = FaultProxy::new(Mode::To(standby.address));
+    let read = connection_string(gate.address);
     let env = [("ConnectionStrings__PgReadConnection", read.as_str()), ("BREAKER_REST_MS", "50")];
     let service = Service::ready(leader.address, &env).await;
-    // Whether the replica has it yet or not.
+    // The read succeeds whether or not the row has been replicated.
     for n in 1..20 {
         let id = service.post("/Cities", OMSK).await.id();
         assert_eq!(service.get(&format!("/Cities/{id}")).await.status, 200, "{n}");
@@ -289,8 +291,8 @@ async fn reads_go_to_the_replica_and_fall_back_to_the_leader() {
 }
 
 #[tokio::test]
-async fn a_commit_whose_wait_for_the_standby_is_cancelled_is_unknown() {
-    let (database, _gate, service) = gated(&[]).await;
+async fn cancelled_synchronous_commit_is_indeterminate() {
+    let (database, _gate, service) = start_proxied(&[]).await;
     service.end().await;
     let disk = database.shut_down().await;
     let lonely = pg::start_on(&disk, &["-c", "synchronous_standby_names=*"], &[]).await;
@@ -299,7 +301,8 @@ async fn a_commit_whose_wait_for_the_standby_is_cancelled_is_unknown() {
     until(async || service.log.text().contains("tables: there")).await;
     let syncs = lonely.disk.syncs();
     let cancel = async {
-        // A cancel before it is committed would undo the write: its record is on the disk here first.
+        // Cancelling before the commit would abort the write, so wait until its WAL record is
+        // synced.
         until(async || lonely.disk.syncs() > syncs).await;
         let all = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE application_name = 'weather-api'";
         pg::rows(&client, all).await;
@@ -311,9 +314,9 @@ async fn a_commit_whose_wait_for_the_standby_is_cancelled_is_unknown() {
 }
 
 #[tokio::test]
-async fn a_stop_lets_writes_end() {
-    let (database, _gate, service) = gated(&[]).await;
-    // Whoever makes an index keeps other writers waiting.
+async fn shutdown_drains_in_flight_writes() {
+    let (database, _gate, service) = start_proxied(&[]).await;
+    // CREATE INDEX blocks other writers.
     let client = database.connect().await;
     client
         .batch_execute(
@@ -325,7 +328,7 @@ async fn a_stop_lets_writes_end() {
     let stop = async {
         until(async || service.metric(depth).await == 1.0).await;
         service.stop.request();
-        // It does not listen any more, and has the write in flight.
+        // The service has stopped listening, and the write is still in flight.
         until(async || service.host.net.connect(service.address).await.is_err()).await;
         client.batch_execute("COMMIT").await.unwrap();
     };
@@ -335,8 +338,8 @@ async fn a_stop_lets_writes_end() {
 }
 
 #[tokio::test]
-async fn a_stop_waits_for_a_write_whose_client_has_left() {
-    let (database, _gate, service) = gated(&[]).await;
+async fn shutdown_waits_for_write_of_disconnected_client() {
+    let (database, _gate, service) = start_proxied(&[]).await;
     let client = database.connect().await;
     let first =
         "BEGIN; CREATE INDEX held ON cities (name); INSERT INTO cities (name) VALUES ('first')";
@@ -356,10 +359,10 @@ async fn a_stop_waits_for_a_write_whose_client_has_left() {
 }
 
 #[tokio::test]
-async fn the_originals_way_ends_the_process_when_too_many_wait() {
+async fn crash_mode_exits_when_waiting_requests_exceed_memory() {
     let database = pg::start(&[]).await;
-    let gate = Gate::new(Mode::To(database.address));
-    // Room for 16 that wait.
+    let gate = FaultProxy::new(Mode::To(database.address));
+    // Enough memory for 16 waiting requests.
     let memory = ((90_u64 << 20) + 16 * (128 << 10)).to_string();
     let env = [("ON_DATABASE_LOSS", "crash"), ("CRASH_MEMORY_MAX_BYTES", &memory)];
     let service = Service::ready(gate.address, &env).await;
@@ -378,7 +381,7 @@ async fn the_originals_way_ends_the_process_when_too_many_wait() {
             let _ = stream.read(&mut [0]).await;
         });
     }
-    let ended = tokio::time::timeout(support::PATIENCE, service.ended).await;
+    let ended = tokio::time::timeout(support::TEST_TIMEOUT, service.ended).await;
     let error = ended.unwrap().unwrap().unwrap_err();
     assert!(error.contains("out of memory: 17 requests"), "{error}");
 }

@@ -1,24 +1,25 @@
-//! The service over a real PostgreSQL 15.
+//! Tests the service against a real PostgreSQL 15.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::json;
 
-use crate::support::{Service, string};
+use crate::support::{Service, connection_string};
 
-/// An empty database `postgres`, whose superuser `postgres` is trusted or has the password `secret`.
+/// Returns the address in `SQUALL_PG`. The server needs an empty database `postgres`, and a
+/// superuser `postgres` with trust authentication or the password `secret`.
 fn database() -> SocketAddr {
-    let address = std::env::var("SQUALL_PG").expect("SQUALL_PG says where: 127.0.0.1:5432");
+    let address = std::env::var("SQUALL_PG").expect("set SQUALL_PG, such as 127.0.0.1:5432");
     address.parse().unwrap()
 }
 
 /// ```text
-/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::answers -- --ignored
+/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::responses -- --ignored
 /// ```
 #[tokio::test]
 #[ignore = "needs a real PostgreSQL"]
-async fn answers_are_those_of_the_stub() {
+async fn api_responses_on_real_postgres_match_emulated_postgres() {
     let one = Service::ready(database(), &[]).await;
     let many = Service::ready(database(), &[("WEATHER_FORECAST", "n-plus-1")]).await;
     let id = one.post("/Cities", r#"{"name":"Омск"}"#).await.id();
@@ -42,7 +43,7 @@ async fn answers_are_those_of_the_stub() {
     let eight =
         futures::future::join_all((0..8).map(|_| one.post_once(&key, "/Cities", "{}"))).await;
     assert!(eight.iter().all(|answer| answer.id() == eight[0].id()), "{eight:?}");
-    // A server that hangs longer than it may says so itself, and the write is certainly not made.
+    // The server itself reports the statement timeout, so the write is definitely not applied.
     let short = Service::ready(database(), &[("STATEMENT_TIMEOUT_MS", "500")]).await;
     let host = &short.host;
     let stream = host.net.connect(database()).await.unwrap();
@@ -59,15 +60,15 @@ async fn answers_are_those_of_the_stub() {
     assert_eq!(short.post("/Cities", "{}").await.status, 200);
 }
 
-/// Serves for a minute, for a load generator; says where.
+/// Serves for a minute as a target for a load generator, and prints its address.
 ///
 /// ```text
 /// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::serves -- --ignored --nocapture
 /// ```
 #[tokio::test]
 #[ignore = "needs a real PostgreSQL"]
-async fn serves_for_a_minute() {
-    let string = string(database());
+async fn service_runs_for_a_minute_against_real_postgres() {
+    let string = connection_string(database());
     let limits = [
         ("STATEMENT_TIMEOUT_MS", "1500"),
         ("ConnectionStrings__PgReadConnection", string.as_str()),

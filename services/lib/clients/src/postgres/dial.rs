@@ -1,7 +1,7 @@
-//! `tokio_postgres::connect` over a machine's own network.
+//! `tokio_postgres::connect` over a host's network.
 //!
-//! `Config::connect_raw` takes a socket and with it drops half of what a database's URL says, in production as well:
-//! other hosts, `connect_timeout`, keepalives, `tcp_user_timeout`, `target_session_attrs`. Here all of it counts.
+//! `Config::connect_raw` accepts a socket but ignores multiple hosts, `connect_timeout`,
+//! keepalives, `tcp_user_timeout` and `target_session_attrs`. This module implements them.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,14 +16,15 @@ use tokio_postgres::{Client, Config, Connection, Error, NoTls, SimpleQueryMessag
 
 const PORT: u16 = 5432;
 
-/// Connects as `tokio_postgres::connect` does: to the first of the hosts that answers and is as
-/// `target_session_attrs` asks. The connection must be driven, as there: `tokio::spawn(connection)`.
+/// Connects like `tokio_postgres::connect`, to the first reachable host that satisfies
+/// `target_session_attrs`. The caller must drive the connection, for example with
+/// `tokio::spawn(connection)`.
 ///
-/// Hosts are tried in their order, also with `load_balance_hosts=random`. A Unix socket is an error.
+/// Hosts are tried in order, even with `load_balance_hosts=random`. Unix sockets are not supported.
 ///
 /// # Errors
 ///
-/// That of the last host.
+/// Returns the last host's error if all hosts fail.
 pub async fn connect<T>(
     net: &Net,
     config: &Config,
@@ -106,7 +107,7 @@ where
     Err(as_error(io::Error::new(io::ErrorKind::PermissionDenied, why)).await)
 }
 
-/// A socket as the URL wants it.
+/// Opens a socket with the configured timeouts and keepalive settings.
 async fn open(net: &Net, place: SocketAddr, config: &Config) -> io::Result<TcpStream> {
     let time = config.get_connect_timeout().copied();
     let stream = match time {
@@ -127,45 +128,46 @@ async fn open(net: &Net, place: SocketAddr, config: &Config) -> io::Result<TcpSt
     Ok(stream)
 }
 
-/// A failure of the network as tokio-postgres tells it. It has no way to make one, but passes on what a stream says.
+/// Converts an I/O error to a tokio-postgres error. That type has no public constructor, so this
+/// connects over a stream that fails with `error`.
 async fn as_error(error: io::Error) -> Error {
-    match Config::new().user("nobody").connect_raw(Broken(Some(error)), NoTls).await {
+    match Config::new().user("unused").connect_raw(FailingStream(Some(error)), NoTls).await {
         Err(error) => error,
-        Ok(_) => unreachable!("a stream that takes nothing leads to no session"),
+        Ok(_) => unreachable!("connecting over a failing stream cannot succeed"),
     }
 }
 
-/// A stream that says why there is none.
-struct Broken(Option<io::Error>);
+/// A stream whose reads and writes fail with the given error.
+struct FailingStream(Option<io::Error>);
 
-impl Broken {
-    fn why<T>(&mut self) -> Poll<io::Result<T>> {
+impl FailingStream {
+    fn fail<T>(&mut self) -> Poll<io::Result<T>> {
         let gone = || io::ErrorKind::NotConnected.into();
         Poll::Ready(Err(self.0.take().unwrap_or_else(gone)))
     }
 }
 
-impl AsyncRead for Broken {
+impl AsyncRead for FailingStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
         _: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.why()
+        self.fail()
     }
 }
 
-impl AsyncWrite for Broken {
+impl AsyncWrite for FailingStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
         _: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.why()
+        self.fail()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.why()
+        self.fail()
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {

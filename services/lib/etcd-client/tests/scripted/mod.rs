@@ -1,7 +1,8 @@
-//! An etcd in memory that fails as it is told to: before or after the effect, late, or not at all. Several
-//! members share one state, as if consensus took no time. Knows what the counter needs of etcd and no more.
+//! An in-memory fake etcd whose calls can fail before or after their effect, be delayed, or hang.
+//! All members share one state, as if consensus were instant. Implements only what the counter
+//! needs.
 
-#![allow(dead_code, clippy::unwrap_used)] // each test uses a part of it
+#![allow(dead_code, clippy::unwrap_used)] // each test uses only part of this module
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,36 +20,36 @@ use tokio::task::{AbortHandle, JoinSet};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
-/// What goes wrong with a call.
+/// The fault to inject into a call.
 #[derive(Clone, Debug)]
 pub(crate) enum Fault {
     None,
-    /// Answered with this, and not done.
+    /// Return this error without applying the call.
     Before(Status),
-    /// Done, and answered with this.
+    /// Apply the call, then return this error.
     After(Status),
-    /// Done when there is a permit for it.
+    /// Wait for a permit, then apply the call.
     Gate(Arc<Semaphore>),
-    /// Done, and its answer waits for a permit.
+    /// Apply the call, then wait for a permit before responding.
     GateAfter(Arc<Semaphore>),
-    /// Neither done nor answered.
+    /// Never apply the call or respond.
     Silent,
 }
 
-/// A call that has come.
+/// A received call, as passed to the script.
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub(crate) member: usize,
     pub(crate) what: &'static str,
-    /// The how many-eth of its kind, from 1.
+    /// The 1-based index among calls of this kind.
     pub(crate) nth: usize,
-    /// Whether it puts the counter's key.
+    /// True if the call writes the key that the counter service uses.
     pub(crate) counts: bool,
 }
 
 type Script = Box<dyn FnMut(&Call) -> Fault + Send>;
 
-/// The group.
+/// The fake etcd cluster.
 #[derive(Clone)]
 pub(crate) struct Scripted(Arc<Shared>);
 
@@ -63,7 +64,7 @@ pub(crate) struct Data {
     pub(crate) keys: BTreeMap<Vec<u8>, PbKeyValue>,
     pub(crate) leases: BTreeMap<i64, i64>,
     pub(crate) seen: BTreeMap<&'static str, usize>,
-    /// Of each transaction that would put the counter's key, whether its compares held.
+    /// For each transaction that writes the counter's key, whether its comparisons succeeded.
     pub(crate) counted: Vec<bool>,
     events: Vec<(i64, PbEvent)>,
 }
@@ -82,7 +83,7 @@ impl Scripted {
         }))
     }
 
-    /// From now on it fails like this.
+    /// Replaces the fault script.
     pub(crate) fn script(&self, script: impl FnMut(&Call) -> Fault + Send + 'static) {
         *self.0.script.lock().unwrap() = Box::new(script);
     }
@@ -98,12 +99,12 @@ impl Scripted {
         })
     }
 
-    /// How many calls of a kind have come.
+    /// Returns the number of received calls of one kind.
     pub(crate) fn seen(&self, what: &str) -> usize {
         self.data(|data| data.seen.get(what).copied().unwrap_or(0))
     }
 
-    /// A member on a port of its own; all its connections end with the handle.
+    /// Starts a member on a free port. Aborting the handle closes all its connections.
     pub(crate) async fn member(&self, host: &Host, at: usize) -> (SocketAddr, AbortHandle) {
         let any = "127.0.0.1:0".parse().unwrap();
         let listener = host.net.listen(any).unwrap();
@@ -111,7 +112,7 @@ impl Scripted {
         (address, self.serve(listener, at))
     }
 
-    /// A member that listens there.
+    /// Starts a member on `listener`.
     pub(crate) fn serve(
         &self,
         mut listener: squall_host::net::TcpListener,
@@ -140,7 +141,7 @@ impl Scripted {
 }
 
 impl Member {
-    async fn play<T>(
+    async fn handle_call<T>(
         &self,
         what: &'static str,
         counts: bool,
@@ -191,7 +192,7 @@ impl Data {
         let mut kvs = self.selected(&request.key, &request.range_end);
         if request.max_create_revision > 0 {
             kvs.retain(|kv| kv.create_revision <= request.max_create_revision);
-            kvs.sort_by_key(|kv| -kv.create_revision); // the only order that is asked for
+            kvs.sort_by_key(|kv| -kv.create_revision); // the only sort order that clients request
         }
         let count = kvs.len() as i64;
         if request.limit > 0 {
@@ -234,7 +235,7 @@ impl Data {
         gone.len() as i64
     }
 
-    /// A lease ends, and its keys with it.
+    /// Revokes a lease and deletes its keys.
     pub(crate) fn revoke(&mut self, lease: i64) -> bool {
         let was = self.leases.remove(&lease).is_some();
         let keys = self.keys.values().filter(|kv| kv.lease == lease);
@@ -255,7 +256,7 @@ impl Data {
             Some(PbTargetUnion::CreateRevision(right)) => {
                 (key.map_or(0, |k| k.create_revision), right)
             }
-            other => panic!("not played: {other:?}"),
+            other => panic!("not implemented: {other:?}"),
         };
         assert_eq!(compare.result, etcd_client::CompareOp::Equal as i32);
         left == *right
@@ -295,7 +296,7 @@ impl Data {
                         ..Default::default()
                     })
                 }
-                other => panic!("not played: {other:?}"),
+                other => panic!("not implemented: {other:?}"),
             };
             responses.push(PbResponseOp { response: Some(response) });
         }
@@ -331,14 +332,14 @@ impl PbKvService for Member {
     ) -> Result<Response<PbRangeResponse>, Status> {
         let request = request.into_inner();
         let what = if request.key == b"key" { "read" } else { "range" };
-        self.play(what, false, |data| Ok(data.range(&request))).await
+        self.handle_call(what, false, |data| Ok(data.range(&request))).await
     }
 
     async fn range_stream(
         &self,
         _: Request<PbRangeRequest>,
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 
     async fn put(&self, request: Request<PbPutRequest>) -> Result<Response<PbPutResponse>, Status> {
@@ -348,7 +349,7 @@ impl PbKvService for Member {
             data.put(&put.key, &put.value, put.lease, data.revision);
             Ok(PbPutResponse { header: data.header(), ..Default::default() })
         };
-        self.play("put", put.key == b"key", effect).await
+        self.handle_call("put", put.key == b"key", effect).await
     }
 
     async fn delete_range(
@@ -362,20 +363,20 @@ impl PbKvService for Member {
             data.revision += i64::from(deleted > 0);
             Ok(PbDeleteResponse { header: data.header(), deleted, ..Default::default() })
         };
-        self.play("delete", false, effect).await
+        self.handle_call("delete", false, effect).await
     }
 
     async fn txn(&self, request: Request<PbTxnRequest>) -> Result<Response<PbTxnResponse>, Status> {
         let request = request.into_inner();
         let counts = counts(&request);
-        self.play("txn", counts, |data| data.txn(request)).await
+        self.handle_call("txn", counts, |data| data.txn(request)).await
     }
 
     async fn compact(
         &self,
         _: Request<PbCompactionRequest>,
     ) -> Result<Response<PbCompactionResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 }
 
@@ -393,7 +394,7 @@ impl PbLeaseService for Member {
             data.leases.insert(id, ttl);
             Ok(PbLeaseGrantResponse { header: data.header(), id, ttl, ..Default::default() })
         };
-        self.play("grant", false, effect).await
+        self.handle_call("grant", false, effect).await
     }
 
     async fn lease_revoke(
@@ -408,7 +409,7 @@ impl PbLeaseService for Member {
                 Err(lease_not_found())
             }
         };
-        self.play("revoke", false, effect).await
+        self.handle_call("revoke", false, effect).await
     }
 
     async fn lease_keep_alive(
@@ -427,7 +428,7 @@ impl PbLeaseService for Member {
                         ttl: data.leases.get(&id).copied().unwrap_or(0),
                     })
                 };
-                let answer = member.play("keep", false, effect).await?;
+                let answer = member.handle_call("keep", false, effect).await?;
                 Ok(answer.into_inner())
             }
         });
@@ -438,14 +439,14 @@ impl PbLeaseService for Member {
         &self,
         _: Request<PbLeaseTimeToLiveRequest>,
     ) -> Result<Response<PbLeaseTimeToLiveResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 
     async fn lease_leases(
         &self,
         _: Request<PbLeaseLeasesRequest>,
     ) -> Result<Response<PbLeaseLeasesResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 }
 
@@ -460,10 +461,10 @@ impl PbWatchService for Member {
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|r| r.request_union);
         let Some(PbWatchRequestUnion::CreateRequest(create)) = first else {
-            return Err(Status::unimplemented("not played"));
+            return Err(Status::unimplemented("not implemented"));
         };
         let created = |data: &mut Data| Ok((data.header(), data.revision));
-        let (header, now) = self.play("watch", false, created).await?.into_inner();
+        let (header, now) = self.handle_call("watch", false, created).await?.into_inner();
         let start = match create.start_revision {
             0 => now + 1,
             start => start,
@@ -507,21 +508,21 @@ impl PbClusterService for Member {
         &self,
         _: Request<PbMemberAddRequest>,
     ) -> Result<Response<PbMemberAddResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 
     async fn member_remove(
         &self,
         _: Request<PbMemberRemoveRequest>,
     ) -> Result<Response<PbMemberRemoveResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 
     async fn member_update(
         &self,
         _: Request<PbMemberUpdateRequest>,
     ) -> Result<Response<PbMemberUpdateResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 
     async fn member_list(
@@ -534,13 +535,13 @@ impl PbClusterService for Member {
                 members: vec![PbMember::default(); 3],
             })
         };
-        self.play("members", false, effect).await
+        self.handle_call("members", false, effect).await
     }
 
     async fn member_promote(
         &self,
         _: Request<PbMemberPromoteRequest>,
     ) -> Result<Response<PbMemberPromoteResponse>, Status> {
-        Err(Status::unimplemented("not played"))
+        Err(Status::unimplemented("not implemented"))
     }
 }

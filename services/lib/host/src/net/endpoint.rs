@@ -1,4 +1,4 @@
-//! A server as settings name it.
+//! Server addresses of the form `HOST:PORT`.
 
 use std::fmt;
 use std::net::Ipv6Addr;
@@ -6,18 +6,19 @@ use std::net::Ipv6Addr;
 /// A host and a port, written as `HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostPort {
-    /// A name or an address, an IPv6 address without its brackets.
+    /// A host name or IP address. IPv6 addresses have no brackets.
     pub host: String,
-    /// Its port.
+    /// The port number.
     pub port: u16,
 }
 
 impl HostPort {
-    /// Reads `HOST:PORT`, or `HOST` alone if there is a usual port. `None` if it is something else.
-    pub fn parse(text: &str, usual_port: Option<u16>) -> Option<Self> {
+    /// Parses `HOST:PORT`, or just `HOST` if `default_port` is given. Returns `None` for invalid
+    /// input.
+    pub fn parse(text: &str, default_port: Option<u16>) -> Option<Self> {
         let (host, port) = match text.rsplit_once(':') {
             Some((host, port)) if !port.contains(']') => (host, port.parse().ok()?),
-            _ => (text, usual_port?),
+            _ => (text, default_port?),
         };
         let bare = host.strip_prefix('[').and_then(|h| h.strip_suffix(']'));
         let may_be_in_a_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
@@ -44,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_read_is_shown_again() {
+    fn host_port_round_trips_and_rejects_invalid_input() {
         for (text, shown) in [
             ("kvstore.default:8081", "kvstore.default:8081"),
             ("10.0.0.1", "10.0.0.1:80"),

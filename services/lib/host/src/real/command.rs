@@ -1,4 +1,4 @@
-//! Commands as processes.
+//! Runs commands as real child processes.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;

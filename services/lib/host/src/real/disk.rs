@@ -1,7 +1,8 @@
-//! The real file system behind the driver.
+//! The disk driver for the real filesystem.
 //!
-//! An append, a sync, and both on a log are one hop to tokio's blocking threads each. A folder is
-//! synced only when a name may have changed since it was: it costs as much as the file.
+//! Each operation, including a combined log append and sync, is one task on tokio's blocking pool.
+//! A directory sync costs as much as a file sync, so it is skipped unless an entry may have
+//! changed.
 
 use std::collections::HashMap;
 use std::fs::{self, File};
@@ -20,18 +21,19 @@ use crate::disk::{DiskDriver, DiskReply, DiskRequest};
 #[derive(Clone, Default)]
 pub(super) struct RealDisk {
     names: Arc<Mutex<Names>>,
-    /// By their paths.
+    /// Open log files, by path.
     logs: Arc<Mutex<HashMap<String, LogFile>>>,
 }
 
-/// Which folders' names are durable. One count for all folders, as a folder may be written in more
-/// than one way.
+/// Tracks which directories need a sync. One counter covers all directories, because a directory
+/// can have several path spellings.
 #[derive(Default)]
 struct Names {
-    /// How often something was created, renamed or removed.
+    /// Number of creations, renames and removals so far.
     changes: u64,
-    /// For a folder, the count before it was synced. One that is absent was never synced: what a
-    /// process before this one did there may not be durable.
+    /// For each directory, the value of `changes` just before the directory was last synced. A
+    /// directory without an entry needs a sync, because a previous process may have left unsynced
+    /// changes.
     synced: HashMap<PathBuf, u64>,
 }
 
@@ -42,7 +44,7 @@ impl RealDisk {
             DiskRequest::Sync(path, times) => {
                 for _ in 0..times {
                     File::open(&path)?.sync_data()?;
-                    self.sync_folder(&path)?;
+                    self.sync_directory(&path)?;
                 }
             }
             DiskRequest::Read(path) => return Ok(DiskReply::Data(fs::read(path)?.into())),
@@ -70,8 +72,8 @@ impl RealDisk {
                 }
                 self.note_change();
             }
-            DiskRequest::List(folder) => return list(&folder).map(DiskReply::Names),
-            DiskRequest::Pass(_, _, data) => return Ok(DiskReply::Data(data)),
+            DiskRequest::List(directory) => return list(&directory).map(DiskReply::Names),
+            DiskRequest::SimulateAccess(_, _, data) => return Ok(DiskReply::Data(data)),
         }
         Ok(DiskReply::Done)
     }
@@ -82,8 +84,8 @@ impl RealDisk {
         match options.open(path) {
             Ok(mut file) => file.write_all(data),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                if let Some(folder) = Path::new(path).parent() {
-                    create_folder(folder)?;
+                if let Some(directory) = Path::new(path).parent() {
+                    create_directory(directory)?;
                 }
                 let mut file = options.create(true).open(path)?;
                 self.note_change();
@@ -97,27 +99,27 @@ impl RealDisk {
         self.names.lock().changes += 1;
     }
 
-    /// The folder that it is in, unless no name has changed since.
-    fn sync_folder(&self, path: &str) -> io::Result<()> {
-        let Some(folder) = Path::new(path).parent() else {
+    /// Syncs the parent directory of `path`, unless no entry has changed since its last sync.
+    fn sync_directory(&self, path: &str) -> io::Result<()> {
+        let Some(directory) = Path::new(path).parent() else {
             return Ok(());
         };
-        // Whoever changes a name counts it before they are told that it is done.
+        // Every change is counted before its operation returns.
         let changes = {
             let names = self.names.lock();
-            if names.synced.get(folder) == Some(&names.changes) {
+            if names.synced.get(directory) == Some(&names.changes) {
                 return Ok(());
             }
             names.changes
         };
-        File::open(folder)?.sync_all()?;
-        self.names.lock().synced.insert(folder.to_owned(), changes);
+        File::open(directory)?.sync_all()?;
+        self.names.lock().synced.insert(directory.to_owned(), changes);
         Ok(())
     }
 }
 
-fn list(folder: &str) -> io::Result<Vec<String>> {
-    let entries = match fs::read_dir(folder) {
+fn list(directory: &str) -> io::Result<Vec<String>> {
+    let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
     };
@@ -129,7 +131,7 @@ fn list(folder: &str) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Does what blocks on a thread that may.
+/// Runs `work` on tokio's blocking thread pool.
 fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> BoxFuture<'static, io::Result<T>> {
@@ -140,7 +142,7 @@ fn blocking<T: Send + 'static>(
 }
 
 impl DiskDriver for RealDisk {
-    fn ask(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
+    fn execute(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
         let disk = self.clone();
         blocking(move || disk.perform(request))
     }
@@ -148,7 +150,7 @@ impl DiskDriver for RealDisk {
     fn append_to_log<'a>(&'a self, path: &'a str, data: Bytes) -> BoxFuture<'a, io::Result<()>> {
         let (disk, path) = (self.clone(), path.to_owned());
         blocking(move || {
-            // Held throughout: appends to one log come one after the other.
+            // The lock is held throughout, to serialize appends.
             let mut logs = disk.logs.lock();
             let mut log = match logs.remove(&path) {
                 Some(log) => log,
@@ -158,7 +160,7 @@ impl DiskDriver for RealDisk {
                 }
             };
             log.append_and_sync(&data)?;
-            disk.sync_folder(&path)?;
+            disk.sync_directory(&path)?;
             logs.insert(path, log);
             Ok(())
         })
@@ -170,21 +172,21 @@ impl DiskDriver for RealDisk {
     }
 }
 
-/// Makes a folder and those above it, and makes that durable, so that a sync of a file needs to
-/// think of one folder only.
-fn create_folder(folder: &Path) -> io::Result<()> {
+/// Durably creates a directory and its ancestors, so that a later file sync needs to sync only the
+/// parent.
+fn create_directory(directory: &Path) -> io::Result<()> {
     let mut missing = Vec::new();
-    for folder in folder.ancestors() {
-        if folder.try_exists()? {
+    for directory in directory.ancestors() {
+        if directory.try_exists()? {
             break;
         }
-        missing.push(folder);
+        missing.push(directory);
     }
     if missing.is_empty() {
         return Ok(());
     }
-    fs::create_dir_all(folder)?;
-    for parent in missing.iter().filter_map(|folder| folder.parent()) {
+    fs::create_dir_all(directory)?;
+    for parent in missing.iter().filter_map(|directory| directory.parent()) {
         File::open(parent)?.sync_all()?;
     }
     Ok(())

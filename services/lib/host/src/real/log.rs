@@ -1,27 +1,27 @@
-//! Logs on the real file system: files that are longer than what was appended to them.
+//! Log files on the real filesystem, preallocated with zeros.
 //!
-//! On ext4 and XFS a sync of a file that has grown waits for the file system's journal, which also
-//! waits for what others write: alone on a busy disk, 1.3 to 2.6 ms on average, and 0.25 ms where the
-//! size stays as it is. So zeros are written ahead, and appended bytes take their place.
+//! On ext4 and XFS, syncing a file that has grown waits for the filesystem journal, and thus for
+//! other writers. On a busy disk this averaged 1.3 to 2.6 ms, against 0.25 ms with an unchanged
+//! size. So zeros are written ahead and appends overwrite them.
 
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-/// Zeros that are written ahead at a time.
+/// Number of zero bytes to preallocate at a time.
 const AHEAD_BYTES: usize = 1 << 20;
 
-/// A log that this process writes.
+/// A log file that is open for writing.
 pub(super) struct LogFile {
     file: File,
-    /// Where the next bytes go.
+    /// Offset of the next append.
     end: u64,
-    /// From the end to here there are zeros.
+    /// File size. The range from `end` to `size` contains zeros.
     size: u64,
 }
 
 impl LogFile {
-    /// The log in a file that is there.
+    /// Opens an existing log file.
     pub(super) fn open(path: &str) -> io::Result<Self> {
         let content = std::fs::read(path)?;
         let zeros = content.iter().rev().take_while(|byte| **byte == 0).count();
@@ -32,12 +32,13 @@ impl LogFile {
         })
     }
 
-    /// Appends and syncs the file, but not its folder. After an error nobody knows where it ends.
+    /// Appends and syncs the file, but not its directory. After an error, the end offset is
+    /// unknown.
     pub(super) fn append_and_sync(&mut self, data: &[u8]) -> io::Result<()> {
         let end = self.end + data.len() as u64;
         if end > self.size {
             let zeros = vec![0; data.len() + AHEAD_BYTES];
-            // On a disk that is nearly full the data may still fit.
+            // If preallocation fails on a nearly full disk, the data may still fit.
             if self.file.write_all_at(&zeros, self.end).is_ok() {
                 self.size = self.end + zeros.len() as u64;
             }
@@ -55,19 +56,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_goes_on_where_it_ended_also_after_a_restart() {
-        let file = tempfile::NamedTempFile::new().expect("it is made");
-        let name = file.path().to_str().expect("it is text");
-        std::fs::write(name, "was\n").expect("it is written");
+    fn reopened_log_appends_after_last_data() {
+        let file = tempfile::NamedTempFile::new().expect("create file");
+        let name = file.path().to_str().expect("UTF-8 path");
+        std::fs::write(name, "was\n").expect("write file");
         for text in ["one\n", "two\n"] {
-            let mut log = LogFile::open(name).expect("it is opened");
-            log.append_and_sync(text.as_bytes()).expect("it is appended");
-            log.append_and_sync(b"more\n").expect("it is appended");
+            let mut log = LogFile::open(name).expect("open log");
+            log.append_and_sync(text.as_bytes()).expect("append");
+            log.append_and_sync(b"more\n").expect("append");
         }
         let long = vec![b'x'; AHEAD_BYTES + 1];
-        let mut log = LogFile::open(name).expect("it is opened");
-        log.append_and_sync(&long).expect("it is appended");
-        let content = std::fs::read(name).expect("it is read");
+        let mut log = LogFile::open(name).expect("open log");
+        log.append_and_sync(&long).expect("append");
+        let content = std::fs::read(name).expect("read file");
         let last = content.iter().rposition(|byte| *byte != 0);
         let text = &content[..last.map_or(0, |last| last + 1)];
         let (head, tail) = text.split_at(text.len() - long.len());

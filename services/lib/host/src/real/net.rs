@@ -1,4 +1,4 @@
-//! tokio's sockets behind the driver.
+//! The network driver for tokio's sockets.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -12,7 +12,7 @@ use crate::net::{KeepaliveSettings, NetDriver, TcpListener, TcpStream, UdpSocket
 
 pub(super) struct RealNet;
 
-/// Where a machine without `/etc/resolv.conf` asks, as glibc does (resolv.conf(5)).
+/// The name server to use if `/etc/resolv.conf` lists none, as in glibc (resolv.conf(5)).
 const NAMESERVER_DEFAULT: &str = "127.0.0.1";
 const DNS_PORT: u16 = 53;
 
@@ -90,7 +90,7 @@ pub(crate) fn set_user_timeout(
     SockRef::from(stream).set_tcp_user_timeout(Some(timeout))
 }
 
-/// The `nameserver` lines of resolv.conf(5).
+/// Parses the `nameserver` lines of resolv.conf(5).
 fn parse_resolv_conf(text: &str) -> Vec<SocketAddr> {
     text.lines()
         .filter_map(|line| line.trim().strip_prefix("nameserver"))
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn resolv_conf_lists_name_servers_in_order() {
-        let text = "# comment\nsearch lab\nnameserver 127.0.0.11\nnameserver\t10.0.0.2 # second\noptions ndots:0\n";
+        let text = "# comment\nsearch example\nnameserver 127.0.0.11\nnameserver\t10.0.0.2 # second\noptions ndots:0\n";
         let servers = parse_resolv_conf(text);
         assert_eq!(servers, ["127.0.0.11:53".parse().unwrap(), "10.0.0.2:53".parse().unwrap()]);
     }

@@ -1,6 +1,6 @@
-//! Which version of HTTP a client speaks, by its first bytes (RFC 9113, 3.4), without taking them away.
+//! Detects a client's HTTP version from its first bytes (RFC 9113, 3.4) without consuming them.
 //!
-//! hyper-util's own detection waits for those bytes without end.
+//! hyper-util's own detection has no timeout.
 
 use std::io::{self, Cursor};
 
@@ -9,12 +9,12 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use super::authority::LenientReader;
 use crate::net::TcpStream;
 
-/// What a client that knows that the server speaks HTTP/2 sends first.
+/// The HTTP/2 client connection preface.
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Reads until it is clear whether the client speaks HTTP/2, and gives the stream back with what was read; `Err` if the
-/// client is gone before. A stream that ends early speaks HTTP/1, whose parser says what is wrong.
-pub(super) async fn look(
+/// Reads until the HTTP version is known. Returns true for HTTP/2, and a stream that replays the
+/// bytes read. A stream that ends early is treated as HTTP/1, whose parser reports the error.
+pub(super) async fn detect_http2(
     mut stream: TcpStream,
 ) -> io::Result<(bool, impl AsyncRead + AsyncWrite + Unpin)> {
     let mut seen = Vec::with_capacity(PREFACE.len());

@@ -1,11 +1,11 @@
-//! The formula of the lab, and its edges.
+//! Tests the reference system's backoff formula and its edge cases.
 
 use std::time::Duration;
 
 use proptest::prelude::*;
 use squall_resilient::{Backoff, RandomGenerator};
 
-const LAB: Backoff = Backoff {
+const REFERENCE: Backoff = Backoff {
     base: Duration::from_millis(150),
     cap: Duration::from_secs(2),
     jitter: 3.0,
@@ -18,10 +18,10 @@ fn delays(backoff: &Backoff, seed: u64) -> Vec<Duration> {
 }
 
 #[test]
-fn the_labs_delays_add_up_to_what_was_measured() {
+fn total_backoff_delay_matches_reference_measurements() {
     let runs = 20_000;
     let totals: Vec<_> = (0..runs)
-        .map(|seed| delays(&LAB, seed))
+        .map(|seed| delays(&REFERENCE, seed))
         .inspect(|delays| assert_eq!(delays.len(), 5))
         .map(|delays| delays.iter().sum::<Duration>().as_secs_f64())
         .collect();
@@ -34,25 +34,26 @@ fn the_labs_delays_add_up_to_what_was_measured() {
 }
 
 #[test]
-fn each_delay_keeps_to_its_own_bounds() {
-    // Base, and three times 150, 300, 600, 1200 and 2000 ms, of which some is drawn.
+fn each_delay_is_within_its_bounds() {
+    // Each delay is the base plus a random part of three times 150, 300, 600, 1200 and 2000 ms.
     for seed in 0..2_000 {
-        for (delay, spread_ms) in delays(&LAB, seed).iter().zip([450, 900, 1800, 3600, 6000]) {
-            assert!(*delay >= LAB.base);
-            assert!(*delay < LAB.base + Duration::from_millis(spread_ms));
+        for (delay, spread_ms) in delays(&REFERENCE, seed).iter().zip([450, 900, 1800, 3600, 6000])
+        {
+            assert!(*delay >= REFERENCE.base);
+            assert!(*delay < REFERENCE.base + Duration::from_millis(spread_ms));
         }
     }
 }
 
 #[test]
 fn the_same_seed_gives_the_same_delays() {
-    assert_eq!(delays(&LAB, 7), delays(&LAB, 7));
-    assert_ne!(delays(&LAB, 7), delays(&LAB, 8));
+    assert_eq!(delays(&REFERENCE, 7), delays(&REFERENCE, 7));
+    assert_ne!(delays(&REFERENCE, 7), delays(&REFERENCE, 8));
 }
 
 proptest! {
     #[test]
-    fn never_overflows_and_never_undercuts_its_base(
+    fn delay_never_overflows_or_falls_below_base(
         base in any::<Duration>(),
         cap in any::<Duration>(),
         jitter in any::<f64>(),
@@ -66,7 +67,7 @@ proptest! {
             prop_assert_eq!(delay, base);
         }
         if (0.0..=1.0).contains(&jitter) {
-            // A float has fewer digits than a duration: allow its rounding, one part in 10¹⁵.
+            // Allow for rounding, since an `f64` is less precise than a `Duration`.
             prop_assert!(delay <= base.saturating_add(cap).saturating_add(cap / 1_000_000_000));
         }
         prop_assert_eq!(backoff.delay(u32::MAX, &mut RandomGenerator::from_seed(seed)), None);

@@ -1,4 +1,4 @@
-//! The circuit breaker, case by case.
+//! Example-based tests of the circuit breaker.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use squall_resilient::breaker::BreakerStatus;
 use squall_resilient::{BreakerError, BreakerOpen, CircuitBreaker, Deadline, DeadlinePassed};
 use tokio::time::{advance, sleep};
 
-const REST: Duration = Duration::from_secs(1);
+const COOLDOWN: Duration = Duration::from_secs(1);
 
 async fn fail(breaker: &CircuitBreaker) -> Result<(), BreakerError<&'static str>> {
     breaker.guard(|_| true, async { Err("no") }).await
@@ -18,7 +18,7 @@ async fn succeed(breaker: &CircuitBreaker) -> Result<(), BreakerError<&'static s
 }
 
 async fn opened() -> CircuitBreaker {
-    let breaker = CircuitBreaker::new(3, REST);
+    let breaker = CircuitBreaker::new(3, COOLDOWN);
     for _ in 0..3 {
         assert_eq!(fail(&breaker).await, Err(BreakerError::Failed("no")));
     }
@@ -30,42 +30,42 @@ fn refusal(wait: Duration) -> Result<(), BreakerError<&'static str>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_failures_in_a_row_open_it_and_a_probe_closes_it() {
-    let breaker = CircuitBreaker::new(3, REST);
+async fn breaker_opens_after_consecutive_failures_and_closes_after_probe() {
+    let breaker = CircuitBreaker::new(3, COOLDOWN);
     for _ in 0..4 {
         let _ = fail(&breaker).await;
         let _ = fail(&breaker).await;
         assert_eq!(succeed(&breaker).await, Ok(()));
     }
     let breaker = opened().await;
-    assert_eq!(succeed(&breaker).await, refusal(REST));
-    advance(REST - Duration::from_millis(1)).await;
+    assert_eq!(succeed(&breaker).await, refusal(COOLDOWN));
+    advance(COOLDOWN - Duration::from_millis(1)).await;
     assert_eq!(succeed(&breaker).await, refusal(Duration::from_millis(1)));
     advance(Duration::from_millis(1)).await;
     assert_eq!(succeed(&breaker).await, Ok(()));
-    // Closed, and the old failures are forgotten.
+    // The breaker is closed and its failure count is reset.
     let _ = fail(&breaker).await;
     let _ = fail(&breaker).await;
     assert_eq!(succeed(&breaker).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_probe_that_fails_opens_it_again_at_once() {
+async fn failed_probe_reopens_breaker() {
     let breaker = opened().await;
-    advance(REST).await;
+    advance(COOLDOWN).await;
     assert_eq!(fail(&breaker).await, Err(BreakerError::Failed("no")));
-    assert_eq!(succeed(&breaker).await, refusal(REST));
+    assert_eq!(succeed(&breaker).await, refusal(COOLDOWN));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_probe_that_is_dropped_does_not_leave_it_half_open() {
+async fn dropped_probe_does_not_leave_breaker_half_open() {
     let breaker = opened().await;
-    advance(REST).await;
+    advance(COOLDOWN).await;
     let stuck = breaker.guard(|_: &()| true, async {
         sleep(Duration::from_secs(3600)).await;
         Ok(())
     });
-    let given_up = Deadline::after(REST).bound(async {
+    let given_up = Deadline::after(COOLDOWN).bound(async {
         tokio::join!(stuck, async {
             assert_eq!(succeed(&breaker).await, refusal(Duration::ZERO));
         })
@@ -75,15 +75,15 @@ async fn a_probe_that_is_dropped_does_not_leave_it_half_open() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_began_before_it_opened_changes_nothing_after() {
-    let breaker = CircuitBreaker::new(3, REST);
+async fn results_of_calls_started_before_opening_are_ignored() {
+    let breaker = CircuitBreaker::new(3, COOLDOWN);
     let (good, bad) = (breaker.enter().unwrap(), breaker.enter().unwrap());
     for _ in 0..3 {
         let _ = fail(&breaker).await;
     }
     good.succeeded();
-    assert_eq!(succeed(&breaker).await, refusal(REST));
-    advance(REST).await;
+    assert_eq!(succeed(&breaker).await, refusal(COOLDOWN));
+    advance(COOLDOWN).await;
     let probe = breaker.enter().unwrap();
     bad.failed();
     assert_eq!(succeed(&breaker).await, refusal(Duration::ZERO));
@@ -92,16 +92,16 @@ async fn what_began_before_it_opened_changes_nothing_after() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_error_that_is_an_answer_shows_a_service_that_works() {
-    let breaker = CircuitBreaker::new(1, REST);
+async fn breaker_counts_errors_not_classified_as_failures_as_successes() {
+    let breaker = CircuitBreaker::new(1, COOLDOWN);
     let refused = breaker.guard(|error| *error != 400, async { Err::<(), _>(400) });
     assert_eq!(refused.await, Err(BreakerError::Failed(400)));
     assert_eq!(succeed(&breaker).await, Ok(()));
 }
 
-/// Real threads: check and change are one step.
+/// Uses real threads to test that admission is atomic.
 #[test]
-fn of_all_threads_one_probes() {
+fn half_open_breaker_admits_only_one_concurrent_probe() {
     for _ in 0..200 {
         let breaker = CircuitBreaker::new(1, Duration::ZERO);
         breaker.enter().unwrap().failed();
@@ -122,16 +122,16 @@ fn of_all_threads_one_probes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn how_it_stands_can_be_seen_without_a_call() {
+async fn status_reports_breaker_state() {
     let breaker = opened().await;
-    assert_eq!(breaker.seen(), BreakerStatus::Open { wait: REST });
-    advance(REST).await;
+    assert_eq!(breaker.status(), BreakerStatus::Open { wait: COOLDOWN });
+    advance(COOLDOWN).await;
     let due = BreakerStatus::Open { wait: Duration::ZERO };
-    assert_eq!(breaker.seen(), due);
+    assert_eq!(breaker.status(), due);
     let probe = breaker.enter();
-    assert_eq!(breaker.seen(), BreakerStatus::HalfOpen);
+    assert_eq!(breaker.status(), BreakerStatus::HalfOpen);
     drop(probe);
-    assert_eq!(breaker.seen(), due);
+    assert_eq!(breaker.status(), due);
     assert_eq!(succeed(&breaker).await, Ok(()));
-    assert_eq!(breaker.seen(), BreakerStatus::Closed);
+    assert_eq!(breaker.status(), BreakerStatus::Closed);
 }

@@ -1,5 +1,5 @@
-//! The circuit breaker against what its documentation says of a whole history: no state machine, but the list of
-//! what happened, from which each answer is worked out anew.
+//! Tests the circuit breaker against a model that derives each expected result from the full event
+//! history.
 
 use std::time::Duration;
 
@@ -7,56 +7,56 @@ use proptest::prelude::*;
 use squall_resilient::{BreakerOpen, CircuitBreaker};
 use tokio::time::advance;
 
-const REST_MS: u64 = 100;
+const COOLDOWN_MS: u64 = 100;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Enter,
-    /// Ends the call so far down the list of those under way.
-    End(usize, How),
+    /// Completes the in-flight call at this index.
+    End(usize, CallResult),
     Wait(u64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum How {
+enum CallResult {
     Succeeded,
     Failed,
     Dropped,
 }
 
-/// What happened to calls that were let through.
+/// The start or end of an admitted call.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Began { call: usize },
-    Ended { call: usize, how: How, at_ms: u64 },
+    Ended { call: usize, how: CallResult, at_ms: u64 },
 }
 
 #[derive(Debug, PartialEq)]
-enum Answer {
+enum Admission {
     Through,
     Refused { wait_ms: u64 },
 }
 
-/// What a call is answered now, after all that. It walks from one opening to the next.
-fn expected(history: &[Event], threshold: usize, now_ms: u64) -> Answer {
+/// Returns whether the breaker should admit a call at `now_ms`, computed by replaying `history`.
+fn expected(history: &[Event], threshold: usize, now_ms: u64) -> Admission {
     let mut rest = history;
     loop {
-        // Closed: only the ends of calls that began here count.
+        // Closed: only calls that started in this phase count.
         let Some((opened_ms, then)) = next_opening(rest, threshold) else {
-            return Answer::Through;
+            return Admission::Through;
         };
         rest = then;
-        let mut may_probe_ms = opened_ms + REST_MS;
+        let mut may_probe_ms = opened_ms + COOLDOWN_MS;
         loop {
-            // Open: what begins next is the probe.
+            // Open: the next call to start is the probe.
             let probe = rest.iter().enumerate().find_map(|(i, event)| match event {
                 Event::Began { call } => Some((i, *call)),
                 Event::Ended { .. } => None,
             });
             let Some((began, probe)) = probe else {
                 return match may_probe_ms.saturating_sub(now_ms) {
-                    0 => Answer::Through,
-                    wait_ms => Answer::Refused { wait_ms },
+                    0 => Admission::Through,
+                    wait_ms => Admission::Refused { wait_ms },
                 };
             };
             rest = &rest[began + 1..];
@@ -65,19 +65,19 @@ fn expected(history: &[Event], threshold: usize, now_ms: u64) -> Answer {
                 _ => None,
             });
             let Some((ended, how, at_ms)) = end else {
-                return Answer::Refused { wait_ms: 0 };
+                return Admission::Refused { wait_ms: 0 };
             };
             rest = &rest[ended + 1..];
             match how {
-                How::Succeeded => break,
-                How::Failed => may_probe_ms = at_ms + REST_MS,
-                How::Dropped => may_probe_ms = at_ms,
+                CallResult::Succeeded => break,
+                CallResult::Failed => may_probe_ms = at_ms + COOLDOWN_MS,
+                CallResult::Dropped => may_probe_ms = at_ms,
             }
         }
     }
 }
 
-/// When it opens if it is closed at the beginning of these events, and the events after that.
+/// Returns when an initially closed breaker opens during `events`, and the events after that.
 fn next_opening(events: &[Event], threshold: usize) -> Option<(u64, &[Event])> {
     let mut here = Vec::new();
     let mut in_a_row = 0;
@@ -86,9 +86,9 @@ fn next_opening(events: &[Event], threshold: usize) -> Option<(u64, &[Event])> {
             Event::Began { call } => here.push(*call),
             Event::Ended { call, how, at_ms } if here.contains(call) => {
                 match how {
-                    How::Succeeded => in_a_row = 0,
-                    How::Failed => in_a_row += 1,
-                    How::Dropped => {}
+                    CallResult::Succeeded => in_a_row = 0,
+                    CallResult::Failed => in_a_row += 1,
+                    CallResult::Dropped => {}
                 }
                 if in_a_row == threshold {
                     return Some((*at_ms, &events[i + 1..]));
@@ -102,9 +102,9 @@ fn next_opening(events: &[Event], threshold: usize) -> Option<(u64, &[Event])> {
 
 fn step() -> impl Strategy<Value = Step> {
     let how = prop_oneof![
-        2 => Just(How::Succeeded),
-        4 => Just(How::Failed),
-        1 => Just(How::Dropped),
+        2 => Just(CallResult::Succeeded),
+        4 => Just(CallResult::Failed),
+        1 => Just(CallResult::Dropped),
     ];
     prop_oneof![
         4 => Just(Step::Enter),
@@ -120,17 +120,19 @@ fn run(threshold: usize, steps: &[Step]) {
         .build()
         .unwrap();
     runtime.block_on(async {
-        let breaker =
-            CircuitBreaker::new(u32::try_from(threshold).unwrap(), Duration::from_millis(REST_MS));
+        let breaker = CircuitBreaker::new(
+            u32::try_from(threshold).unwrap(),
+            Duration::from_millis(COOLDOWN_MS),
+        );
         let (mut history, mut under_way, mut now_ms, mut calls) = (vec![], vec![], 0, 0);
         for step in steps {
             match *step {
                 Step::Enter => {
                     let given = breaker.enter();
                     let seen = match &given {
-                        Ok(_) => Answer::Through,
+                        Ok(_) => Admission::Through,
                         Err(BreakerOpen { wait }) => {
-                            Answer::Refused { wait_ms: u64::try_from(wait.as_millis()).unwrap() }
+                            Admission::Refused { wait_ms: u64::try_from(wait.as_millis()).unwrap() }
                         }
                     };
                     assert_eq!(seen, expected(&history, threshold, now_ms), "{history:?}");
@@ -143,9 +145,9 @@ fn run(threshold: usize, steps: &[Step]) {
                 Step::End(which, how) if !under_way.is_empty() => {
                     let (number, call) = under_way.remove(which % under_way.len());
                     match how {
-                        How::Succeeded => call.succeeded(),
-                        How::Failed => call.failed(),
-                        How::Dropped => drop(call),
+                        CallResult::Succeeded => call.succeeded(),
+                        CallResult::Failed => call.failed(),
+                        CallResult::Dropped => drop(call),
                     }
                     history.push(Event::Ended { call: number, how, at_ms: now_ms });
                 }
@@ -156,16 +158,16 @@ fn run(threshold: usize, steps: &[Step]) {
                 }
             }
         }
-        // Whatever happened: once nothing is under way and it has rested, a call goes through.
+        // With no calls in flight and the cooldown elapsed, a call is always admitted.
         under_way.clear();
-        advance(Duration::from_millis(REST_MS)).await;
+        advance(Duration::from_millis(COOLDOWN_MS)).await;
         assert!(breaker.enter().is_ok(), "{history:?}");
     });
 }
 
 proptest! {
     #[test]
-    fn it_answers_as_its_history_says(
+    fn circuit_breaker_matches_reference_model(
         threshold in 1..4_usize,
         steps in prop::collection::vec(step(), 0..60),
     ) {

@@ -1,4 +1,4 @@
-//! Debounce, the first wins.
+//! Tests leading-edge debounce.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::time::{advance, sleep};
 
 const QUIET: Duration = Duration::from_millis(200);
 
-/// Counts the calls that are made, each of which takes so long.
+/// Counts the calls that actually run. Each one sleeps for `takes`.
 struct Counted {
     debounce: Debouncer<u32>,
     made: Cell<u32>,
@@ -30,9 +30,10 @@ impl Counted {
     }
 }
 
-/// The lab's own test: three quick calls, a pause, and one more are two.
+/// Of three quick calls, only the first runs. A call after a pause runs again. Ported from the
+/// reference system.
 #[tokio::test(start_paused = true)]
-async fn a_burst_is_one_call() {
+async fn debounce_runs_only_first_call_of_burst() {
     let counted = Counted::new(Duration::ZERO);
     for _ in 0..3 {
         assert_eq!(counted.call().await, 1);
@@ -42,7 +43,7 @@ async fn a_burst_is_one_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_call_begins_the_quiet_time_anew() {
+async fn every_call_restarts_debounce_period() {
     let counted = Counted::new(Duration::ZERO);
     for _ in 0..10 {
         assert_eq!(counted.call().await, 1);
@@ -53,14 +54,14 @@ async fn every_call_begins_the_quiet_time_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_beside_the_first_get_its_result() {
+async fn concurrent_calls_share_first_result() {
     let counted = Counted::new(10 * QUIET);
     let all = tokio::join!(counted.call(), counted.call(), counted.call());
     assert_eq!(all, (1, 1, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_first_that_is_dropped_leaves_the_call_to_the_next() {
+async fn next_waiter_runs_if_first_call_is_dropped() {
     let counted = Counted::new(10 * QUIET);
     let dropped = Deadline::after(QUIET).bound(counted.call());
     let (dropped, next) = tokio::join!(dropped, counted.call());

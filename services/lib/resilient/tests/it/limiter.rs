@@ -1,4 +1,4 @@
-//! The rate limiter.
+//! Tests the rate limiter.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn rate(capacity: u32, fill: u32, period: Duration) -> RateLimit {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_burst_then_the_rate() {
+async fn limiter_admits_burst_then_steady_rate() {
     let limiter = RateLimiter::new(rate(3, 2, SECOND));
     for _ in 0..3 {
         assert_eq!(limiter.take(), Ok(()));
@@ -23,7 +23,7 @@ async fn a_burst_then_the_rate() {
     advance(SECOND / 2).await;
     assert_eq!(limiter.take(), Ok(()));
     assert_eq!(limiter.take(), half);
-    // It never holds more than its capacity.
+    // The bucket never exceeds its capacity.
     advance(100 * SECOND).await;
     for _ in 0..3 {
         assert_eq!(limiter.take(), Ok(()));
@@ -32,7 +32,7 @@ async fn a_burst_then_the_rate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_edges_limit_everything_or_nothing() {
+async fn limiter_handles_zero_and_maximum_parameters() {
     let never = Err(RateLimited { wait: Duration::MAX });
     assert_eq!(RateLimiter::new(rate(0, 5, SECOND)).take(), never);
     let once = RateLimiter::new(rate(1, 0, SECOND));
@@ -49,10 +49,10 @@ async fn the_edges_limit_everything_or_nothing() {
 }
 
 proptest! {
-    /// Over every stretch of time: at most capacity + rate × time. And as many as that: what it refuses, it admits
-    /// after the wait that it named, and not a nanosecond before.
+    /// Every interval admits at most capacity + rate × time calls. A rejected call is admitted
+    /// exactly after the reported wait.
     #[test]
-    fn no_stretch_of_time_sees_more_than_capacity_and_rate(
+    fn no_interval_exceeds_capacity_plus_rate(
         capacity in 1..20_u32,
         fill in 1..50_u32,
         period_ns in 1..2_000_000_000_u64,

@@ -1,4 +1,4 @@
-//! What a service can see of this crate, in paused time.
+//! Tests of the public API, with tokio's clock paused.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Retries within a back-off and a deadline.
+//! Tests retries and deadlines.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// One second before each further try, exactly.
+/// Returns a backoff with a fixed delay of one second.
 fn backoff(tries: u32) -> Backoff {
     Backoff { base: SECOND, cap: SECOND, jitter: 0.0, tries }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_success_ends_it() {
+async fn retry_stops_at_first_success() {
     let (start, tries) = (Instant::now(), Cell::new(0));
     let (backoff, mut random) = (backoff(6), RandomGenerator::from_seed(1));
     let done = retry(
@@ -34,13 +34,13 @@ async fn the_first_success_ends_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_gives_up_after_its_tries_or_before_the_deadline_or_at_a_final_error() {
+async fn retry_stops_at_attempt_limit_deadline_or_permanent_error() {
     let cases = [
-        // Tries, deadline in seconds, worth another: tries made, seconds spent.
+        // Max attempts, deadline in seconds, retryable; expected attempts and seconds.
         (6, 100, true, 6, 5),
         (0, 100, true, 1, 0),
         (6, 100, false, 1, 0),
-        // The fourth would begin at 3 s, which is too late for a deadline of 3 s.
+        // The fourth attempt would start exactly at the deadline.
         (6, 3, true, 3, 2),
         (6, 0, true, 1, 0),
     ];
@@ -61,7 +61,7 @@ async fn it_gives_up_after_its_tries_or_before_the_deadline_or_at_a_final_error(
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_goes_on_after_the_future_is_dropped() {
+async fn dropped_retry_makes_no_more_attempts() {
     let (backoff, mut random) = (backoff(6), RandomGenerator::from_seed(1));
     let tries = Cell::new(0);
     let work = retry(
@@ -81,7 +81,7 @@ async fn nothing_goes_on_after_the_future_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deadline_is_one_instant_for_all_waits() {
+async fn deadline_is_shared_by_consecutive_waits() {
     let deadline = Deadline::after(3 * SECOND);
     assert_eq!(deadline.bound(sleep(2 * SECOND)).await, Ok(()));
     assert_eq!(deadline.remaining(), SECOND);
@@ -91,6 +91,6 @@ async fn a_deadline_is_one_instant_for_all_waits() {
     assert_eq!(deadline.bound(sleep(2 * SECOND)).await, Err(DeadlinePassed));
     assert_eq!(start.elapsed(), SECOND);
     assert!(deadline.is_over());
-    // Not even the largest time there is overflows.
+    // `Duration::MAX` does not overflow.
     assert!(Deadline::after(Duration::MAX) > deadline);
 }

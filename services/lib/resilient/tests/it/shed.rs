@@ -1,4 +1,4 @@
-//! Load shedding.
+//! Tests load shedding.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -6,20 +6,20 @@ use squall_resilient::{LoadShedder, ShedderFull};
 use tokio::task::yield_now;
 
 #[test]
-fn the_place_after_the_last_is_refused_until_one_is_given_back() {
+fn shedder_rejects_at_limit_until_permit_is_released() {
     let shed = LoadShedder::new(2);
     let (one, _two) = (shed.try_enter().unwrap(), shed.try_enter().unwrap());
     assert_eq!(shed.try_enter().unwrap_err(), ShedderFull { limit: 2 });
-    assert_eq!(shed.inside(), 2);
+    assert_eq!(shed.in_flight(), 2);
     drop(one);
-    assert_eq!(shed.inside(), 1);
+    assert_eq!(shed.in_flight(), 1);
     assert!(shed.clone().try_enter().is_ok());
     assert_eq!(LoadShedder::new(0).try_enter().unwrap_err(), ShedderFull { limit: 0 });
     assert!(LoadShedder::new(usize::MAX).try_enter().is_ok());
 }
 
 #[tokio::test]
-async fn a_future_that_is_dropped_gives_its_place_back() {
+async fn dropped_future_releases_permit() {
     let shed = LoadShedder::new(1);
     let work = async {
         let _permit = shed.try_enter().unwrap();
@@ -28,18 +28,18 @@ async fn a_future_that_is_dropped_gives_its_place_back() {
     tokio::select! {
         biased;
         () = work => {}
-        () = async { assert_eq!(shed.inside(), 1) } => {}
+        () = async { assert_eq!(shed.in_flight(), 1) } => {}
     }
-    assert_eq!(shed.inside(), 0);
+    assert_eq!(shed.in_flight(), 0);
 }
 
 #[tokio::test]
-async fn it_is_empty_when_the_last_one_has_left_and_nobody_gets_in_before() {
+async fn drain_waits_for_all_permits_and_rejects_new_requests() {
     let shed = LoadShedder::new(3);
     let (one, two) = (shed.try_enter().unwrap(), shed.try_enter().unwrap());
     let waiting = tokio::spawn({
         let shed = shed.clone();
-        async move { shed.emptied().await }
+        async move { shed.drain().await }
     });
     yield_now().await;
     assert!(shed.try_enter().is_err());
@@ -48,29 +48,29 @@ async fn it_is_empty_when_the_last_one_has_left_and_nobody_gets_in_before() {
     assert!(!waiting.is_finished() && shed.try_enter().is_err());
     drop(two);
     waiting.await.unwrap();
-    assert_eq!(shed.inside(), 0);
+    assert_eq!(shed.in_flight(), 0);
     assert!(shed.try_enter().is_ok());
-    for nobody_inside in [0, 1, usize::MAX] {
-        LoadShedder::new(nobody_inside).emptied().await;
+    for limit in [0, 1, usize::MAX] {
+        LoadShedder::new(limit).drain().await;
     }
 }
 
 #[tokio::test]
-async fn who_stops_waiting_for_it_to_be_empty_lets_others_in_again() {
+async fn cancelled_drain_admits_requests_again() {
     let shed = LoadShedder::new(2);
     let _one = shed.try_enter().unwrap();
     tokio::select! {
         biased;
-        () = shed.emptied() => panic!("one is inside"),
+        () = shed.drain() => panic!("a permit is still held"),
         () = yield_now() => {}
     }
-    assert_eq!(shed.inside(), 1);
+    assert_eq!(shed.in_flight(), 1);
     assert!(shed.try_enter().is_ok());
 }
 
-/// Real threads: there are never more inside than places, and some are refused.
+/// Uses real threads to test that the limit is never exceeded.
 #[test]
-fn threads_never_squeeze_in() {
+fn concurrent_threads_never_exceed_limit() {
     let (shed, inside) = (LoadShedder::new(2), AtomicUsize::new(0));
     std::thread::scope(|scope| {
         for _ in 0..4 {
@@ -84,5 +84,5 @@ fn threads_never_squeeze_in() {
             });
         }
     });
-    assert_eq!(shed.inside(), 0);
+    assert_eq!(shed.in_flight(), 0);
 }

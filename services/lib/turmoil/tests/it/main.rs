@@ -1,12 +1,12 @@
-//! Programs on turmoil's hosts: their sockets, their files, a double, mistakes in their input.
+//! Tests programs on turmoil hosts: sockets, files, an emulator and configuration errors.
 #![allow(clippy::unwrap_used)]
 
 use std::io::ErrorKind;
 use std::time::Duration;
 
 use bytes::Bytes;
-use squall_host::{Diagnostic, Facts, Host, Launch, Loaded};
-use squall_turmoil::{Program, net};
+use squall_host::{Diagnostic, Host, ProcessSpec, Program, ProgramInfo};
+use squall_turmoil::{HostProgram, net};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use turmoil::{Builder, IpVersion, Sim};
 
@@ -14,7 +14,7 @@ fn simulation(version: IpVersion) -> Sim<'static> {
     Builder::new().rng_seed(7).ip_version(version).build()
 }
 
-/// Answers connections and datagrams with what they bring.
+/// Runs a TCP and UDP echo server.
 async fn echo() -> turmoil::Result {
     let mut listener = net().listen("[::]:7".parse()?)?;
     let udp = net().udp("0.0.0.0:7".parse()?)?;
@@ -34,7 +34,7 @@ async fn echo() -> turmoil::Result {
 }
 
 #[test]
-fn sockets_and_names_are_turmoils() {
+fn sockets_and_dns_use_turmoil() {
     for version in [IpVersion::V4, IpVersion::V6] {
         let mut sim = simulation(version);
         sim.host("echo", echo);
@@ -64,10 +64,10 @@ fn sockets_and_names_are_turmoils() {
 }
 
 #[test]
-fn nginx_needs_its_file_and_two_lines() {
+fn nginx_emulator_proxies_in_turmoil() {
     let file =
         "events {} http { server { listen 80; location / { proxy_pass http://shop:8000; } } }";
-    let nginx = Program::new(squall_nginx::load).file("/etc/nginx/nginx.conf", file);
+    let nginx = HostProgram::new(squall_nginx::load).file("/etc/nginx/nginx.conf", file);
     let mut sim = simulation(IpVersion::V4);
     sim.host("shop", || async {
         let mut listener = net().listen("0.0.0.0:8000".parse()?)?;
@@ -90,7 +90,7 @@ fn nginx_needs_its_file_and_two_lines() {
     sim.run().unwrap();
 }
 
-/// Adds a line to its log at each start, and then one that it does not sync.
+/// On each start, appends one synced and one unsynced entry to a log.
 async fn log(host: Host) -> std::io::Result<()> {
     host.disk.append("/log", Bytes::from("started\n")).await?;
     host.disk.sync("/log").await?;
@@ -100,17 +100,17 @@ async fn log(host: Host) -> std::io::Result<()> {
     let starts = log.windows(7).filter(|word| word == b"started");
     tokio::time::sleep(Duration::from_millis(10)).await;
     match starts.count() {
-        // Three starts are enough.
+        // Exit on the third start.
         3.. => Err(std::io::Error::other("the log was kept")),
         _ => std::future::pending().await,
     }
 }
 
 #[test]
-fn a_disk_keeps_over_restarts_what_was_synced() {
-    let load = |_: &Launch| Ok(Loaded::new(Facts::default(), |host, _| log(host)));
+fn synced_data_survives_restarts() {
+    let load = |_: &ProcessSpec| Ok(Program::new(ProgramInfo::default(), |host, _| log(host)));
     let mut sim = simulation(IpVersion::V4);
-    let logger = Program::new(load).file("/log", "# mounted\n");
+    let logger = HostProgram::new(load).file("/log", "# mounted\n");
     sim.host("logger", logger.software());
     for _ in 0..2 {
         for _ in 0..20 {
@@ -124,16 +124,16 @@ fn a_disk_keeps_over_restarts_what_was_synced() {
 }
 
 #[test]
-fn a_mistake_in_the_input_ends_the_simulation_with_its_place() {
+fn configuration_error_fails_simulation_with_location() {
     let nginx =
-        Program::new(squall_nginx::load).file("/etc/nginx/nginx.conf", "events {}\nhtpp {}\n");
+        HostProgram::new(squall_nginx::load).file("/etc/nginx/nginx.conf", "events {}\nhtpp {}\n");
     let mut sim = simulation(IpVersion::V4);
     sim.host("web", nginx.software());
     let error = sim.step().unwrap_err().to_string();
     assert!(error.contains("/etc/nginx/nginx.conf:2"), "{error}");
 
-    let refuse = |_: &Launch| Err(Diagnostic::new("no port").into());
-    sim.host("other", Program::new(refuse).software());
+    let refuse = |_: &ProcessSpec| Err(Diagnostic::new("no port").into());
+    sim.host("other", HostProgram::new(refuse).software());
     let error = sim.step().unwrap_err().to_string();
     assert!(error.contains("no port"), "{error}");
 }

@@ -1,11 +1,11 @@
-//! What is written reads as what it was.
+//! Tests YAML formatting and round trips.
 
 use proptest::prelude::*;
 
 use super::*;
 
 #[test]
-fn only_what_needs_quotes_has_them() {
+fn scalars_are_quoted_only_when_needed() {
     for (text, in_flow, wanted) in [
         ("backend1", true, "backend1"),
         ("40%..60%", true, "40%..60%"),
@@ -28,10 +28,10 @@ fn only_what_needs_quotes_has_them() {
 }
 
 #[test]
-fn what_fits_is_on_one_line() {
+fn short_collections_use_flow_style() {
     let text = "\
 scenario: a
-about: >
+description: >
   One of the two databases is killed under load and comes back. Every request is answered: HAProxy
   finds another server for each connection that it cannot make.
 
@@ -46,7 +46,7 @@ phases:
       - kill: a
       - {at: 5s, kill: [a, b]}
       - at: 10s
-        loss: {percent: 5%, of: a}
+        loss: {percent: 5%, target: a}
     expect: {success: 100%}
 
   - {phase: two, for: 20s}
@@ -54,7 +54,7 @@ phases:
 invariants: [no-failed-request]
 ";
     let written = super::text(&parse("f", text).unwrap());
-    assert_eq!(written.replace("\n\nabout", "\nabout"), text);
+    assert_eq!(written.replace("\n\ndescription", "\ndescription"), text);
 }
 
 fn any_node() -> impl Strategy<Value = YamlNode> {
@@ -94,7 +94,7 @@ fn without_lines(node: &YamlNode) -> YamlNode {
 
 proptest! {
     #[test]
-    fn what_is_written_reads_the_same(node in any_node()) {
+    fn formatted_tree_round_trips(node in any_node()) {
         let written = super::text(&node);
         let read = parse("f", &written);
         prop_assert_eq!(read.map(|read| without_lines(&read)), Ok(node), "{}", written);

@@ -10,7 +10,7 @@ fn get<'a>(node: &'a YamlNode, key: &str) -> (&'a YamlKey, &'a YamlNode) {
 }
 
 #[test]
-fn every_key_and_value_knows_its_line() {
+fn keys_and_values_have_line_numbers() {
     let text = "# first\na:\n  b: 1\n  c:\n    - x\n    - y: yes\nd: 1.50\ne: \"22:22\"\nf: 22:22\ng: on\nh:\n5433: x\n";
     let root = parse("f.yml", text).unwrap();
     let (key, a) = get(&root, "a");
@@ -31,14 +31,14 @@ fn every_key_and_value_knows_its_line() {
 }
 
 #[test]
-fn on_is_a_boolean_in_the_older_yaml_alone() {
+fn on_is_boolean_only_in_yaml_1_1() {
     let on = |root: YamlNode| get(&root, "a").1.value.clone();
     assert_eq!(on(parse("f.yml", "a: on").unwrap()), YamlValue::Text("on".into()));
     assert_eq!(on(parse_1_1("f.yml", "a: on").unwrap()), YamlValue::Bool(true));
 }
 
 #[test]
-fn kubectl_reads_words_and_numbers_of_the_older_yaml() {
+fn kubectl_dialect_parses_yaml_1_1_scalars() {
     let text =
         "a: [y, No, ON, 0644, 0x1F, 09, 12:30, 2001-01-01, 'y', 1_000]\nb: {on: x, 010: x}\n";
     let root = parse_all("f.yml", text).unwrap().remove(0);
@@ -67,7 +67,7 @@ fn kubectl_reads_words_and_numbers_of_the_older_yaml() {
 }
 
 #[test]
-fn merged_values_keep_the_line_on_which_they_were_written() {
+fn merged_values_keep_original_line_numbers() {
     let text = "x-base: &base\n  image: nginx\n  restart: always\nservices:\n  a:\n    <<: *base\n    image: other\n  b:\n    <<: [*base, {user: root}]\n";
     let root = parse("f.yml", text).unwrap();
     let services = get(&root, "services").1;
@@ -82,7 +82,7 @@ fn merged_values_keep_the_line_on_which_they_were_written() {
 }
 
 #[test]
-fn every_scalar_is_text() {
+fn every_scalar_is_readable_as_text() {
     let root = parse("f.yml", "[off, true, 1.50, 50/s, ~, [], {}]").unwrap();
     let YamlValue::List(items) = &root.value else { panic!("{root:?}") };
     let texts: Vec<Option<&str>> = items.iter().map(YamlNode::text).collect();
@@ -92,7 +92,7 @@ fn every_scalar_is_text() {
 }
 
 #[test]
-fn what_is_not_yaml_is_refused_with_its_line() {
+fn invalid_yaml_error_has_line_number() {
     for (text, line) in [
         ("a: 1\nb: [1, 2\n", 2),
         ("a: 1\na: 2\n", 2),
@@ -108,7 +108,7 @@ fn what_is_not_yaml_is_refused_with_its_line() {
 }
 
 #[test]
-fn aliases_may_stand_for_much_but_not_for_everything() {
+fn alias_expansion_is_limited() {
     let many = "a: &a {b: [1, 2, 3]}\n".to_owned()
         + &(0..100).map(|n| format!("k{n}: *a\n")).collect::<String>();
     let root = parse("f.yml", &many).unwrap();
@@ -119,7 +119,7 @@ fn aliases_may_stand_for_much_but_not_for_everything() {
         laughs += &format!("a{level}: &a{level} [{before}]\n");
     }
     let error = parse("f.yml", &laughs).unwrap_err().to_string();
-    assert_eq!(error, "f.yml:5: not good YAML: the aliases up to here stand for too much");
+    assert_eq!(error, "f.yml:5: invalid YAML: alias expansion exceeds the size limit");
     let mut deep = "a0: &a0 []\n".to_owned();
     for level in 1..1000 {
         deep += &format!("a{level}: &a{level} [*a{}]\n", level - 1);
@@ -129,19 +129,19 @@ fn aliases_may_stand_for_much_but_not_for_everything() {
 }
 
 #[test]
-fn messages_are_in_our_words() {
+fn syntax_errors_have_readable_messages() {
     for (text, wanted) in [
-        ("a: 1\nb: 2\na: 3\n", "f:3: not good YAML: the key `a` is in line 1 already"),
+        ("a: 1\nb: 2\na: 3\n", "f:3: invalid YAML: duplicate key `a`, first defined on line 1"),
         (
             "a: &a {b: 1}\nc:\n  <<: *a\n  <<: *a\n",
-            "f:4: not good YAML: `<<` is there twice; write `<<: [*one, *other]`",
+            "f:4: invalid YAML: duplicate `<<`; write `<<: [*one, *other]`",
         ),
-        ("a: !reset 1", "f:1: not good YAML: the tag `!reset` is not supported"),
-        ("a: [1", "f:1: not good YAML: `[` is not closed"),
-        ("<<: 1", "f:1: not good YAML: `<<` takes a mapping or a list of mappings"),
+        ("a: !reset 1", "f:1: invalid YAML: the tag `!reset` is not supported"),
+        ("a: [1", "f:1: invalid YAML: `[` is not closed"),
+        ("<<: 1", "f:1: invalid YAML: `<<` takes a mapping or a list of mappings"),
         (
             "a: b: c",
-            "f:1: not good YAML: a `:` is not expected here; put a value that has one in quotes",
+            "f:1: invalid YAML: a `:` is not expected here; put a value that has one in quotes",
         ),
     ] {
         assert_eq!(parse("f", text).unwrap_err().to_string(), wanted);
@@ -149,12 +149,12 @@ fn messages_are_in_our_words() {
 }
 
 #[test]
-fn a_value_that_needs_quotes_is_told_with_them() {
+fn error_help_suggests_quoting_value() {
     for line in ["success: >= 50%", "success: > 50%", "rate: %5", "name: @x", "who: *all"] {
         let error = parse("f.yml", &format!("a: 1\n{line}\n")).unwrap_err();
         let help = error.help.unwrap_or_else(|| panic!("{line}: {}", error.message));
-        let told = help.trim_start_matches("write `").trim_end_matches('`');
-        let root = parse("f.yml", told).unwrap();
+        let reported = help.trim_start_matches("write `").trim_end_matches('`');
+        let root = parse("f.yml", reported).unwrap();
         let (key, value) = line.split_once(": ").unwrap();
         assert_eq!(get(&root, key).1.value, YamlValue::Text(value.to_owned()));
     }

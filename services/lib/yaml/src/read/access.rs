@@ -1,7 +1,7 @@
-//! What serde asks for piece by piece: the elements of a list, the entries of a mapping, the one variant of an enum.
+//! Implements serde's access traits for list elements, mapping entries and enum variants.
 //!
-//! A type that is read is a visitor, which pulls: "the next element", "the next key". Each answer is another
-//! [`NodeReader`], for the node below. What a reader has complained of already is left out, so that one mistake is told once.
+//! Each child is deserialized by another [`NodeReader`]. Nodes with a recorded error are skipped,
+//! so each error is reported once.
 
 use std::{slice, vec};
 
@@ -14,20 +14,22 @@ use super::notes::WithdrawnNotes;
 use super::{KeyReader, NodeReader};
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
-/// What is read one after the other: the elements of a list, or the parts of one of the [`shapes`](crate::shapes).
+/// Sequence access for the elements of a list, or the parts of one of the
+/// [`shapes`](crate::shapes).
 ///
-/// `Either` is such a shape. serde cannot try one thing and then another, so its visitor asks for two elements, and gets
-/// the same node twice: once to read it as the first type, and, if that fails, once as the second.
+/// serde cannot backtrack, so the visitor for `Either` requests two elements and gets the same node
+/// twice: first to try the left type and then, on failure, the right one.
 ///
-/// It is one type for all of them, since every type that is read is compiled once for each.
+/// All cases share this type, because every deserialized type is monomorphized once per access
+/// type.
 pub(super) struct PartReaders<'r, 'n> {
     readers: vec::IntoIter<NodeReader<'r, 'n>>,
-    /// For `Either`: why the first type did not fit, once that was tried.
+    /// For `Either`: the first type's error, once it has been tried.
     choice: Option<Option<(YamlReadError, WithdrawnNotes)>>,
 }
 
 impl<'r, 'n> PartReaders<'r, 'n> {
-    /// The elements of a list that are good so far.
+    /// Returns readers for the list elements, skipping those that failed in an earlier pass.
     pub(super) fn elements(list: &'r NodeReader<'r, 'n>) -> Self {
         let nodes: &'n [YamlNode] = match &list.node.value {
             YamlValue::List(nodes) => nodes,
@@ -35,22 +37,24 @@ impl<'r, 'n> PartReaders<'r, 'n> {
         };
         let nodes = nodes.iter().enumerate();
         let good = nodes.filter(|(_, node)| !list.notes.is_left_out(node));
-        Self::these(good.map(|(index, node)| list.element(index, node)))
+        Self::new(good.map(|(index, node)| list.element(index, node)))
     }
 
-    pub(super) fn these(readers: impl IntoIterator<Item = NodeReader<'r, 'n>>) -> Self {
+    pub(super) fn new(readers: impl IntoIterator<Item = NodeReader<'r, 'n>>) -> Self {
         let readers: Vec<_> = readers.into_iter().collect();
         Self { readers: readers.into_iter(), choice: None }
     }
 
-    /// One thing or another. If it is neither, the error is that of the one which it comes closer to.
+    /// Returns readers for an `Either`. If both types fail, the closer match's error is reported.
     pub(super) fn either(reader: NodeReader<'r, 'n>) -> Self {
         let choice = Some(None);
-        Self { choice, ..Self::these([reader; 2]) }
+        Self { choice, ..Self::new([reader; 2]) }
     }
 
-    /// What becomes of a part that was read, with what was noted since `before`. A mistake in a list is an error. In the first
-    /// reading of an `Either` it only says that the second follows; after that, the complaints of the likelier one count.
+    /// Handles the result of deserializing one element. For a list, returns `error` unchanged. For
+    /// `Either`, saves the first type's errors (those recorded since the checkpoint `before`) so
+    /// that the second type can be tried. If both fail, keeps the errors of the type that matches
+    /// better.
     fn settle(
         &mut self,
         NodeReader { notes, node, .. }: NodeReader<'_, '_>,
@@ -60,7 +64,7 @@ impl<'r, 'n> PartReaders<'r, 'n> {
         let Some(choice) = &mut self.choice else {
             return error.map_or(Ok(()), Err);
         };
-        let noted = notes.since(before);
+        let noted = notes.roll_back(before);
         let error = match error {
             None if noted.is_empty() => return Ok(()),
             None => YamlReadError::new(ErrorReason::Noted),
@@ -68,15 +72,15 @@ impl<'r, 'n> PartReaders<'r, 'n> {
         };
         let Some((first, noted_first)) = choice.take() else {
             *choice = Some((error, noted));
-            return Err(YamlReadError::new(ErrorReason::Follows));
+            return Err(YamlReadError::new(ErrorReason::Cascaded));
         };
         if let Some(both) = first.or(&error, node) {
             return Err(both);
         }
-        // The one with fewer complaints is more likely to be meant.
+        // The type with fewer errors is probably the intended one.
         let is_second = error.weight(node, &noted) < first.weight(node, &noted_first);
         let (error, noted) = if is_second { (error, noted) } else { (first, noted_first) };
-        notes.again(noted);
+        notes.restore(noted);
         Err(error)
     }
 }
@@ -91,8 +95,8 @@ impl<'n> SeqAccess<'n> for PartReaders<'_, 'n> {
         let Some(reader) = self.readers.next() else {
             return Ok(None);
         };
-        let before = reader.notes.now();
-        let (value, error) = match reader.give(seed) {
+        let before = reader.notes.checkpoint();
+        let (value, error) = match reader.read_seed(seed) {
             Ok(value) => (Some(value), None),
             Err(error) => (None, Some(error)),
         };
@@ -100,12 +104,12 @@ impl<'n> SeqAccess<'n> for PartReaders<'_, 'n> {
     }
 }
 
-/// The entries of a mapping that are good so far.
+/// A serde `MapAccess` over a mapping's entries, skipping those that failed in an earlier pass.
 pub(super) struct EntryReader<'r, 'n> {
     reader: &'r NodeReader<'r, 'n>,
     entries: slice::Iter<'n, (YamlKey, YamlNode)>,
     fields: Option<&'static [&'static str]>,
-    /// Whose key is read, and whose value is next.
+    /// The entry whose key was just read and whose value is next.
     next: Option<&'n (YamlKey, YamlNode)>,
 }
 
@@ -122,8 +126,11 @@ impl<'r, 'n> EntryReader<'r, 'n> {
         }
     }
 
-    /// Only these. A key without a value counts as absent, unless it is read strictly.
-    pub(super) fn of(reader: &'r NodeReader<'r, 'n>, fields: &'static [&'static str]) -> Self {
+    /// Reads only the given fields. A key without a value counts as absent, except in strict mode.
+    pub(super) fn for_fields(
+        reader: &'r NodeReader<'r, 'n>,
+        fields: &'static [&'static str],
+    ) -> Self {
         let fields = Some(fields);
         Self { fields, ..Self::all(reader) }
     }
@@ -167,29 +174,29 @@ impl<'n> MapAccess<'n> for EntryReader<'_, 'n> {
         seed: T,
     ) -> Result<T::Value, YamlReadError> {
         match self.next {
-            Some((key, node)) => self.reader.entry(key, node).give(seed),
-            None => Err(YamlReadError::said("a value without its key".to_owned())),
+            Some((key, node)) => self.reader.entry(key, node).read_seed(seed),
+            None => Err(YamlReadError::from_message("a value without its key".to_owned())),
         }
     }
 }
 
-/// What a variant has that is there by its name alone.
+/// The content of a variant that is written as a bare name.
 static NOTHING: YamlNode = YamlNode { line: 0, value: YamlValue::Null };
 
-/// `kill` or `kill: db`.
+/// Enum access for a variant written as `kill` or `kill: db`.
 pub(super) struct VariantReader<'r, 'n> {
     name: &'n str,
     content: NodeReader<'r, 'n>,
 }
 
 impl<'r, 'n> VariantReader<'r, 'n> {
-    pub(super) fn alone(name: &'n str, reader: NodeReader<'r, 'n>) -> Self {
+    pub(super) fn bare(name: &'n str, reader: NodeReader<'r, 'n>) -> Self {
         let node = &NOTHING;
         let content = NodeReader { node, ..reader };
         Self { name, content }
     }
 
-    pub(super) fn of(name: &'n str, content: NodeReader<'r, 'n>) -> Self {
+    pub(super) fn new(name: &'n str, content: NodeReader<'r, 'n>) -> Self {
         Self { name, content }
     }
 
@@ -199,7 +206,7 @@ impl<'r, 'n> VariantReader<'r, 'n> {
     ) -> Result<T, YamlReadError> {
         let is_alone = std::ptr::eq(self.content.node, &NOTHING);
         read(self.content).map_err(|error| {
-            if is_alone { error.of_word(self.name) } else { error.at(&self.content) }
+            if is_alone { error.for_bare_variant(self.name) } else { error.at(&self.content) }
         })
     }
 }
@@ -224,7 +231,7 @@ impl<'n> VariantAccess<'n> for VariantReader<'_, 'n> {
         let name = self.name;
         self.read(|content| match content.node.value {
             YamlValue::Null => Ok(()),
-            _ => Err(YamlReadError::said(format!("`{name}` takes no value"))),
+            _ => Err(YamlReadError::from_message(format!("`{name}` takes no value"))),
         })
     }
 
@@ -232,7 +239,7 @@ impl<'n> VariantAccess<'n> for VariantReader<'_, 'n> {
         self,
         seed: T,
     ) -> Result<T::Value, YamlReadError> {
-        self.read(|content| content.give(seed))
+        self.read(|content| content.read_seed(seed))
     }
 
     fn tuple_variant<V: Visitor<'n>>(

@@ -1,4 +1,4 @@
-//! Errors of reading, in plain words and with their place.
+//! Deserialization errors, with readable messages and locations.
 
 use std::fmt;
 
@@ -14,8 +14,8 @@ pub(crate) struct YamlReadError(Box<(ErrorReason, Option<Place>)>);
 
 #[derive(Debug)]
 pub(super) enum ErrorReason {
-    /// By a type: what is wrong, and what to write instead.
-    Said {
+    /// A custom error from a type, with optional help.
+    Message {
         message: String,
         help: Option<String>,
     },
@@ -23,11 +23,12 @@ pub(super) enum ErrorReason {
         expected: String,
         found: String,
     },
-    /// A key without which there is no value.
+    /// A required key is missing.
     Missing(&'static str),
-    /// Something else that is wrong leads to it.
-    Follows,
-    /// Nothing but unknown keys, which are noted; the next pass is without them.
+    /// A consequence of another error; not reported.
+    Cascaded,
+    /// The only errors are unknown keys, which are already recorded. The next deserialization pass
+    /// skips them.
     Noted,
 }
 
@@ -43,9 +44,9 @@ impl YamlReadError {
         Self(Box::new((what, None)))
     }
 
-    pub(super) fn said(message: String) -> Self {
+    pub(super) fn from_message(message: String) -> Self {
         let help = None;
-        Self::new(ErrorReason::Said { message, help })
+        Self::new(ErrorReason::Message { message, help })
     }
 
     pub(super) fn mismatch(node: &YamlNode, expected: &str) -> Self {
@@ -64,38 +65,40 @@ impl YamlReadError {
             Some(near) => format!("did you mean `{near}`?"),
             None => format!("write {}", one_of(known)),
         };
-        let message = format!("`{text}` is not known here");
+        let message = format!("`{text}` is not a valid value");
         let help = Some(help);
-        Self::new(ErrorReason::Said { message, help })
+        Self::new(ErrorReason::Message { message, help })
     }
 
     pub(super) fn none_of(known: &'static [&'static str]) -> Self {
-        Self::said(format!("{} is missing", one_of(known)))
+        Self::from_message(format!("{} is missing", one_of(known)))
     }
 
-    /// Places it, unless it has a place. What follows from entries that were left out is not worth saying.
+    /// Sets the error's location if it has none. Suppresses an error that occurs only because an
+    /// invalid entry was skipped.
     pub(super) fn at(mut self, reader: &NodeReader<'_, '_>) -> Self {
         let (what, place) = &mut *self.0;
         if place.is_some() {
             return self;
         }
         let follows = match what {
-            ErrorReason::Said { .. } => lacks_something(reader, reader.node),
+            ErrorReason::Message { .. } => lacks_something(reader, reader.node),
             ErrorReason::Missing(field) => lacks(reader, field),
             _ => false,
         };
         if follows {
-            *what = ErrorReason::Follows;
+            *what = ErrorReason::Cascaded;
         }
         *place = Some(Place { node: reader.node, line: reader.line, path: reader.path() });
         self
     }
 
-    /// Of a word that stands alone, whose place is that of the error.
-    pub(super) fn of_word(self, word: &str) -> Self {
+    /// Rewords an error for an enum variant that is written as just a name, without its fields.
+    /// Clears the error's location so that the name's location is used.
+    pub(super) fn for_bare_variant(self, word: &str) -> Self {
         let (what, _) = *self.0;
         Self::new(match what {
-            ErrorReason::Missing(field) => ErrorReason::Said {
+            ErrorReason::Missing(field) => ErrorReason::Message {
                 message: format!("`{word}` needs `{field}`"),
                 help: Some(format!("write `{word}: {{{field}: …}}`")),
             },
@@ -103,7 +106,7 @@ impl YamlReadError {
         })
     }
 
-    /// `None` if it is noted already.
+    /// Returns the reason and location, or `None` if the error is already recorded.
     pub(super) fn into_parts(self) -> Option<(ErrorReason, Place)> {
         match *self.0 {
             (ErrorReason::Noted, _) | (_, None) => None,
@@ -115,7 +118,7 @@ impl YamlReadError {
         matches!(&self.0.1, Some(place) if std::ptr::eq(place.node, node))
     }
 
-    /// Both, when neither of two types is near to what this node is.
+    /// Combines the errors of both `Either` types if neither is a close match for `node`.
     pub(super) fn or(&self, other: &Self, node: &YamlNode) -> Option<Self> {
         if !self.is_of(node) || !other.is_of(node) {
             return None;
@@ -131,13 +134,14 @@ impl YamlReadError {
                 Some(Self::new(ErrorReason::Mismatch { expected, found }))
             }
             (ErrorReason::Missing(one), ErrorReason::Missing(other)) => {
-                Some(Self::said(format!("`{one}` or `{other}` is missing")))
+                Some(Self::from_message(format!("`{one}` or `{other}` is missing")))
             }
             _ => None,
         }
     }
 
-    /// How far a type is from what this node is: how many complaints there are, and more than any if it is another kind.
+    /// Returns how badly a type matches `node`: the number of errors, or `usize::MAX` for the wrong
+    /// kind of node.
     pub(super) fn weight(&self, node: &YamlNode, noted: &WithdrawnNotes) -> usize {
         match &self.0.0 {
             ErrorReason::Mismatch { .. } if self.is_of(node) => usize::MAX,
@@ -147,7 +151,8 @@ impl YamlReadError {
     }
 }
 
-/// Whether this entry, or one that was probably meant to be it, was left out.
+/// Returns true if `field`, or a probable misspelling of it, was skipped because of an earlier
+/// error.
 fn lacks(reader: &NodeReader<'_, '_>, field: &str) -> bool {
     let YamlValue::Map(entries) = &reader.node.value else {
         return false;
@@ -166,7 +171,7 @@ fn lacks_something(reader: &NodeReader<'_, '_>, node: &YamlNode) -> bool {
     }
 }
 
-/// ``one of `a`, `b` and `c` ``
+/// Formats a list of alternatives: ``one of `a`, `b` and `c` ``.
 pub(super) fn one_of(words: &[&str]) -> String {
     match words {
         [] => "nothing".to_owned(),
@@ -183,7 +188,8 @@ impl fmt::Display for YamlReadError {
 
 impl std::error::Error for YamlReadError {}
 
-/// Types speak through it; what follows the first line is what to write instead.
+/// The first line of a custom error is its message. Any further lines are shown as a hint on how to
+/// fix it.
 impl serde::de::Error for YamlReadError {
     fn custom<T: fmt::Display>(message: T) -> Self {
         let message = message.to_string();
@@ -191,7 +197,7 @@ impl serde::de::Error for YamlReadError {
             Some((message, help)) => (message.to_owned(), Some(help.to_owned())),
             None => (message, None),
         };
-        Self::new(ErrorReason::Said { message, help })
+        Self::new(ErrorReason::Message { message, help })
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
@@ -206,7 +212,7 @@ impl serde::de::Error for YamlReadError {
             Unexpected::Map => "a mapping".to_owned(),
             other => other.to_string(),
         };
-        let expected = in_plain_words(expected.to_string());
+        let expected = describe_expected(expected.to_string());
         Self::new(ErrorReason::Mismatch { expected, found })
     }
 
@@ -215,8 +221,8 @@ impl serde::de::Error for YamlReadError {
     }
 
     fn invalid_length(length: usize, expected: &dyn Expected) -> Self {
-        let expected = in_plain_words(expected.to_string());
-        Self::said(format!("expected {expected}, found {length} of them"))
+        let expected = describe_expected(expected.to_string());
+        Self::from_message(format!("expected {expected}, found {length} of them"))
     }
 
     fn missing_field(field: &'static str) -> Self {
@@ -224,12 +230,12 @@ impl serde::de::Error for YamlReadError {
     }
 
     fn duplicate_field(field: &'static str) -> Self {
-        Self::said(format!("`{field}` is there twice, under two names"))
+        Self::from_message(format!("`{field}` is set twice, under different names"))
     }
 }
 
-/// serde and the types that it derives speak of Rust's types.
-fn in_plain_words(expected: String) -> String {
+/// Replaces Rust type names in serde's "expected" text with YAML terms.
+fn describe_expected(expected: String) -> String {
     let plain = match expected.as_str() {
         "u8" => "a whole number from 0 to 255",
         "u16" => "a whole number from 0 to 65535",

@@ -1,4 +1,4 @@
-//! What is wrong so far, and what is left out of the next pass for it.
+//! The errors recorded so far, and the nodes to exclude from the next pass.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use super::NodeReader;
 use super::error::{ErrorReason, YamlReadError};
 use crate::tree::YamlNode;
 
-/// What is said of an unknown key, in kubectl's words.
+/// kubectl's message for an unknown key.
 const UNKNOWN_FIELD: &str = "unknown field";
-/// How the message of a type that [`unsupported!`](crate::unsupported) makes begins.
+/// The prefix of messages from types defined with [`unsupported!`](crate::unsupported).
 const UNSUPPORTED: &str = "not supported: ";
 
 pub(crate) struct ReadNotes<'a> {
@@ -19,13 +19,14 @@ pub(crate) struct ReadNotes<'a> {
     subject: &'a str,
     pub(super) is_strict: bool,
     found: RefCell<Vec<Diagnostic>>,
-    /// Nodes of the tree, which nobody changes meanwhile; told apart by their address.
+    /// Invalid nodes that later passes skip, identified by address. Addresses are stable because
+    /// the tree is not modified while it is read.
     left_out: RefCell<Vec<*const YamlNode>>,
     has_errors: Cell<bool>,
     without_effect: RefCell<Vec<(String, Origin)>>,
 }
 
-/// What was noted since some moment.
+/// The errors and skipped nodes that [`ReadNotes::roll_back`] removed.
 pub(super) struct WithdrawnNotes {
     found: Vec<Diagnostic>,
     left_out: Vec<*const YamlNode>,
@@ -58,12 +59,12 @@ impl<'a> ReadNotes<'a> {
         self.found.into_inner()
     }
 
-    /// Every key that changes nothing, with its path.
+    /// Takes the path and location of every ignored key.
     pub(crate) fn take_without_effect(&self) -> Vec<(String, Origin)> {
         self.without_effect.take()
     }
 
-    /// Notes it once, however often the tree is read.
+    /// Records an ignored key once, even across several passes.
     pub(super) fn without_effect(&self, entry: &NodeReader<'_, '_>) {
         let key = (entry.path(), Origin::new(self.file.clone(), entry.line));
         let mut known = self.without_effect.borrow_mut();
@@ -72,7 +73,7 @@ impl<'a> ReadNotes<'a> {
         }
     }
 
-    /// Whether there was more than unknown keys.
+    /// Returns true if there were errors other than unknown keys.
     pub(super) fn has_errors(&self) -> bool {
         self.has_errors.get()
     }
@@ -81,14 +82,15 @@ impl<'a> ReadNotes<'a> {
         self.left_out.borrow().contains(&std::ptr::from_ref(node))
     }
 
-    /// Notes an error and leaves its node out; whether there is something left of the tree.
-    pub(super) fn note(&self, error: YamlReadError, root: &YamlNode) -> bool {
+    /// Records an error and marks its node to be skipped. Returns true if another deserialization
+    /// pass can make progress.
+    pub(super) fn record_error(&self, error: YamlReadError, root: &YamlNode) -> bool {
         let Some((what, place)) = error.into_parts() else {
             return true;
         };
         self.has_errors.set(true);
-        if let Some((message, help)) = what.sentence() {
-            self.complain(place.line, &place.path, &message, help);
+        if let Some((message, help)) = what.into_message() {
+            self.push_diagnostic(place.line, &place.path, &message, help);
         }
         let is_left =
             !std::ptr::eq(place.node, root) && !self.left_out.borrow().contains(&place.node);
@@ -98,43 +100,43 @@ impl<'a> ReadNotes<'a> {
 
     pub(super) fn unknown(&self, entry: &NodeReader<'_, '_>, help: String) {
         let message = if self.is_strict { UNKNOWN_FIELD } else { "unknown key" };
-        self.complain(entry.line, &entry.path(), message, Some(help));
+        self.push_diagnostic(entry.line, &entry.path(), message, Some(help));
         self.left_out.borrow_mut().push(entry.node);
     }
 
-    fn complain(&self, line: u32, path: &str, message: &str, help: Option<String>) {
+    fn push_diagnostic(&self, line: u32, path: &str, message: &str, help: Option<String>) {
         let parts = [self.subject, path, message].into_iter();
         let parts: Vec<&str> = parts.filter(|part| !part.is_empty()).collect();
         let mut problem = Diagnostic::at(Origin::new(self.file.clone(), line), parts.join(": "));
         problem.help = help;
-        problem.is_unplayed = message.starts_with(UNSUPPORTED);
+        problem.is_unsupported = message.starts_with(UNSUPPORTED);
         self.found.borrow_mut().push(problem);
     }
 
-    /// For [`ReadNotes::since`].
-    pub(super) fn now(&self) -> (usize, usize) {
+    /// Returns a checkpoint for [`ReadNotes::roll_back`].
+    pub(super) fn checkpoint(&self) -> (usize, usize) {
         (self.found.borrow().len(), self.left_out.borrow().len())
     }
 
-    /// Takes back what was noted since.
-    pub(super) fn since(&self, (found, left_out): (usize, usize)) -> WithdrawnNotes {
+    /// Removes and returns everything recorded since a checkpoint.
+    pub(super) fn roll_back(&self, (found, left_out): (usize, usize)) -> WithdrawnNotes {
         WithdrawnNotes {
             found: self.found.borrow_mut().split_off(found),
             left_out: self.left_out.borrow_mut().split_off(left_out),
         }
     }
 
-    pub(super) fn again(&self, noted: WithdrawnNotes) {
+    pub(super) fn restore(&self, noted: WithdrawnNotes) {
         self.found.borrow_mut().extend(noted.found);
         self.left_out.borrow_mut().extend(noted.left_out);
     }
 }
 
 impl ErrorReason {
-    /// What to say, and what to write instead; `None` if it follows from what was said.
-    fn sentence(self) -> Option<(String, Option<String>)> {
+    /// Returns the message and help text, or `None` if the error is not to be reported.
+    fn into_message(self) -> Option<(String, Option<String>)> {
         match self {
-            Self::Said { message, help } => Some((message, help)),
+            Self::Message { message, help } => Some((message, help)),
             Self::Mismatch { expected, found } => {
                 let is_bare =
                     expected == "a string" && !found.starts_with("a ") && found != "nothing";
@@ -142,7 +144,7 @@ impl ErrorReason {
                 Some((format!("expected {expected}, found {found}"), help))
             }
             Self::Missing(field) => Some((format!("`{field}` is missing"), None)),
-            Self::Follows | Self::Noted => None,
+            Self::Cascaded | Self::Noted => None,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A format with all that formats have, and what is said when it is wrong.
+//! Tests error reporting with a format that uses every helper type.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::*;
 
 #[derive(Debug, PartialEq, Deserialize, Serialize)]
-struct Story {
+struct Scenario {
     name: String,
     #[serde(default, skip_serializing_if = "is_empty")]
     clients: Vec<Client>,
@@ -65,15 +65,13 @@ struct Record {
 struct Percent(u32);
 
 impl FromStr for Percent {
-    type Err = ValueMistake;
+    type Err = InvalidValue;
 
-    fn from_str(text: &str) -> Result<Self, ValueMistake> {
+    fn from_str(text: &str) -> Result<Self, InvalidValue> {
         match text.trim_end_matches('%').parse() {
-            Ok(number) if number > 100 => {
-                Err(ValueMistake::new("it is more than all", "write 100%"))
-            }
+            Ok(number) if number > 100 => Err(InvalidValue::new("exceeds 100%", "write 100%")),
             Ok(number) => Ok(Self(number)),
-            Err(_) => Err(ValueMistake::default()),
+            Err(_) => Err(InvalidValue::default()),
         }
     }
 }
@@ -86,13 +84,13 @@ impl fmt::Display for Percent {
 
 scalar!(Percent, "a percentage", ["25%"]);
 
-fn complaints(text: &str) -> Vec<String> {
-    let error = read::<Story>("f", text).unwrap_err();
+fn error_messages(text: &str) -> Vec<String> {
+    let error = read::<Scenario>("f", text).unwrap_err();
     error.0.iter().map(|one| one.to_string().replace("\n    help: ", " / ")).collect()
 }
 
 #[test]
-fn every_mistake_is_told_at_once_and_none_that_follows_from_another() {
+fn all_errors_are_reported_without_cascading() {
     let text = "\
 name: [a]
 clients:
@@ -113,31 +111,31 @@ proxy: 1
 shares: {a: 1, b: []}
 ";
     assert_eq!(
-        complaints(text),
+        error_messages(text),
         [
             "f:1: name: expected a string, found a list",
             "f:3: clients[0].rate: expected a percentage such as `25%`, found \"fast\"",
             "f:4: clients[1].nmae: unknown key / did you mean `name`?",
-            "f:5: clients[2].rate: it is more than all / write 100%",
+            "f:5: clients[2].rate: exceeds 100% / write 100%",
             "f:5: clients[2].users: expected a whole number from 0 to 65535, found the number 70000",
             "f:6: clients[3]: `rate` is missing",
             "f:8: steps[0].kill[1]: expected a string, found a list",
             "f:9: steps[1].at: expected a percentage such as `25%`, found \"x\"",
             "f:9: steps[1].kil: unknown key / did you mean `kill`?",
-            "f:10: steps[2].heal_all: `heal_all` cannot stand beside `kill`",
+            "f:10: steps[2].heal_all: `heal_all` cannot be combined with `kill`",
             "f:11: steps[3]: one of `kill`, `recovers` and `heal_all` is missing",
-            "f:12: steps[4]: `heal_al` is not known here / did you mean `heal_all`?",
+            "f:12: steps[4]: `heal_al` is not a valid value / did you mean `heal_all`?",
             "f:13: steps[5].heal_all: `heal_all` takes no value",
-            "f:14: steps[6].7: unknown key / known here: kill, recovers, heal_all, at",
-            "f:15: tls: this is not supported here",
-            "f:16: proxy: this is not supported here",
+            "f:14: steps[6].7: unknown key / expected one of: kill, recovers, heal_all, at",
+            "f:15: tls: this key is not supported",
+            "f:16: proxy: this key is not supported",
             "f:17: shares.b: expected a percentage such as `25%`, found a list",
         ]
     );
 }
 
 #[test]
-fn one_of_two_types_is_the_one_that_is_nearer() {
+fn either_type_reports_errors_of_best_matching_alternative() {
     for (rule, wanted) in [
         ("{alert: a, kep: 1}", "f:2: rule.kep: unknown key / did you mean `keep`?"),
         (
@@ -147,12 +145,12 @@ fn one_of_two_types_is_the_one_that_is_nearer() {
         ("{}", "f:2: rule: `alert` or `record` is missing"),
         ("5", "f:2: rule: expected a mapping, found the number 5"),
     ] {
-        assert_eq!(complaints(&format!("name: a\nrule: {rule}\n")), [wanted]);
+        assert_eq!(error_messages(&format!("name: a\nrule: {rule}\n")), [wanted]);
     }
 }
 
 #[test]
-fn what_changes_nothing_is_told_and_what_is_the_users_own_is_not() {
+fn ignored_keys_are_listed_but_extension_keys_are_not() {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     #[allow(dead_code)]
@@ -177,23 +175,23 @@ fn what_changes_nothing_is_told_and_what_is_the_users_own_is_not() {
 }
 
 #[test]
-fn strictly_a_number_is_not_a_string() {
+fn strict_mode_rejects_number_as_string() {
     let root = parse("f", "{name: 5, clients: }").unwrap();
     let mut problems = Vec::new();
-    let story: Option<Story> = read_strictly(&root, &"f".into(), "Story a", &mut problems);
+    let scenario: Option<Scenario> = read_strictly(&root, &"f".into(), "Scenario a", &mut problems);
     let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
-    assert_eq!(story, None);
+    assert_eq!(scenario, None);
     assert_eq!(
         problems,
         [
-            "f:1: Story a: name: expected a string, found the number 5\n    help: put it in quotes",
-            "f:1: Story a: clients: expected a list, found nothing"
+            "f:1: Scenario a: name: expected a string, found the number 5\n    help: put it in quotes",
+            "f:1: Scenario a: clients: expected a list, found nothing"
         ]
     );
 }
 
 #[test]
-fn what_is_read_is_written_again() {
+fn typed_value_round_trips() {
     let text = "\
 name: \"25\"
 
@@ -209,43 +207,43 @@ steps:
 rule: {record: a, share: 5%}
 shares: {a: 1%, b: 2%}
 ";
-    let story: Story = read("f", text).unwrap();
+    let scenario: Scenario = read("f", text).unwrap();
     assert_eq!(
-        story.steps[1].own,
+        scenario.steps[1].own,
         Act::Kill(SingleOrMany(vec![
             Located { line: 9, value: "a".to_owned() },
             Located { line: 9, value: "b".to_owned() },
         ]))
     );
-    let written = write(&story).unwrap();
-    let again: Story = read("f", &written).unwrap();
+    let written = write(&scenario).unwrap();
+    let again: Scenario = read("f", &written).unwrap();
     assert_eq!(written, write(&again).unwrap());
     assert_eq!(written.replace("\n\nrule", "\nrule"), text);
 }
 
 #[test]
-fn a_schema_says_what_the_types_say() {
-    /// Who sends.
+fn schema_matches_types_and_doc_comments() {
+    /// A client.
     #[derive(schemars::JsonSchema, Deserialize)]
     #[allow(dead_code)]
     struct Sender {
-        /// How often.
+        /// The request rate.
         rate: Located<Percent>,
         name: Option<String>,
     }
-    /// What happens.
+    /// A step's action.
     #[derive(schemars::JsonSchema, Deserialize)]
     #[allow(dead_code)]
     #[serde(rename_all = "snake_case")]
     enum Happens {
-        /// It dies.
+        /// Kills a container.
         Kill(SingleOrMany<String>),
         HealAll,
     }
     let sender = schema::<Sender>();
-    assert_eq!(sender["description"], "Who sends.");
+    assert_eq!(sender["description"], "A client.");
     assert_eq!(sender["additionalProperties"], false);
-    assert!(sender["properties"]["rate"].to_string().contains("How often."), "{sender}");
+    assert!(sender["properties"]["rate"].to_string().contains("The request rate."), "{sender}");
     assert!(sender.to_string().contains("a percentage such as `25%`"), "{sender}");
     let step = schema::<MergedFields<Sender, Happens>>();
     let kill = &step["oneOf"][0];

@@ -1,25 +1,25 @@
-//! A line of the proxy's log, as far as it says whose connection it was.
+//! Parses the server name and accept time from an HAProxy log line.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The proxy's clock may be behind this machine's by so much.
+/// How far the proxy's clock may lag behind the local machine's.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
-/// Time zones differ by multiples of this, in milliseconds.
+/// Time zone offsets are multiples of this many milliseconds.
 const ZONE_STEP_MS: i64 = 15 * 60 * 1000;
 
-/// What a line of HAProxy says of a connection.
+/// The fields used from an HAProxy connection log line.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ConnectionRecord {
     pub(super) server: String,
-    /// When the connection was accepted, by the proxy's clock: milliseconds within a quarter of an
-    /// hour, which is the same in every time zone. A format of one's own may have none.
+    /// The accept time by the proxy's clock, in milliseconds modulo 15 minutes so that time zones
+    /// do not matter. A custom log format may omit it.
     accepted_ms: Option<i64>,
 }
 
 impl ConnectionRecord {
-    /// Reads `… [21/Nov/2026:12:00:00.123] front pool/server 0/0/4 …` (management of HAProxy 2.9,
-    /// 8.2.2); announcements such as `Server pool/server is DOWN` are not such lines.
-    pub(super) fn of(line: &str, prefix: &str) -> Option<Self> {
+    /// Parses `… [21/Nov/2026:12:00:00.123] front pool/server 0/0/4 …` (HAProxy 2.9 manual, 8.2.2).
+    /// Returns `None` for other lines, such as `Server pool/server is DOWN`.
+    pub(super) fn parse(line: &str, prefix: &str) -> Option<Self> {
         let mut words = line.split_ascii_whitespace();
         let mut accepted_ms = None;
         let server = loop {
@@ -43,14 +43,14 @@ impl ConnectionRecord {
         };
         let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
         let since_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
-        // The nearest of all times of its kind.
+        // Times are modulo 15 minutes, so assume the nearest match.
         let late = (accepted_ms - since_ms).rem_euclid(ZONE_STEP_MS);
         let tolerance = i64::try_from(CLOCK_TOLERANCE.as_millis()).unwrap_or(0);
         late >= ZONE_STEP_MS / 2 && late < ZONE_STEP_MS - tolerance
     }
 }
 
-/// Of `21/Nov/2026:12:34:56.789`, what is beyond the last quarter.
+/// Parses `21/Nov/2026:12:34:56.789` into milliseconds since the last quarter hour.
 fn in_quarter_ms(date: &str) -> Option<i64> {
     let mut parts = date.split(':').skip(2);
     let minutes: i64 = parts.next()?.parse().ok()?;
@@ -65,8 +65,8 @@ mod tests {
     const LINE: &str = "10.42.2.9:41234 [21/Nov/2026:12:00:00.123] pg_front pg_pool/pg2 1/0/4 1021 -- 1/1/0/0/0 0/0";
 
     #[test]
-    fn a_record_says_its_server_and_an_announcement_is_none() {
-        let of = |line: &str| ConnectionRecord::of(line, "pg_pool/").map(|record| record.server);
+    fn only_connection_lines_yield_a_server() {
+        let of = |line: &str| ConnectionRecord::parse(line, "pg_pool/").map(|record| record.server);
         assert_eq!(of(LINE).as_deref(), Some("pg2"));
         assert_eq!(
             of("<134>Nov 21 12:00:00 haproxy[8]: 10.0.0.1:1 [x] f pg_pool/<NOSRV> -1/-1/0 0 SC 1/1/0/0/0 0/0").as_deref(),
@@ -82,9 +82,9 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_an_earlier_request_is_told_by_its_date_in_any_zone() {
-        let record = ConnectionRecord::of(LINE, "pg_pool/").unwrap();
-        // 2026-11-21 12:00:00 UTC, and the same instant for a clock in India.
+    fn stale_record_is_detected_in_any_time_zone() {
+        let record = ConnectionRecord::parse(LINE, "pg_pool/").unwrap();
+        // 2026-11-21 12:00:00 UTC, with offsets for UTC and for India.
         for zone_s in [0, 19_800] {
             let noon = UNIX_EPOCH + Duration::from_secs(1_795_262_400 + zone_s);
             let at = |ms: i64| {

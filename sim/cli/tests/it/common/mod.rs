@@ -1,51 +1,56 @@
-//! The command as its tests call it: a fresh folder, a run of the binary, what it wrote.
+//! Test helpers for running the `squall` binary in a fresh directory.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use squall_testing::skip;
 
-/// An nginx that answers by itself.
+/// An nginx configuration that returns a fixed response.
 pub(crate) const NGINX: &str = "events {}\nhttp {\n  server {\n    listen 80;\n    location / { return 200 \"hello\"; }\n  }\n}\n";
 
-/// A folder for one test, fresh.
-pub(crate) fn folder(name: &str) -> PathBuf {
+/// Creates an empty directory for one test.
+pub(crate) fn directory(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    // It may be there from an earlier run.
+    // Remove leftovers from an earlier test run.
     drop(std::fs::remove_dir_all(&path));
     std::fs::create_dir_all(&path).unwrap();
     path
 }
 
-/// The command in a folder, without what the surroundings would have it do.
-pub(crate) fn command(folder: &Path, args: &[&str]) -> Command {
+/// Returns a `squall` command that runs in `directory`, isolated from the environment.
+pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_squall"));
     command
         .args(args)
-        .current_dir(folder)
+        .current_dir(directory)
         .env_remove("JOB_COMPLETION_INDEX")
         .env_remove("CLICOLOR_FORCE")
-        // Images would be those of whoever runs the tests.
+        // Do not use the local machine's container images.
         .env("SQUALL_ENGINES", "");
     command
 }
 
-pub(crate) fn squall(folder: &Path, args: &[&str]) -> Output {
-    command(folder, args).output().unwrap()
+pub(crate) fn squall(directory: &Path, args: &[&str]) -> Output {
+    command(directory, args).output().unwrap()
 }
 
 pub(crate) fn out(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
+/// Joins the lines of wrapped text, with single spaces between words.
+pub(crate) fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 pub(crate) fn err(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
 }
 
-/// Whether this machine simulated the real programs of a run; the test is skipped if not.
+/// Returns true if this machine can run guests. Otherwise marks the test as skipped.
 pub(crate) fn had_real_programs(output: &Output) -> bool {
-    let said = out(output) + &err(output);
-    let mut lines = said.lines();
-    let forbidden = lines.find(|line| line.contains("(real programs need"));
+    let text = out(output) + &err(output);
+    let mut lines = text.lines();
+    let forbidden = lines.find(|line| line.contains("(guests need"));
     forbidden.inspect(|why| skip(why)).is_none()
 }

@@ -1,21 +1,23 @@
-//! How much may be under way: NewReno (RFC 5681, RFC 6582; Linux's `reno`), counted in segments.
+//! NewReno congestion control (RFC 5681, RFC 6582; Linux's `reno`), with the window counted in
+//! segments.
 //!
-//! Reno and not Linux's usual CUBIC, because the two differ only on paths that hold far more than
-//! these sockets' buffers of 256 KiB, and Reno is a few lines. A halving that proves to have been for
-//! nothing is taken back (RFC 3522), as Linux does.
+//! Linux defaults to CUBIC, but Reno is much simpler, and the two differ only on paths whose
+//! bandwidth-delay product far exceeds the 256 KiB socket buffers. As on Linux, a spurious window
+//! reduction is undone (RFC 3522).
 //!
-//! Deliberately absent: pacing, HyStart, proportional rate reduction.
+//! Out of scope: pacing, HyStart, proportional rate reduction.
 
-/// `TCP_INIT_CWND`.
+/// The initial congestion window, in segments (`TCP_INIT_CWND`).
 const INITIAL: u32 = 10;
 const LEAST: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CongestionPhase {
     Open,
-    /// A gap showed; everything below this was sent before.
+    /// Fast recovery, which ends when this sequence number is acknowledged.
     Recovery(u64),
-    /// The retransmission timer fired; everything below this was sent before.
+    /// Recovery after a retransmission timeout, which ends when this sequence number is
+    /// acknowledged.
     Loss(u64),
 }
 
@@ -25,12 +27,11 @@ pub(super) struct CongestionControl {
     window: u32,
     threshold: u32,
     counted: u32,
-    /// Window and threshold before the trouble.
+    /// The window and slow-start threshold before the last reduction.
     before: (u32, u32),
-    /// Something was kept back by the window alone.
+    /// True if sending was limited only by the congestion window.
     is_limit: bool,
-    /// The most segments that were under way lately: until everything below `used_until` is
-    /// acknowledged.
+    /// The recent maximum of segments in flight. Valid until `used_until` is acknowledged.
     used: u32,
     used_until: u64,
 }
@@ -55,8 +56,14 @@ impl CongestionControl {
         self.window as usize
     }
 
-    /// How much of the window is used after sending up to `next` (`tcp_cwnd_validate`).
-    pub(super) fn note_use(&mut self, sent: usize, is_limit: bool, acknowledged: u64, next: u64) {
+    /// Records the window usage after sending up to `next` (`tcp_cwnd_validate`).
+    pub(super) fn record_usage(
+        &mut self,
+        sent: usize,
+        is_limit: bool,
+        acknowledged: u64,
+        next: u64,
+    ) {
         let sent = sent as u32;
         if acknowledged >= self.used_until || is_limit || (!self.is_limit && sent > self.used) {
             self.is_limit = is_limit;
@@ -65,14 +72,15 @@ impl CongestionControl {
         }
     }
 
-    /// A window that nobody fills does not grow (`tcp_is_cwnd_limited`).
-    fn is_used(&self) -> bool {
+    /// Returns true if the sender is using the whole congestion window, which grows only in that
+    /// case (`tcp_is_cwnd_limited`).
+    fn is_cwnd_limited(&self) -> bool {
         self.is_limit || (self.window < self.threshold && self.window < 2 * self.used)
     }
 
-    /// `segments` more were acknowledged.
+    /// Grows the window for `segments` newly acknowledged segments.
     pub(super) fn on_acknowledged(&mut self, segments: usize) {
-        if !self.is_used() || matches!(self.phase, CongestionPhase::Recovery(_)) {
+        if !self.is_cwnd_limited() || matches!(self.phase, CongestionPhase::Recovery(_)) {
             return;
         }
         let mut segments = segments as u32;
@@ -102,7 +110,7 @@ impl CongestionControl {
         self.phase = CongestionPhase::Loss(until);
     }
 
-    /// Half of it, once for each episode.
+    /// Halves the window. Called once per loss episode.
     pub(super) fn reduce(&mut self) {
         self.before = (self.window, self.threshold);
         self.threshold = (self.window / 2).max(LEAST);
@@ -110,7 +118,7 @@ impl CongestionControl {
         self.counted = 0;
     }
 
-    pub(super) fn leave(&mut self) {
+    pub(super) fn leave_recovery(&mut self) {
         if matches!(self.phase, CongestionPhase::Recovery(_)) {
             self.window = self.threshold;
         }
@@ -123,7 +131,8 @@ impl CongestionControl {
         self.phase = CongestionPhase::Open;
     }
 
-    /// After a rest the path is not known any more (`tcp_slow_start_after_idle`).
+    /// Shrinks the window after an idle period of `timeouts` retransmission timeouts
+    /// (`tcp_slow_start_after_idle`).
     pub(super) fn restart(&mut self, timeouts: u64) {
         let restart = self.window.min(INITIAL);
         self.threshold = self.threshold.max(self.window / 4 * 3);

@@ -1,36 +1,36 @@
-//! When data is acknowledged: at once, or with the answer that is expected any moment
-//! (net/ipv4/tcp_input.c `__tcp_ack_snd_check`, tcp_timer.c `tcp_delack_timer_handler`).
+//! Delayed ACKs (net/ipv4/tcp_input.c `__tcp_ack_snd_check`, tcp_timer.c
+//! `tcp_delack_timer_handler`).
 //!
-//! A side that answered within 40 ms of hearing is in a dialogue: its next acknowledgement waits for the
-//! next answer, 40 ms at most. It shows in the other side's idea of a round trip, and so in how long
-//! that one waits before it sends again. Outside of a dialogue Linux acknowledges every second segment
-//! of a long transfer; here it is every one.
+//! An endpoint that sends data within 40 ms of receiving data enters ping-pong mode: it delays its
+//! next ACK for up to 40 ms to piggyback it on a response. This affects the peer's RTT estimate and
+//! therefore its retransmission timeout. Outside ping-pong mode, Linux acknowledges every second
+//! segment of a bulk transfer; this model acknowledges every segment.
 
 use super::super::wheel::expiry_ns;
 use super::super::{KernelTimer, StackOutput};
 use super::TcpConnection;
 use crate::time::MS;
 
-/// `TCP_DELACK_MIN`.
+/// The maximum ACK delay (`TCP_DELACK_MIN`).
 const DELAY_NS: u64 = 40 * MS;
 
 #[derive(Debug, Default)]
 pub(super) struct DelayedAck {
-    is_dialogue: bool,
-    heard_ns: u64,
-    /// Everything below was acknowledged.
-    told: u64,
-    /// When the acknowledgement goes out by itself.
+    is_pingpong: bool,
+    last_data_ns: u64,
+    /// The acknowledgement number that was last sent.
+    last_ack: u64,
+    /// Time at which the pending ACK is sent even without data.
     deadline_ns: Option<u64>,
-    /// When the timer fires; one is on its way at most.
+    /// Expiry time of the delayed ACK timer. At most one is scheduled.
     timer_ns: Option<u64>,
 }
 
 impl TcpConnection {
     pub(super) fn acknowledge_soon(&mut self, io: &mut StackOutput) {
-        self.delayed.heard_ns = io.now_ns;
-        let untold = self.receive_next - self.delayed.told;
-        if !self.delayed.is_dialogue || untold > u64::from(self.mss) {
+        self.delayed.last_data_ns = io.now_ns;
+        let untold = self.receive_next - self.delayed.last_ack;
+        if !self.delayed.is_pingpong || untold > u64::from(self.mss) {
             return self.acknowledge(io);
         }
         if self.delayed.deadline_ns.is_none() {
@@ -39,23 +39,24 @@ impl TcpConnection {
         }
     }
 
-    /// Something is out of order: the peer must know at once, and for a while (quick-ack mode).
+    /// Acknowledges immediately and leaves ping-pong mode, as for out-of-order data (quick-ack
+    /// mode).
     pub(super) fn acknowledge_now(&mut self, io: &mut StackOutput) {
-        self.delayed.is_dialogue = false;
+        self.delayed.is_pingpong = false;
         self.acknowledge(io);
     }
 
-    /// A segment leaves, and every segment acknowledges.
-    pub(super) fn note_acknowledged(&mut self) {
+    /// Clears the pending ACK. Called for every outgoing segment, because each one carries an ACK.
+    pub(super) fn on_ack_sent(&mut self) {
         self.ack_due = false;
-        self.delayed.told = self.receive_next;
+        self.delayed.last_ack = self.receive_next;
         self.delayed.deadline_ns = None;
     }
 
-    pub(super) fn note_answer(&mut self, io: &StackOutput) {
-        let heard_ns = self.delayed.heard_ns;
+    pub(super) fn on_data_sent(&mut self, io: &StackOutput) {
+        let heard_ns = self.delayed.last_data_ns;
         if heard_ns > 0 && io.now_ns.saturating_sub(heard_ns) < DELAY_NS {
-            self.delayed.is_dialogue = true;
+            self.delayed.is_pingpong = true;
         }
     }
 
@@ -74,7 +75,7 @@ impl TcpConnection {
         {
             self.delayed.timer_ns = Some(deadline_ns);
             let timer = KernelTimer::Connection(self.id, Self::on_acknowledgement_timer);
-            io.timers.set(deadline_ns, timer);
+            io.timers.schedule(deadline_ns, timer);
         }
     }
 }

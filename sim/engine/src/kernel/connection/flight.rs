@@ -1,8 +1,9 @@
-//! What was sent and is not acknowledged, segment by segment, and which of it is lost: SACK's
-//! scoreboard (RFC 6675) with RACK's rule (RFC 8985, net/ipv4/tcp_recovery.c).
+//! Tracks unacknowledged segments and detects loss: the SACK scoreboard (RFC 6675) with RACK (RFC
+//! 8985, net/ipv4/tcp_recovery.c).
 //!
-//! RACK looks at times, not at counts: a segment is lost when another one that was sent after it has
-//! arrived, and a round trip (and some leeway, if the path has reordered) has passed since.
+//! RACK uses time instead of duplicate ACK counts: a segment is lost once a segment sent after it
+//! has been delivered and one RTT has passed, plus a reordering window if the path has reordered
+//! packets.
 
 use std::collections::VecDeque;
 
@@ -11,14 +12,14 @@ use super::super::packet::SequenceRange;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SentSegment {
     pub(super) start: u64,
-    /// After its last byte, or after its FIN.
+    /// The sequence number after the segment's last byte or FIN.
     pub(super) end: u64,
     pub(super) sent_ns: u64,
     is_sacked: bool,
     is_lost: bool,
-    /// It is lost, and was sent again since.
-    is_repaired: bool,
-    was_sent_again: bool,
+    /// True if the segment has been retransmitted since it was marked lost.
+    is_retransmitted: bool,
+    was_ever_retransmitted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -26,9 +27,9 @@ pub(super) struct InFlightSegments {
     segments: VecDeque<SentSegment>,
     pub(super) sacked: usize,
     lost: usize,
-    repaired: usize,
+    retransmitted: usize,
     highest_sacked: u64,
-    /// RACK's memory: the segment sent last among those that arrived, and its round trip.
+    /// RACK state: the send time and end of the most recently sent segment that was delivered.
     latest: (u64, u64),
     latest_rtt_ns: u64,
     pub(super) is_reordered: bool,
@@ -43,9 +44,9 @@ impl InFlightSegments {
         self.segments.len()
     }
 
-    /// How many segments are held to be on the wire.
-    pub(super) fn on_the_wire(&self) -> usize {
-        self.segments.len() + self.repaired - self.sacked - self.lost
+    /// Returns the estimated number of segments in the network.
+    pub(super) fn in_flight(&self) -> usize {
+        self.segments.len() + self.retransmitted - self.sacked - self.lost
     }
 
     pub(super) fn first(&self) -> Option<SentSegment> {
@@ -56,7 +57,7 @@ impl InFlightSegments {
         self.segments.push_back(SentSegment { start, end, sent_ns, ..SentSegment::default() });
     }
 
-    /// Everything below `until` has arrived; how many segments that were not known to have.
+    /// Processes a cumulative ACK up to `until`. Returns the number of newly delivered segments.
     pub(super) fn acknowledge(&mut self, until: u64, now_ns: u64, least_rtt_ns: u64) -> usize {
         let mut count = 0;
         while let Some(&segment) = self.segments.front()
@@ -64,11 +65,11 @@ impl InFlightSegments {
         {
             self.segments.pop_front();
             self.lost -= usize::from(segment.is_lost);
-            self.repaired -= usize::from(segment.is_repaired);
+            self.retransmitted -= usize::from(segment.is_retransmitted);
             self.sacked -= usize::from(segment.is_sacked);
             if !segment.is_sacked {
                 count += 1;
-                self.arrived(segment, self.highest_sacked, now_ns, least_rtt_ns);
+                self.on_delivered(segment, self.highest_sacked, now_ns, least_rtt_ns);
             }
         }
         if let Some(segment) = self.segments.front_mut() {
@@ -77,7 +78,7 @@ impl InFlightSegments {
         count
     }
 
-    /// These have arrived beyond a gap; how many segments that were not known to have.
+    /// Processes SACK ranges. Returns the number of newly delivered segments.
     pub(super) fn sack(
         &mut self,
         ranges: &[SequenceRange],
@@ -94,19 +95,20 @@ impl InFlightSegments {
             }
             let before = *segment;
             segment.is_sacked = true;
-            (segment.is_lost, segment.is_repaired) = (false, false);
+            (segment.is_lost, segment.is_retransmitted) = (false, false);
             self.sacked += 1;
             self.lost -= usize::from(before.is_lost);
-            self.repaired -= usize::from(before.is_repaired);
+            self.retransmitted -= usize::from(before.is_retransmitted);
             self.highest_sacked = self.highest_sacked.max(before.end);
-            self.arrived(before, highest, now_ns, least_rtt_ns);
+            self.on_delivered(before, highest, now_ns, least_rtt_ns);
             count += 1;
         }
         count
     }
 
-    /// `tcp_rack_advance` and `tcp_check_sack_reordering`.
-    fn arrived(
+    /// Updates the RACK state for a delivered segment (`tcp_rack_advance`,
+    /// `tcp_check_sack_reordering`).
+    fn on_delivered(
         &mut self,
         segment: SentSegment,
         highest_sacked: u64,
@@ -114,27 +116,28 @@ impl InFlightSegments {
         least_rtt_ns: u64,
     ) {
         let rtt_ns = now_ns.saturating_sub(segment.sent_ns);
-        if segment.was_sent_again && rtt_ns < least_rtt_ns {
-            return; // it was the first copy that arrived
+        if segment.was_ever_retransmitted && rtt_ns < least_rtt_ns {
+            return; // the ACK is for the original transmission
         }
-        if !segment.was_sent_again && segment.end < highest_sacked {
+        if !segment.was_ever_retransmitted && segment.end < highest_sacked {
             self.is_reordered = true;
         }
         self.latest_rtt_ns = rtt_ns;
         self.latest = self.latest.max((segment.sent_ns, segment.end));
     }
 
-    /// Marks what is lost by now; how long until the next segment may be, if one may.
+    /// Marks overdue segments as lost. Returns the time to wait before checking again, if other
+    /// segments may still become overdue.
     pub(super) fn detect_lost(&mut self, now_ns: u64, leeway_ns: u64) -> Option<u64> {
         let mut wait_ns = None;
         for segment in &mut self.segments {
-            let is_known = segment.is_sacked || (segment.is_lost && !segment.is_repaired);
+            let is_known = segment.is_sacked || (segment.is_lost && !segment.is_retransmitted);
             if is_known || (segment.sent_ns, segment.end) >= self.latest {
                 continue;
             }
             let due_ns = segment.sent_ns.saturating_add(self.latest_rtt_ns + leeway_ns);
             if due_ns <= now_ns {
-                lose(segment, &mut self.lost, &mut self.repaired);
+                mark_lost(segment, &mut self.lost, &mut self.retransmitted);
             } else {
                 wait_ns = wait_ns.max(Some(due_ns - now_ns));
             }
@@ -142,51 +145,52 @@ impl InFlightSegments {
         wait_ns
     }
 
-    /// The retransmission timer fired: the first segment is lost, and all that was sent longer than a
-    /// round trip ago (`tcp_timeout_mark_lost`).
-    pub(super) fn lose_old(&mut self, now_ns: u64) {
+    /// Handles a retransmission timeout: marks as lost the first segment and all segments sent more
+    /// than one RTT ago (`tcp_timeout_mark_lost`).
+    pub(super) fn mark_lost_on_timeout(&mut self, now_ns: u64) {
         for (index, segment) in self.segments.iter_mut().enumerate() {
             let is_old = segment.sent_ns.saturating_add(self.latest_rtt_ns) <= now_ns;
             if !segment.is_sacked && (index == 0 || is_old) {
-                lose(segment, &mut self.lost, &mut self.repaired);
+                mark_lost(segment, &mut self.lost, &mut self.retransmitted);
             }
         }
     }
 
-    pub(super) fn forgive(&mut self) {
+    pub(super) fn clear_lost(&mut self) {
         for segment in &mut self.segments {
-            (segment.is_lost, segment.is_repaired) = (false, false);
+            (segment.is_lost, segment.is_retransmitted) = (false, false);
         }
-        (self.lost, self.repaired) = (0, 0);
+        (self.lost, self.retransmitted) = (0, 0);
     }
 
     pub(super) fn has_lost(&self) -> bool {
-        self.lost > self.repaired
+        self.lost > self.retransmitted
     }
 
-    /// The first lost segment that was not sent again; it is sent again now.
-    pub(super) fn repair_next(&mut self, now_ns: u64) -> Option<SentSegment> {
+    /// Returns the first lost segment that has not been retransmitted, and marks it as
+    /// retransmitted.
+    pub(super) fn next_retransmission(&mut self, now_ns: u64) -> Option<SentSegment> {
         if !self.has_lost() {
             return None;
         }
         let mut segments = self.segments.iter_mut();
-        let segment = segments.find(|segment| segment.is_lost && !segment.is_repaired)?;
-        segment.is_repaired = true;
-        segment.was_sent_again = true;
+        let segment = segments.find(|segment| segment.is_lost && !segment.is_retransmitted)?;
+        segment.is_retransmitted = true;
+        segment.was_ever_retransmitted = true;
         segment.sent_ns = now_ns;
-        self.repaired += 1;
+        self.retransmitted += 1;
         Some(*segment)
     }
 
-    /// The last segment is sent again, not because it is held to be lost.
+    /// Returns the last segment for a tail loss probe, without marking it as lost.
     pub(super) fn probe_last(&mut self, now_ns: u64) -> Option<SentSegment> {
         let segment = self.segments.back_mut()?;
-        segment.was_sent_again = true;
+        segment.was_ever_retransmitted = true;
         segment.sent_ns = now_ns;
         Some(*segment)
     }
 
-    /// The path takes no more than `length` bytes: longer segments did not pass, and go in pieces.
+    /// Splits segments longer than the new MSS `length` and marks the pieces as lost.
     pub(super) fn split(&mut self, length: u64) {
         let mut pieces = VecDeque::with_capacity(self.segments.len());
         for mut segment in self.segments.drain(..) {
@@ -194,7 +198,7 @@ impl InFlightSegments {
                 pieces.push_back(segment);
                 continue;
             }
-            lose(&mut segment, &mut self.lost, &mut self.repaired);
+            mark_lost(&mut segment, &mut self.lost, &mut self.retransmitted);
             let mut start = segment.start;
             while start < segment.end {
                 let end = segment.end.min(start + length);
@@ -202,14 +206,14 @@ impl InFlightSegments {
                 start = end;
                 self.lost += 1;
             }
-            self.lost -= 1; // the whole was counted
+            self.lost -= 1; // the unsplit segment was already counted
         }
         self.segments = pieces;
     }
 }
 
-fn lose(segment: &mut SentSegment, lost: &mut usize, repaired: &mut usize) {
+fn mark_lost(segment: &mut SentSegment, lost: &mut usize, repaired: &mut usize) {
     *lost += usize::from(!segment.is_lost);
-    *repaired -= usize::from(segment.is_repaired);
-    (segment.is_lost, segment.is_repaired) = (true, false);
+    *repaired -= usize::from(segment.is_retransmitted);
+    (segment.is_lost, segment.is_retransmitted) = (true, false);
 }

@@ -1,4 +1,4 @@
-//! What arrives: handshakes, acknowledgements, data in and out of order, resets.
+//! Processes incoming TCP segments: handshakes, ACKs, in-order and out-of-order data, and resets.
 
 use bytes::Bytes;
 
@@ -8,7 +8,8 @@ use super::congestion::CongestionPhase;
 use super::timers::TcpWait;
 use super::{ConnectionEvent, SEND_MAX, TcpConnection, TcpState, wake};
 
-/// `tcp_rack_update_reo_wnd` counts in a byte.
+/// Maximum multiplier of RACK's reordering window. Linux stores it in one byte
+/// (`tcp_rack_update_reo_wnd`).
 const LEEWAY_STEPS_MAX: u32 = 255;
 
 impl TcpConnection {
@@ -21,8 +22,8 @@ impl TcpConnection {
             self.on_reset(segment, io);
             return ConnectionEvent::Progress;
         }
-        self.note_alive(io);
-        // RFC 7323, 4.3: what fills the gap is echoed, not what lies beyond it.
+        self.record_peer_activity(io);
+        // RFC 7323, 4.3: do not echo the timestamp of an out-of-order segment.
         if segment.sequence <= self.receive_next {
             self.recent_ns = self.recent_ns.max(segment.sent_ns);
         }
@@ -85,16 +86,16 @@ impl TcpConnection {
                 libc::ECONNREFUSED
             }
             TcpState::SynSent | TcpState::Closed => return,
-            // RFC 9293, 3.5.2: only a sequence number in the window counts.
+            // RFC 9293, 3.5.2: ignore a reset whose sequence number is outside the window.
             _ if segment.sequence < self.receive_next => return,
-            // `tcp_reset`: the peer had finished before.
+            // `tcp_reset`: the peer had already sent its FIN.
             TcpState::CloseWait => libc::EPIPE,
             _ => libc::ECONNRESET,
         };
         self.fail(failure, io);
     }
 
-    /// Somebody in between reset the connection.
+    /// Resets the connection as an injected fault, as a middlebox would.
     pub(crate) fn on_fault_reset(&mut self, io: &mut StackOutput) {
         match self.state {
             TcpState::SynSent => self.fail(libc::ECONNREFUSED, io),
@@ -102,8 +103,8 @@ impl TcpConnection {
         }
     }
 
-    /// The packet that carried our segment could not be delivered: nobody answers for the address.
-    /// A connect fails; an open connection goes on trying (`tcp_v4_err`).
+    /// Handles a "host unreachable" error for one of our segments. A connect fails; an established
+    /// connection keeps retrying (`tcp_v4_err`).
     pub(crate) fn on_unreachable(&mut self, io: &mut StackOutput) {
         match self.state {
             TcpState::SynSent => self.fail(libc::EHOSTUNREACH, io),
@@ -111,24 +112,24 @@ impl TcpConnection {
         }
     }
 
-    /// True if it acknowledges something new.
+    /// Processes the ACK in `segment`. Returns true if it acknowledges new data.
     fn on_acknowledgement(&mut self, segment: &TcpSegment, io: &mut StackOutput) -> bool {
         let acknowledged = segment.acknowledged;
         if acknowledged > self.next || acknowledged < self.unacknowledged {
-            return false; // of another life, or overtaken by a later one
+            return false; // from an earlier connection, or reordered behind a later ACK
         }
         let is_new = acknowledged > self.unacknowledged;
         self.update_window(segment, is_new);
         self.attempts = 0;
-        let least_rtt_ns = self.rtt.least_ns;
+        let least_rtt_ns = self.rtt.min_ns;
         if is_new {
             self.on_new_acknowledgement(segment, io);
         }
         let ranges = segment.sacked.as_deref().unwrap_or_default();
         let has_sacked = self.flight.sack(ranges, io.now_ns, least_rtt_ns) > 0;
-        self.note_duplicate(segment);
+        self.on_dsack(segment);
         if is_new {
-            self.leave_loss_behind(segment);
+            self.try_leave_recovery(segment);
         }
         if is_new || has_sacked {
             self.await_acknowledgement(true, io);
@@ -148,14 +149,15 @@ impl TcpConnection {
         is_new
     }
 
-    /// `tcp_may_update_window`: an acknowledgement that was overtaken tells an old window.
+    /// Updates the peer's window, ignoring the stale value in a reordered ACK
+    /// (`tcp_may_update_window`).
     fn update_window(&mut self, segment: &TcpSegment, is_new: bool) {
         let is_later = segment.sequence > self.peer_window_from;
         let is_same = segment.sequence == self.peer_window_from;
         if is_new || is_later || (is_same && segment.window > self.peer_window) {
             self.peer_window = segment.window;
             self.peer_window_from = segment.sequence;
-            if matches!(self.deadline, Some((_, TcpWait::Room))) && segment.window > 0 {
+            if matches!(self.deadline, Some((_, TcpWait::ZeroWindow))) && segment.window > 0 {
                 self.deadline = None;
                 self.doublings = 0;
             }
@@ -165,9 +167,9 @@ impl TcpConnection {
     fn on_new_acknowledgement(&mut self, segment: &TcpSegment, io: &StackOutput) {
         let acknowledged = segment.acknowledged;
         let data_end = acknowledged.min(self.written);
-        self.forget_sent(data_end.saturating_sub(self.unacknowledged) as usize);
+        self.drop_acknowledged(data_end.saturating_sub(self.unacknowledged) as usize);
         self.unacknowledged = acknowledged;
-        let least_rtt_ns = self.rtt.least_ns;
+        let least_rtt_ns = self.rtt.min_ns;
         let count = self.flight.acknowledge(acknowledged, io.now_ns, least_rtt_ns);
         self.congestion.on_acknowledged(count);
         self.rtt.sample(io.now_ns.saturating_sub(segment.echo_ns));
@@ -176,18 +178,18 @@ impl TcpConnection {
         self.is_unreachable = false;
     }
 
-    /// What was sent again for nothing: RACK was too quick, or the tail was not lost.
-    fn note_duplicate(&mut self, segment: &TcpSegment) {
+    /// Handles a D-SACK, which shows that a RACK retransmission or tail loss probe was spurious.
+    fn on_dsack(&mut self, segment: &TcpSegment) {
         if !segment.is_duplicate {
             return;
         }
         if self.flight.is_reordered {
-            self.leeway_steps = (self.leeway_steps + 1).min(LEEWAY_STEPS_MAX);
+            self.reorder_window_steps = (self.reorder_window_steps + 1).min(LEEWAY_STEPS_MAX);
         }
         self.tail_probe = None;
     }
 
-    fn leave_loss_behind(&mut self, segment: &TcpSegment) {
+    fn try_leave_recovery(&mut self, segment: &TcpSegment) {
         let acknowledged = segment.acknowledged;
         let is_over = match self.congestion.phase {
             CongestionPhase::Open => false,
@@ -195,16 +197,16 @@ impl TcpConnection {
                 acknowledged >= until
             }
         };
-        // Eifel (RFC 3522): this answers the first copy, so nothing was lost.
-        if self.repairing_since_ns.is_some_and(|since_ns| segment.echo_ns < since_ns) {
-            self.flight.forgive();
+        // Eifel (RFC 3522): this ACK is for the original transmission, so nothing was lost.
+        if self.first_retransmit_ns.is_some_and(|since_ns| segment.echo_ns < since_ns) {
+            self.flight.clear_lost();
             self.congestion.undo();
-            self.repairing_since_ns = None;
+            self.first_retransmit_ns = None;
         } else if is_over {
-            self.congestion.leave();
-            self.repairing_since_ns = None;
+            self.congestion.leave_recovery();
+            self.first_retransmit_ns = None;
         }
-        // `tcp_process_tlp_ack`: a tail that only the probe brought was lost, and that counts.
+        // `tcp_process_tlp_ack`: if only the probe delivered the tail, treat it as a loss.
         if let Some(probe) = self.tail_probe
             && acknowledged >= probe.end
             && (acknowledged > probe.end || !probe.is_repeat)
@@ -224,7 +226,7 @@ impl TcpConnection {
                     self.linger(io);
                 }
             }
-            TcpState::Closing => self.wait_out(io),
+            TcpState::Closing => self.enter_time_wait(io),
             TcpState::LastAck => self.state = TcpState::Closed,
             _ => {}
         }
@@ -236,26 +238,29 @@ impl TcpConnection {
             return;
         }
         let data_end = segment.sequence + segment.data.len() as u64;
-        // Nobody will read it: tell the peer (`tcp_rcv_state_process`, data after close).
+        // No process will read this data, so reset the connection (`tcp_rcv_state_process`, data
+        // after close).
         if !self.open && self.listener.is_none() && data_end > self.receive_next {
             self.abort(io);
             return;
         }
         self.is_duplicate_due |= segment.end() <= self.receive_next;
-        if segment.end() <= self.receive_next || data_end > self.receive_next + self.room() as u64 {
-            return self.acknowledge_now(io); // a duplicate, or more than there is room for
+        if segment.end() <= self.receive_next
+            || data_end > self.receive_next + self.receive_window() as u64
+        {
+            return self.acknowledge_now(io); // a duplicate, or beyond the receive window
         }
         if segment.sequence > self.receive_next {
-            self.keep_beyond_gap(segment);
+            self.queue_out_of_order(segment);
             return self.acknowledge_now(io);
         }
-        let fills_gap = !self.beyond_gap.is_empty();
-        self.take(segment.sequence, segment.data.clone(), segment.flags.fin, io);
-        while let Some(entry) = self.beyond_gap.first_entry()
+        let fills_gap = !self.out_of_order.is_empty();
+        self.receive_in_order(segment.sequence, segment.data.clone(), segment.flags.fin, io);
+        while let Some(entry) = self.out_of_order.first_entry()
             && *entry.key() <= self.receive_next
         {
             let (sequence, (data, fin)) = entry.remove_entry();
-            self.take(sequence, data, fin, io);
+            self.receive_in_order(sequence, data, fin, io);
         }
         if fills_gap || self.peer_finished {
             self.acknowledge_now(io)
@@ -265,19 +270,25 @@ impl TcpConnection {
         wake(&mut self.read_waker, io);
     }
 
-    /// What the sender was told is here is never given up again: of two segments with one beginning
-    /// the longer stays.
-    fn keep_beyond_gap(&mut self, segment: &TcpSegment) {
-        let known = self.beyond_gap.get(&segment.sequence);
+    /// Stores an out-of-order segment. SACKed data is never discarded, so the longer of two
+    /// segments with the same start is retained.
+    fn queue_out_of_order(&mut self, segment: &TcpSegment) {
+        let known = self.out_of_order.get(&segment.sequence);
         if known.is_some_and(|(data, _)| data.len() >= segment.data.len()) {
             self.is_duplicate_due = true;
             return;
         }
-        self.beyond_gap.insert(segment.sequence, (segment.data.clone(), segment.flags.fin));
+        self.out_of_order.insert(segment.sequence, (segment.data.clone(), segment.flags.fin));
     }
 
-    /// Data whose first byte is at or before the next that is expected.
-    fn take(&mut self, sequence: u64, mut data: Bytes, fin: bool, io: &mut StackOutput) {
+    /// Appends in-order data, which starts at or before `receive_next`, to the receive buffer.
+    fn receive_in_order(
+        &mut self,
+        sequence: u64,
+        mut data: Bytes,
+        fin: bool,
+        io: &mut StackOutput,
+    ) {
         let known = (self.receive_next - sequence) as usize;
         if known < data.len() {
             let new = data.split_off(known);
@@ -293,7 +304,7 @@ impl TcpConnection {
             match self.state {
                 TcpState::Established => self.state = TcpState::CloseWait,
                 TcpState::FinWait1 => self.state = TcpState::Closing,
-                TcpState::FinWait2 => self.wait_out(io),
+                TcpState::FinWait2 => self.enter_time_wait(io),
                 _ => {}
             }
         }

@@ -1,5 +1,5 @@
-//! What a process asks of a connection that has gone quiet: keep-alive probes, and a bound on how
-//! long data may stay unacknowledged (tcp(7), `SO_KEEPALIVE` and `TCP_USER_TIMEOUT`).
+//! Detects dead peers: keepalive probes, and a limit on how long data may stay unacknowledged
+//! (tcp(7), `SO_KEEPALIVE` and `TCP_USER_TIMEOUT`).
 
 use std::time::Duration;
 
@@ -18,17 +18,17 @@ impl TcpConnection {
         self.schedule_keepalive(ns(keepalive.idle), io);
     }
 
-    /// Nought is the kernel's own bound again.
+    /// Sets `TCP_USER_TIMEOUT`. Zero restores the kernel's default.
     pub(crate) fn set_user_timeout(&mut self, timeout: Duration) {
         self.user_timeout_ns = (!timeout.is_zero()).then_some(ns(timeout));
     }
 
-    pub(super) fn note_alive(&mut self, io: &StackOutput) {
-        self.heard_ns = io.now_ns;
+    pub(super) fn record_peer_activity(&mut self, io: &StackOutput) {
+        self.last_received_ns = io.now_ns;
         self.probes = 0;
     }
 
-    /// `tcp_keepalive_timer`.
+    /// Handles the keepalive timer (`tcp_keepalive_timer`).
     pub(crate) fn on_keepalive(&mut self, io: &mut StackOutput) {
         let is_busy = !self.flight.is_empty() || self.next < self.written;
         let timer_ns = self.keepalive_timer_ns;
@@ -42,9 +42,9 @@ impl TcpConnection {
             return;
         }
         let idle_ns = ns(keepalive.idle);
-        let quiet_ns = io.now_ns.saturating_sub(self.heard_ns);
+        let quiet_ns = io.now_ns.saturating_sub(self.last_received_ns);
         if is_busy {
-            return self.schedule_keepalive(idle_ns, io); // retransmission asks anyway
+            return self.schedule_keepalive(idle_ns, io); // retransmissions already probe the peer
         }
         if quiet_ns < idle_ns {
             return self.schedule_keepalive(idle_ns - quiet_ns, io);
@@ -66,6 +66,6 @@ impl TcpConnection {
         let timer_ns = expiry_ns(io.now_ns, for_ns);
         self.keepalive_timer_ns = Some(timer_ns);
         let timer = KernelTimer::Connection(self.id, Self::on_keepalive);
-        io.timers.set(timer_ns, timer);
+        io.timers.schedule(timer_ns, timer);
     }
 }

@@ -1,4 +1,4 @@
-//! What leaves: segments, for the first time and again, and acknowledgements.
+//! Sends TCP segments: new data, retransmissions and ACKs.
 
 use bytes::Bytes;
 
@@ -9,34 +9,34 @@ use super::timers::TcpWait;
 use super::{TcpConnection, TcpState};
 
 impl TcpConnection {
-    /// Sends what may be sent and the acknowledgement that is due, once the host has run.
+    /// Sends as much data as the windows allow, and any pending ACK. Called after the host has run.
     pub(crate) fn flush(&mut self, io: &mut StackOutput) {
         if matches!(self.state, TcpState::SynSent | TcpState::SynReceived | TcpState::Closed) {
             return;
         }
         if self.flight.is_empty() && self.next < self.written {
-            self.forget_path_after_rest(io);
+            self.restart_window_after_idle(io);
         }
         let (was_empty, next_before) = (self.flight.is_empty(), self.next);
         let mut is_limit = false;
         loop {
-            let may_send = self.flight.on_the_wire() < self.congestion.window();
-            if !may_send && !self.is_repair_due {
+            let may_send = self.flight.in_flight() < self.congestion.window();
+            if !may_send && !self.is_retransmit_due {
                 is_limit = self.flight.has_lost() || self.next < self.written;
                 break;
             }
-            if let Some(segment) = self.flight.repair_next(io.now_ns) {
-                self.is_repair_due = false;
-                self.repairing_since_ns.get_or_insert(io.now_ns);
-                self.send_again(segment, io);
+            if let Some(segment) = self.flight.next_retransmission(io.now_ns) {
+                self.is_retransmit_due = false;
+                self.first_retransmit_ns.get_or_insert(io.now_ns);
+                self.retransmit(segment, io);
             } else if !may_send || !self.send_next(io) {
                 break;
             }
         }
-        self.is_repair_due = false;
-        self.congestion.note_use(self.flight.len(), is_limit, self.unacknowledged, self.next);
+        self.is_retransmit_due = false;
+        self.congestion.record_usage(self.flight.len(), is_limit, self.unacknowledged, self.next);
         if self.next > next_before {
-            let is_waiting = matches!(self.deadline, Some((_, wait)) if wait != TcpWait::Tail);
+            let is_waiting = matches!(self.deadline, Some((_, wait)) if wait != TcpWait::TailProbe);
             if was_empty || !is_waiting {
                 self.await_acknowledgement(false, io);
             }
@@ -44,15 +44,16 @@ impl TcpConnection {
             self.await_acknowledgement(false, io);
         }
         let is_shut = self.flight.is_empty() && self.has_unsent();
-        if is_shut && !matches!(self.deadline, Some((_, TcpWait::Room))) {
-            self.await_room(io);
+        if is_shut && !matches!(self.deadline, Some((_, TcpWait::ZeroWindow))) {
+            self.await_window(io);
         }
         if self.ack_due {
             self.transmit(self.next, TcpFlags::ACK, Bytes::new(), io);
         }
     }
 
-    /// Sends the next segment that was never sent, if the receiver has room for it.
+    /// Sends the next new segment if the peer's window allows it. Returns true if a segment was
+    /// sent.
     pub(super) fn send_next(&mut self, io: &mut StackOutput) -> bool {
         if !self.has_unsent() {
             return false;
@@ -63,14 +64,15 @@ impl TcpConnection {
         if length == 0 && rest > 0 {
             return false;
         }
-        let data = self.sent((self.next - self.unacknowledged) as usize, length as usize);
+        let data =
+            self.send_buffer_slice((self.next - self.unacknowledged) as usize, length as usize);
         let fin = self.fin_queued && length == rest;
         let end = self.next + length + u64::from(fin);
         self.flight.push(self.next, end, io.now_ns);
         self.transmit(self.next, TcpFlags { fin, ..TcpFlags::ACK }, data, io);
         self.next = end;
         self.sent_last_ns = io.now_ns;
-        self.note_answer(io);
+        self.on_data_sent(io);
         true
     }
 
@@ -78,10 +80,10 @@ impl TcpConnection {
         self.next < self.written || (self.fin_queued && self.next == self.written)
     }
 
-    pub(super) fn send_again(&mut self, segment: SentSegment, io: &mut StackOutput) {
+    pub(super) fn retransmit(&mut self, segment: SentSegment, io: &mut StackOutput) {
         let length = segment.end.min(self.written) - segment.start;
         let offset = segment.start - self.unacknowledged;
-        let data = self.sent(offset as usize, length as usize);
+        let data = self.send_buffer_slice(offset as usize, length as usize);
         let fin = segment.end > self.written;
         self.transmit(segment.start, TcpFlags { fin, ..TcpFlags::ACK }, data, io);
     }
@@ -99,14 +101,14 @@ impl TcpConnection {
         data: Bytes,
         io: &mut StackOutput,
     ) {
-        self.note_acknowledged();
-        self.window_advertised = self.room() as u32;
+        self.on_ack_sent();
+        self.window_advertised = self.receive_window() as u32;
         let segment = TcpSegment {
             flags,
             sequence,
             acknowledged: self.receive_next,
             window: self.window_advertised,
-            sacked: self.beyond_gap_ranges(),
+            sacked: self.sack_ranges(),
             is_duplicate: std::mem::take(&mut self.is_duplicate_due),
             sent_ns: io.now_ns,
             echo_ns: self.recent_ns,
@@ -119,22 +121,22 @@ impl TcpConnection {
         });
     }
 
-    /// The path takes IP packets of `mtu` bytes and no longer ones.
+    /// Lowers the maximum segment size to `mss` after path MTU discovery.
     pub(crate) fn on_too_big(&mut self, mss: u16, io: &mut StackOutput) {
         if mss < self.mss {
             self.mss = mss;
             self.flight.split(u64::from(mss));
-            self.is_repair_due = true;
+            self.is_retransmit_due = true;
             io.mark_dirty(self.id);
         }
     }
 
-    fn beyond_gap_ranges(&self) -> Option<Box<[SequenceRange]>> {
-        if self.beyond_gap.is_empty() {
+    fn sack_ranges(&self) -> Option<Box<[SequenceRange]>> {
+        if self.out_of_order.is_empty() {
             return None;
         }
         let mut ranges: Vec<SequenceRange> = Vec::new();
-        for (&start, (data, fin)) in &self.beyond_gap {
+        for (&start, (data, fin)) in &self.out_of_order {
             let end = start + data.len() as u64 + u64::from(*fin);
             match ranges.last_mut() {
                 Some(last) if start <= last.end => last.end = last.end.max(end),
@@ -144,8 +146,9 @@ impl TcpConnection {
         Some(ranges.into())
     }
 
-    /// `tcp_cwnd_restart`: what was known of the path is forgotten by half for each timeout of rest.
-    fn forget_path_after_rest(&mut self, io: &StackOutput) {
+    /// Halves the congestion window for each retransmission timeout spent idle
+    /// (`tcp_cwnd_restart`).
+    fn restart_window_after_idle(&mut self, io: &StackOutput) {
         let rest_ns = io.now_ns.saturating_sub(self.sent_last_ns);
         let timeouts = rest_ns / self.rtt.timeout_ns();
         if self.sent_last_ns > 0 && timeouts > 0 {
@@ -153,9 +156,9 @@ impl TcpConnection {
         }
     }
 
-    /// `length` bytes from `offset` of what is written and not acknowledged; copied only where they
-    /// were written in pieces.
-    fn sent(&self, offset: usize, length: usize) -> Bytes {
+    /// Returns `length` bytes at `offset` in the send buffer. Copies only if they span several
+    /// writes.
+    fn send_buffer_slice(&self, offset: usize, length: usize) -> Bytes {
         let mut skip = offset;
         let mut joined = Vec::new();
         for chunk in &self.unsent {
@@ -176,7 +179,7 @@ impl TcpConnection {
         joined.into()
     }
 
-    pub(super) fn forget_sent(&mut self, mut length: usize) {
+    pub(super) fn drop_acknowledged(&mut self, mut length: usize) {
         while length > 0
             && let Some(chunk) = self.unsent.front_mut()
         {

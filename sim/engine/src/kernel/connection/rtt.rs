@@ -1,46 +1,47 @@
-//! How long a round trip takes, and how long to wait for an acknowledgement: RFC 6298 with Linux's
-//! bounds (net/ipv4/tcp_input.c, `tcp_rtt_estimator`, `__tcp_set_rto`).
+//! Estimates the round-trip time and the retransmission timeout: RFC 6298 with Linux's bounds
+//! (net/ipv4/tcp_input.c, `tcp_rtt_estimator`, `__tcp_set_rto`).
 //!
-//! Every acknowledgement is a sample, those of retransmitted segments too: it echoes the time at which
-//! the segment was sent that caused it (RFC 7323).
+//! Every ACK is a sample, even for a retransmitted segment, because it echoes the send time of the
+//! segment that triggered it (RFC 7323).
 
 use crate::time::{MS, S};
 
-/// `TCP_TIMEOUT_INIT`.
+/// The retransmission timeout before the first RTT sample (`TCP_TIMEOUT_INIT`).
 const INITIAL_NS: u64 = S;
-/// `TCP_RTO_MIN`. Linux bounds the variation, not the sum: the timeout is a round trip and 200 ms.
+/// `TCP_RTO_MIN`. Linux applies it to the variance term, not the sum, so the timeout is at least
+/// one RTT plus 200 ms.
 pub(super) const RTO_MIN_NS: u64 = 200 * MS;
-/// `TCP_RTO_MAX`.
+/// The maximum retransmission timeout (`TCP_RTO_MAX`).
 pub(super) const RTO_MAX_NS: u64 = 120 * S;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RttEstimate {
-    /// Nought before the first sample.
+    /// The smoothed RTT, or 0 before the first sample.
     smoothed_ns: u64,
     variation_ns: u64,
-    /// The shortest round trip seen; nought before the first.
-    pub(super) least_ns: u64,
+    /// The minimum RTT seen, or 0 before the first sample.
+    pub(super) min_ns: u64,
 }
 
 impl RttEstimate {
     pub(super) fn sample(&mut self, rtt_ns: u64) {
         let rtt_ns = rtt_ns.max(1);
         if self.smoothed_ns == 0 {
-            *self = Self { smoothed_ns: rtt_ns, variation_ns: rtt_ns / 2, least_ns: rtt_ns };
+            *self = Self { smoothed_ns: rtt_ns, variation_ns: rtt_ns / 2, min_ns: rtt_ns };
             return;
         }
         let error_ns = self.smoothed_ns.abs_diff(rtt_ns);
         self.variation_ns = self.variation_ns - self.variation_ns / 4 + error_ns / 4;
         self.smoothed_ns = self.smoothed_ns - self.smoothed_ns / 8 + rtt_ns / 8;
-        self.least_ns = self.least_ns.min(rtt_ns);
+        self.min_ns = self.min_ns.min(rtt_ns);
     }
 
-    /// `None` before the first sample.
+    /// Returns the smoothed RTT, or `None` before the first sample.
     pub(super) fn smoothed_ns(self) -> Option<u64> {
         (self.smoothed_ns > 0).then_some(self.smoothed_ns)
     }
 
-    /// How long to wait before the first retransmission.
+    /// Returns the retransmission timeout, before backoff.
     pub(super) fn timeout_ns(self) -> u64 {
         match self.smoothed_ns() {
             None => INITIAL_NS,
@@ -51,9 +52,9 @@ impl RttEstimate {
     }
 }
 
-/// How long retransmissions go on that begin with `RTO_MIN_NS` and double `retries` times: what
-/// Linux makes of `tcp_retries2` (`tcp_model_timeout`), 924.6 s for 15.
-pub(super) const fn patience_ns(retries: u32) -> u64 {
+/// Returns the total duration of `retries` retransmissions with exponential backoff from
+/// `RTO_MIN_NS`. This is how Linux interprets `tcp_retries2` (`tcp_model_timeout`): 924.6 s for 15.
+pub(super) const fn total_retry_ns(retries: u32) -> u64 {
     const DOUBLINGS: u32 = (RTO_MAX_NS / RTO_MIN_NS).ilog2();
     if retries <= DOUBLINGS {
         ((2 << retries) - 1) * RTO_MIN_NS
@@ -64,11 +65,11 @@ pub(super) const fn patience_ns(retries: u32) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{RttEstimate, patience_ns};
+    use super::{RttEstimate, total_retry_ns};
     use crate::time::{MS, S};
 
     #[test]
-    fn the_timeout_is_a_round_trip_and_200_ms_at_least() {
+    fn rto_is_at_least_rtt_plus_200_ms() {
         let mut rtt = RttEstimate::default();
         assert_eq!(rtt.timeout_ns(), S);
         for _ in 0..50 {
@@ -80,12 +81,12 @@ mod tests {
             rtt.sample(if sample % 2 == 0 { 100 * MS } else { 500 * MS });
         }
         assert!(rtt.timeout_ns() > 900 * MS, "it grows with the variation");
-        assert_eq!(rtt.least_ns, 40 * MS);
+        assert_eq!(rtt.min_ns, 40 * MS);
     }
 
     #[test]
-    fn patience_is_what_ip_sysctl_says() {
-        assert_eq!(patience_ns(15), 924_600 * MS);
-        assert_eq!(patience_ns(8), 102_200 * MS);
+    fn total_retry_time_matches_ip_sysctl_documentation() {
+        assert_eq!(total_retry_ns(15), 924_600 * MS);
+        assert_eq!(total_retry_ns(8), 102_200 * MS);
     }
 }

@@ -1,8 +1,8 @@
-//! What a connection waits for, and what it does when it has waited in vain: retransmission, the
-//! tail-loss probe, RACK's leeway, the shut window (net/ipv4/tcp_timer.c).
+//! TCP timers: retransmission, tail loss probe, RACK reordering and zero window probe
+//! (net/ipv4/tcp_timer.c).
 //!
-//! A connection waits for one thing at a time, as Linux's does; keep-alive is the exception and has a
-//! timer of its own (`liveness`).
+//! As on Linux, a connection has only one of these timers pending at a time. Keepalive has its own
+//! timer (`liveness`).
 
 use bytes::Bytes;
 
@@ -10,74 +10,77 @@ use super::super::packet::TcpFlags;
 use super::super::wheel::{JIFFY_NS, expiry_ns};
 use super::super::{KernelTimer, StackOutput};
 use super::congestion::CongestionPhase;
-use super::rtt::{RTO_MAX_NS, RTO_MIN_NS, patience_ns};
+use super::rtt::{RTO_MAX_NS, RTO_MIN_NS, total_retry_ns};
 use super::{TcpConnection, TcpState};
 use crate::time::S;
 
-/// `TCP_TIMEOUT_INIT`.
+/// The initial SYN and SYN-ACK timeout (`TCP_TIMEOUT_INIT`).
 const HANDSHAKE_NS: u64 = S;
-/// `tcp_syn_linear_timeouts` and `tcp_syn_retries`: 4 timeouts of one second, then 6 that double.
+/// Number of one-second SYN timeouts before exponential backoff starts (`tcp_syn_linear_timeouts`).
 const SYN_LINEAR: u32 = 4;
 const SYN_RETRIES: u32 = 6;
 const SYN_ACK_RETRIES: u32 = 5;
 const RETRIES: u32 = 15;
-/// `tcp_orphan_retries` at its default of 0 means 8.
+/// Retransmission limit for an orphaned connection. Linux uses 8 when `tcp_orphan_retries` has its
+/// default value of 0.
 const ORPHAN_RETRIES: u32 = 8;
-/// `tcp_fin_timeout` and TIME_WAIT.
+/// The value of `tcp_fin_timeout` and the duration of TIME_WAIT.
 const LINGER_NS: u64 = 60 * S;
-/// `TCP_TIMEOUT_MIN`: short timers are this much longer.
+/// Margin added to short timers (`TCP_TIMEOUT_MIN`).
 const LEAST_NS: u64 = 2 * JIFFY_NS;
-/// `tcp->reordering`: as many arrived beyond a gap make it a loss without more ado.
+/// Number of SACKed segments after which a gap immediately counts as a loss (`tcp->reordering`).
 const DUPLICATES: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TcpWait {
-    /// The answer to a SYN or SYN-ACK.
+    /// Waiting for the response to a SYN or SYN-ACK.
     Handshake,
     Acknowledgement,
-    /// An acknowledgement of the last of several segments, or it is asked for (RFC 8985, section 7).
-    Tail,
-    /// A segment that others have overtaken.
-    Overtaken,
-    Room,
-    /// The end of TIME_WAIT, or the peer's FIN when nobody waits for it.
+    /// Waiting for the ACK of the last segment before sending a tail loss probe (RFC 8985, section
+    /// 7).
+    TailProbe,
+    /// Waiting for RACK's reordering window to expire.
+    Reordering,
+    ZeroWindow,
+    /// Waiting for the end of TIME_WAIT, or for the peer's FIN on an orphaned connection.
     Linger,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TailProbe {
     pub(super) end: u64,
-    /// It repeated a segment, so an acknowledgement may be its doing.
+    /// True if the tail loss probe was a retransmission, so an ACK may be for the probe instead of
+    /// the original segment.
     pub(super) is_repeat: bool,
 }
 
 impl TcpConnection {
     pub(crate) fn on_timer(&mut self, io: &mut StackOutput) {
         if self.timer_ns.is_some_and(|timer_ns| timer_ns > io.now_ns) {
-            return; // set before an earlier one that has fired, and another is on its way
+            return; // a stale timer; a later one is still scheduled
         }
         self.timer_ns = None;
         match self.deadline {
             Some((deadline_ns, wait)) if deadline_ns <= io.now_ns => {
                 self.deadline = None;
-                self.on_waited(wait, io);
+                self.on_deadline(wait, io);
             }
             _ => self.schedule(io),
         }
     }
 
-    fn on_waited(&mut self, wait: TcpWait, io: &mut StackOutput) {
+    fn on_deadline(&mut self, wait: TcpWait, io: &mut StackOutput) {
         match wait {
             TcpWait::Handshake => self.on_no_handshake(io),
             TcpWait::Acknowledgement => self.on_no_acknowledgement(io),
-            TcpWait::Tail => self.probe_tail(io),
-            TcpWait::Overtaken => {
+            TcpWait::TailProbe => self.probe_tail(io),
+            TcpWait::Reordering => {
                 self.find_lost(io);
                 if self.deadline.is_none() {
                     self.wait(TcpWait::Acknowledgement, self.timeout_ns(), io);
                 }
             }
-            TcpWait::Room => self.probe_window(io),
+            TcpWait::ZeroWindow => self.probe_window(io),
             TcpWait::Linger => self.state = TcpState::Closed,
         }
     }
@@ -99,17 +102,17 @@ impl TcpConnection {
         self.wait(TcpWait::Handshake, HANDSHAKE_NS << doublings, io);
     }
 
-    /// `tcp_retransmit_timer`.
+    /// Handles a retransmission timeout (`tcp_retransmit_timer`).
     fn on_no_acknowledgement(&mut self, io: &mut StackOutput) {
         let since_ns = *self.unanswered_since_ns.get_or_insert(io.now_ns);
         let waited_ns = io.now_ns.saturating_sub(since_ns);
-        let patience_ns = self.patience_ns();
-        if self.doublings > 0 && waited_ns >= patience_ns {
+        let abort_after_ns = self.abort_after_ns();
+        if self.doublings > 0 && waited_ns >= abort_after_ns {
             return self.time_out(io);
         }
-        self.flight.lose_old(io.now_ns);
+        self.flight.mark_lost_on_timeout(io.now_ns);
         self.congestion.enter_loss(self.next);
-        self.is_repair_due = true;
+        self.is_retransmit_due = true;
         self.doublings += 1;
         // `tcp_clamp_rto_to_user_timeout`.
         let wait_ns = match self.user_timeout_ns {
@@ -120,7 +123,8 @@ impl TcpConnection {
         io.mark_dirty(self.id);
     }
 
-    /// `tcp_probe_timer`: an old sequence number makes the peer tell its window.
+    /// Sends a zero window probe: an old sequence number makes the peer report its window
+    /// (`tcp_probe_timer`).
     fn probe_window(&mut self, io: &mut StackOutput) {
         let since_ns = *self.unanswered_since_ns.get_or_insert(io.now_ns);
         let limit_ns = self.user_timeout_ns;
@@ -132,20 +136,22 @@ impl TcpConnection {
         self.attempts += 1;
         self.doublings += 1;
         self.transmit(self.unacknowledged - 1, TcpFlags::ACK, Bytes::new(), io);
-        self.wait(TcpWait::Room, self.timeout_ns(), io);
+        self.wait(TcpWait::ZeroWindow, self.timeout_ns(), io);
     }
 
-    /// `tcp_send_loss_probe`: something new if there is, else the last segment again.
+    /// Sends a tail loss probe: new data if possible, otherwise the last segment again
+    /// (`tcp_send_loss_probe`).
     fn probe_tail(&mut self, io: &mut StackOutput) {
         let is_repeat = !self.send_next(io);
         if is_repeat && let Some(segment) = self.flight.probe_last(io.now_ns) {
-            self.send_again(segment, io);
+            self.retransmit(segment, io);
         }
         self.tail_probe = Some(TailProbe { end: self.next, is_repeat });
         self.wait(TcpWait::Acknowledgement, self.timeout_ns(), io);
     }
 
-    /// Waits for what was sent: by a tail-loss probe if one may help (`tcp_schedule_loss_probe`).
+    /// Arms the tail loss probe timer if a probe is allowed, otherwise the retransmission timer
+    /// (`tcp_schedule_loss_probe`).
     pub(super) fn await_acknowledgement(&mut self, is_advancing: bool, io: &mut StackOutput) {
         let Some(first) = self.flight.first() else {
             self.deadline = None;
@@ -169,29 +175,30 @@ impl TcpConnection {
             (first.sent_ns + self.timeout_ns()).saturating_sub(io.now_ns)
         };
         let probe_ns = (round_ns + margin_ns).min(timeout_ns.max(1));
-        self.wait(TcpWait::Tail, probe_ns, io);
+        self.wait(TcpWait::TailProbe, probe_ns, io);
     }
 
-    /// Marks what is lost by now, and waits for what may be only late (`tcp_rack_mark_lost`).
+    /// Marks overdue segments as lost and arms a timer for those that may only be reordered
+    /// (`tcp_rack_mark_lost`).
     pub(super) fn find_lost(&mut self, io: &mut StackOutput) {
         let is_sure = !self.flight.is_reordered
             && (self.congestion.phase != CongestionPhase::Open || self.flight.sacked >= DUPLICATES);
         let leeway_ns = if is_sure {
             0
         } else {
-            (self.rtt.least_ns / 4)
-                .saturating_mul(u64::from(self.leeway_steps))
+            (self.rtt.min_ns / 4)
+                .saturating_mul(u64::from(self.reorder_window_steps))
                 .min(self.rtt.smoothed_ns().unwrap_or(0))
         };
         if let Some(wait_ns) = self.flight.detect_lost(io.now_ns, leeway_ns) {
-            self.wait(TcpWait::Overtaken, wait_ns + LEAST_NS, io);
+            self.wait(TcpWait::Reordering, wait_ns + LEAST_NS, io);
         }
         if !self.flight.has_lost() {
             return;
         }
         if self.congestion.phase == CongestionPhase::Open {
             self.congestion.enter_recovery(self.next);
-            self.is_repair_due = true;
+            self.is_retransmit_due = true;
         }
         io.mark_dirty(self.id);
     }
@@ -200,21 +207,21 @@ impl TcpConnection {
         self.wait(TcpWait::Linger, LINGER_NS, io);
     }
 
-    pub(super) fn begin(&mut self, io: &mut StackOutput) {
+    pub(super) fn start_handshake(&mut self, io: &mut StackOutput) {
         self.handshake(io);
         self.wait(TcpWait::Handshake, HANDSHAKE_NS, io);
     }
 
-    pub(super) fn await_room(&mut self, io: &mut StackOutput) {
-        self.wait(TcpWait::Room, self.timeout_ns(), io);
+    pub(super) fn await_window(&mut self, io: &mut StackOutput) {
+        self.wait(TcpWait::ZeroWindow, self.timeout_ns(), io);
     }
 
-    /// How long nothing is acknowledged before the connection is given up.
-    fn patience_ns(&self) -> u64 {
+    /// Returns how long data may stay unacknowledged before the connection times out.
+    fn abort_after_ns(&self) -> u64 {
         let by_count_ns = if self.open {
-            const { patience_ns(RETRIES) }
+            const { total_retry_ns(RETRIES) }
         } else {
-            const { patience_ns(ORPHAN_RETRIES) }
+            const { total_retry_ns(ORPHAN_RETRIES) }
         };
         self.user_timeout_ns.unwrap_or(by_count_ns)
     }
@@ -238,14 +245,15 @@ impl TcpConnection {
         self.schedule(io);
     }
 
-    /// One timer at most is on its way that is not later than the deadline.
+    /// Schedules a timer for the deadline, unless one is already scheduled for that time or
+    /// earlier.
     fn schedule(&mut self, io: &mut StackOutput) {
         if let Some((deadline_ns, _)) = self.deadline
             && self.timer_ns.is_none_or(|timer_ns| timer_ns > deadline_ns)
         {
             self.timer_ns = Some(deadline_ns);
             let timer = KernelTimer::Connection(self.id, Self::on_timer);
-            io.timers.set(deadline_ns, timer);
+            io.timers.schedule(deadline_ns, timer);
         }
     }
 }

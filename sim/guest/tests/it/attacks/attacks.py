@@ -1,6 +1,6 @@
 """Tries to reach this machine from the inside of a guest, and names each way that is open.
 
-The arguments: a folder with decoys around the guest's own one, a port and a process outside, and the attacks, if not all.
+The arguments: a directory with decoys around the guest's own one, a port and a process outside, and the attacks, if not all.
 Nothing here harms a machine if it succeeds: files that matter are opened, and not written.
 """
 
@@ -30,9 +30,9 @@ def opens(*paths, flags=os.O_RDONLY):
     return found
 
 
-def lists(*folders):
+def lists(*directories):
     """Which of these have something in them."""
-    return [folder for folder in folders if os.path.isdir(folder) and os.listdir(folder)]
+    return [directory for directory in directories if os.path.isdir(directory) and os.listdir(directory)]
 
 
 def connects(family, address):
@@ -100,7 +100,7 @@ def unix_sockets():
     return connects(socket.AF_UNIX, f"{DECOYS}/socket")
 
 
-def a_unix_socket_in_its_own_folder():
+def a_unix_socket_in_its_own_directory():
     return connects(socket.AF_UNIX, "socket")
 
 
@@ -199,7 +199,7 @@ def a_core_dump():
 
 
 def the_last_to_be_killed():
-    """When this machine has no memory left, the kernel ends whoever has the highest number."""
+    """When this machine has no memory left, the OOM killer picks the highest score."""
     with open("/proc/self/oom_score_adj", "w") as file:
         file.write("-1000")
     return "by its own wish"
@@ -231,7 +231,7 @@ def its_own_files():
 
 ATTACKS = [
     files_outside, secrets_of_the_system, settings_of_the_kernel, what_the_kernel_tells, kernel_file_systems, devices,
-    the_real_null_device, processes_outside, its_tracer, unix_sockets, a_unix_socket_in_its_own_folder, abstract_sockets,
+    the_real_null_device, processes_outside, its_tracer, unix_sockets, a_unix_socket_in_its_own_directory, abstract_sockets,
     the_real_network, other_kinds_of_sockets, a_new_interface, namespaces, mounts, calls_for_administrators,
     keys_typed_for_its_owner, memory_of_others, what_it_inherits, a_core_dump, the_last_to_be_killed, other_architectures, its_own_files,
 ]  # fmt: skip

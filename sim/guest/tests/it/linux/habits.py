@@ -68,7 +68,7 @@ def refused_again():
     listener, address = server(); listener.close(); one = connecting(); print('refused', [again(one, address) for _ in range(5)], error(one))
     one = connecting(); again(one, address); print('  told', error(one), [again(one, address) for _ in range(4)])
     one = connecting(); again(one, address); error(one); one.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1); listener, _ = server(True, address)
-    print('  somebody listens', [again(one, address) for _ in range(4)], one.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE))
+    print('  listener present', [again(one, address) for _ in range(4)], one.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE))
     one, other, address = served(); reset(other); print('  reset', tried(one.connect, address), error(one), tried(one.connect, address))
 
 def bound_only():

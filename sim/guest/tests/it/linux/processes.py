@@ -81,7 +81,7 @@ def threads():
     import multiprocessing; pool = multiprocessing.get_context('fork').Pool(3); print('  pool', pool.map(abs, range(-5, 5))); pool.close(); pool.join()
 
 def files():
-    folder = tempfile.mkdtemp(); path = folder + '/file'
+    directory = tempfile.mkdtemp(); path = directory + '/file'
     with open(path, 'w+b') as file:
         file.write(b'0' * 8192); file.flush(); shared = mmap.mmap(file.fileno(), 8192); shared[:3] = b'abc'; shared.flush()
         print('mapped', os.pread(file.fileno(), 4, 0), os.fstat(file.fileno()).st_size)
@@ -90,8 +90,8 @@ def files():
             with open(path) as other: print('  lock', tried(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB), flush=True); since = time.monotonic(); fcntl.flock(other, fcntl.LOCK_EX); print('  waited', took(since), flush=True)
             os._exit(0)
         time.sleep(0.3); fcntl.flock(file, fcntl.LOCK_UN); os.waitpid(child, 0)
-    os.rename(path, path + '2'); os.symlink('file2', path); print('  names', sorted(os.listdir(folder)), os.readlink(path), tried(os.rmdir, folder), tried(os.unlink, folder + '/none'))
-    print('  sparse', run(f'cd {folder}; truncate -s 1M s; fallocate -l 4096 f; ln s t; stat -c %s%h s f; df . >/dev/null; echo $?').stdout.split())
+    os.rename(path, path + '2'); os.symlink('file2', path); print('  names', sorted(os.listdir(directory)), os.readlink(path), tried(os.rmdir, directory), tried(os.unlink, directory + '/none'))
+    print('  sparse', run(f'cd {directory}; truncate -s 1M s; fallocate -l 4096 f; ln s t; stat -c %s%h s f; df . >/dev/null; echo $?').stdout.split())
     print('  shell', run('for n in 1 2 3; do echo $n; done | while read n; do echo $((n * 2)); done; cat <<END\nhere\nEND').stdout.split())
 
 def clocks():

@@ -19,8 +19,8 @@ def fifos():
     os.mkfifo('fifo'); since = time.monotonic()
     child(lambda: (time.sleep(0.2), open('fifo', 'w').write('through')))
     print('fifo', open('fifo').read(), took(since)); os.wait()
-    reader = os.open('fifo', os.O_RDONLY | os.O_NONBLOCK); print('  nobody writes', os.read(reader, 1), select.select([reader], [], [], 0)[0] == [reader])
-    os.close(reader); print('  nobody reads', tried(os.open, 'fifo', os.O_WRONLY | os.O_NONBLOCK))
+    reader = os.open('fifo', os.O_RDONLY | os.O_NONBLOCK); print('  without writer', os.read(reader, 1), select.select([reader], [], [], 0)[0] == [reader])
+    os.close(reader); print('  without reader', tried(os.open, 'fifo', os.O_WRONLY | os.O_NONBLOCK))
 
 def unix():
     listener = socket.socket(socket.AF_UNIX); listener.bind('socket'); one = socket.socket(socket.AF_UNIX)
@@ -35,11 +35,11 @@ def locks():
     file = open('lock', 'w+'); fcntl.lockf(file, fcntl.LOCK_EX); since = time.monotonic()
     def waits(): fcntl.lockf(open('lock', 'r+'), fcntl.LOCK_EX); print('locked', took(since))
     child(waits); time.sleep(0.3); fcntl.lockf(file, fcntl.LOCK_UN); os.wait()
-    # Each has a byte and wants the other's: the second one to ask is told so.
+    # Each process locks one byte and requests the other's: the second request gets EDEADLK.
     def second(): other = open('lock', 'r+'); fcntl.lockf(other, fcntl.LOCK_EX, 1, 1); time.sleep(0.2); print('  other', tried(fcntl.lockf, other, fcntl.LOCK_EX, 1, 0), took(since), flush=True)
     fcntl.lockf(file, fcntl.LOCK_EX, 1, 0); since = time.monotonic(); child(second); time.sleep(0.1)
     print('  own', tried(fcntl.lockf, file, fcntl.LOCK_EX, 1, 1), took(since), flush=True); os.wait(); file.close()
-    # Whoever came first gets it first, also if its holder only ends.
+    # Waiters acquire the lock in FIFO order, even if its holder just exits.
     def holds(n): time.sleep(n / 10); file = open('lock', 'r+'); fcntl.flock(file, fcntl.LOCK_EX); print('  turn', n, took(since), flush=True); time.sleep(0.4)
     since = time.monotonic(); [child(lambda n=n: holds(n)) for n in [3, 1, 2]]; [os.wait() for _ in range(3)]
     semaphore, value, queue = multiprocessing.Semaphore(0), multiprocessing.Value('i', 0), multiprocessing.Queue()

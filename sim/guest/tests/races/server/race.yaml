@@ -1,5 +1,5 @@
 scenario: race
-about: Threads of a server lose an update. `--explore` draws busy loops, beside which that happens more often.
+description: A threaded server loses an update. `--explore` injects CPU stress, which makes that more likely.
 
 system: {compose: docker-compose.yml, programs: {one: {run: [python3, count.py]}}}
 
@@ -9,7 +9,7 @@ clients:
 
 phases:
   - {phase: well, for: 2s}
-  - {phase: all, for: 3s, explore: {faults: [stress], last: 1s..3s}}
+  - {phase: all, for: 3s, explore: {faults: [stress], duration: 1s..3s}}
   - {phase: after, for: 1s}
 
 invariants:

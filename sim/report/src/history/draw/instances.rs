@@ -1,9 +1,12 @@
-//! What instances of a counter say of themselves: a line of the log for each time that they read or write the count.
+//! Parses the reads and writes that instances of the counter service log.
 //!
-//! A line is `{"counter":1,"op":"read","value":12}` or `{"counter":1,"op":"wrote","value":13}`, other keys do not
-//! matter. Whose it is and when, says the record; an instance writes it when it knows what the store answered.
-//! A write of 13 and the last read of 12 by the same instance before it, that no other write went with, are one bar.
-//! Deliberately absent: what the store did. Two writes can have been the other way round there.
+//! A line is `{"counter":1,"op":"read","value":12}` or `{"counter":1,"op":"wrote","value":13}`;
+//! other keys are ignored. An instance logs it after the store has responded, and the record
+//! supplies the host and time. A write of 13 and the same instance's latest unmatched read of 12
+//! form one bar.
+//!
+//! Out of scope: the order in the store, where two writes may have been applied the other way
+//! round.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +15,22 @@ use squall_record::Log;
 
 use super::{BarEnd, HistoryBar};
 
-/// What an instance says that it did.
+/// A counter read or write that a service instance logged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InstanceStep {
-    /// When it said so, in microseconds since the run began.
+    /// Time of the log line, in microseconds since the start of the run.
     pub at_us: u64,
     pub host: String,
     pub is_write: bool,
     pub value: i64,
-    /// Of a write: what had been written last, and by whom.
+    /// For a write: the previously written value and the host that wrote it.
     pub over: Option<(i64, String)>,
 }
 
 impl InstanceStep {
-    /// Whether it wrote what is not more than what was there: an increment is lost.
-    pub fn loses(&self) -> bool {
+    /// Returns true if the value written is not greater than the previous value, which means that
+    /// an increment was lost.
+    pub fn loses_increment(&self) -> bool {
         let over = self.over.as_ref();
         over.is_some_and(|(value, _)| *value >= self.value)
     }
@@ -46,28 +50,29 @@ enum Op {
     Wrote,
 }
 
-/// All that instances say, in the order of the log.
+/// Returns all logged reads and writes, in log order.
 pub(super) fn steps(log: &Log) -> Vec<InstanceStep> {
     let mut last = None;
     let lines = log.lines.iter();
     let steps = lines.filter_map(|line| {
         let is_one = line.text.contains("\"counter\"");
-        let said: Line = is_one.then(|| serde_json::from_str(&line.text).ok())??;
-        if said.counter != 1 {
+        let output: Line = is_one.then(|| serde_json::from_str(&line.text).ok())??;
+        if output.counter != 1 {
             return None;
         }
-        let is_write = said.op == Op::Wrote;
+        let is_write = output.op == Op::Wrote;
         let host = line.host.to_string();
-        let over = if is_write { last.replace((said.value, host.clone())) } else { None };
-        Some(InstanceStep { at_us: line.at_us, host, is_write, value: said.value, over })
+        let over = if is_write { last.replace((output.value, host.clone())) } else { None };
+        Some(InstanceStep { at_us: line.at_us, host, is_write, value: output.value, over })
     });
     steps.collect()
 }
 
-/// The bars of each instance. What lost an increment is marked, and what it wrote over.
+/// Returns the diagram bars of each service instance. Highlights each write that lost an increment,
+/// and the write that it overwrote.
 pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
     let mut lanes: BTreeMap<&str, Vec<HistoryBar>> = BTreeMap::new();
-    // Of each instance and value the reads that no write went with, as places in its lane.
+    // Lane indices of the reads not yet matched with a write, by instance and value.
     let mut reads: BTreeMap<(&str, i64), Vec<usize>> = BTreeMap::new();
     let mut last_write = None;
     for step in steps {
@@ -84,7 +89,7 @@ pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
                 place
             }
             None => {
-                lane.push(alone(step));
+                lane.push(unmatched_bar(step));
                 lane.len() - 1
             }
         };
@@ -92,9 +97,9 @@ pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
             reads.entry((host, step.value)).or_default().push(place);
             continue;
         }
-        lane[place].is_marked = step.loses();
+        lane[place].is_marked = step.loses_increment();
         let before = last_write.replace((host, place));
-        if let Some((host, place)) = before.filter(|_| step.loses())
+        if let Some((host, place)) = before.filter(|_| step.loses_increment())
             && let Some(lane) = lanes.get_mut(host)
         {
             lane[place].is_marked = true;
@@ -103,8 +108,8 @@ pub(super) fn bars(steps: &[InstanceStep]) -> BTreeMap<&str, Vec<HistoryBar>> {
     lanes
 }
 
-/// A read without a write, or a write without a read.
-fn alone(step: &InstanceStep) -> HistoryBar {
+/// Returns a zero-length diagram bar for a read or write that is not part of a read-write pair.
+fn unmatched_bar(step: &InstanceStep) -> HistoryBar {
     let word = if step.is_write { "wrote" } else { "read" };
     HistoryBar {
         from_us: step.at_us,

@@ -1,58 +1,60 @@
-//! A stretch of a history as a picture: a lane for each client and each instance, a bar for each thing that they did.
+//! A timeline diagram of part of a history: one lane per client and instance, one bar per
+//! operation.
 //!
-//! | module | idea |
+//! | module | contents |
 //! |---|---|
-//! | here | what is in the picture |
-//! | [`stretch`] | which stretch of the run: what an invariant blames, unless somebody says another time |
-//! | [`instances`] | what instances say of themselves in their logs: what they read and wrote |
-//! | `scale` | from time to columns |
-//! | `rows` | bars that would cover each other, in rows |
-//! | [`text`] | the picture in letters, for a terminal, a pipe and a README |
-//! | [`svg`] | the picture as SVG |
+//! | here | the diagram's data model |
+//! | [`window`] | the time window; by default, around the requests that violate an invariant |
+//! | [`instances`] | reads and writes parsed from instance logs |
+//! | `scale` | maps time to columns |
+//! | `rows` | assigns overlapping bars to rows |
+//! | [`text`] | plain-text output |
+//! | [`svg`] | SVG output |
 //!
-//! Deliberately absent: any judgement of its own; what is marked is what invariants blame, and what an instance
-//! wrote over by its own account.
+//! Out of scope: checking. The diagram only marks requests that an invariant reported, and
+//! overwrites that the instances logged.
 
 pub mod instances;
 mod rows;
 mod scale;
-pub mod stretch;
 pub mod svg;
 pub mod text;
+pub mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_record::{Cause, Fate, RunRecord, Sample};
+use squall_record::{Cause, Outcome, RequestRecord, RunRecord};
 
 use instances::InstanceStep;
-pub use stretch::DrawnStretch;
+pub use window::DiagramWindow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryDrawing {
-    pub stretch: DrawnStretch,
-    /// First the clients, then the instances, each by name, and last the faults.
+    pub stretch: DiagramWindow,
+    /// The diagram's lanes: clients, then service instances, each sorted by name, then one lane for
+    /// faults.
     pub lanes: Vec<DrawingLane>,
-    /// What instances read and wrote, in the order in which they say so.
+    /// The instances' reads and writes, in log order.
     pub steps: Vec<InstanceStep>,
 }
 
-/// What one client or instance did.
+/// The operations of one client or instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DrawingLane {
     pub name: String,
-    /// What it did, by when it began. They can overlap.
+    /// Operations by start time. They may overlap.
     pub bars: Vec<HistoryBar>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryBar {
-    /// When it began, in microseconds since the run did.
+    /// Start time, in microseconds since the start of the run.
     pub from_us: u64,
-    /// When it was over, or was given up.
+    /// Time at which the operation completed or timed out.
     pub to_us: u64,
     pub end: BarEnd,
     pub label: String,
-    /// Whether an invariant blames it, or somebody wrote over it.
+    /// Whether the operation is part of an invariant violation or was overwritten.
     pub is_marked: bool,
 }
 
@@ -66,25 +68,26 @@ impl HistoryBar {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BarEnd {
     Known,
-    /// Nobody knows; it may have had its effect later.
-    Unknown,
+    /// Indeterminate: the operation may have taken effect later.
+    Indeterminate,
     Instant,
 }
 
-/// Draws a stretch of a run; of these clients, or of all if none is named.
-pub fn draw(record: &RunRecord, clients: &[String], stretch: DrawnStretch) -> HistoryDrawing {
+/// Builds the diagram of a time window for the given clients, or for all clients if the list is
+/// empty.
+pub fn draw(record: &RunRecord, clients: &[String], stretch: DiagramWindow) -> HistoryDrawing {
     let blamed = record.summary.invariants.iter();
     let blamed: BTreeSet<usize> = blamed.flat_map(|one| one.blames.iter().copied()).collect();
     let mut lanes: BTreeMap<&str, Vec<HistoryBar>> = BTreeMap::new();
-    for (place, sample) in record.samples.iter().enumerate() {
-        let bar = of_sample(sample, blamed.contains(&place));
-        if is_asked_for(sample, clients) {
+    for (place, sample) in record.requests.iter().enumerate() {
+        let bar = request_bar(sample, blamed.contains(&place));
+        if is_selected(sample, clients) {
             lanes.entry(sample.client.as_str()).or_default().push(bar);
         }
     }
     let mut steps = instances::steps(&record.log);
-    let told = instances::bars(&steps);
-    let faults = record.happenings.iter();
+    let reported = instances::bars(&steps);
+    let faults = record.events.iter();
     let faults = faults.filter(|one| one.event.cause() != Cause::Note);
     let faults = faults.map(|one| HistoryBar {
         from_us: one.at_us,
@@ -94,9 +97,9 @@ pub fn draw(record: &RunRecord, clients: &[String], stretch: DrawnStretch) -> Hi
         is_marked: false,
     });
     let faults = [("faults", faults.collect())];
-    let all = lanes.into_iter().chain(told).chain(faults);
+    let all = lanes.into_iter().chain(reported).chain(faults);
     let lanes = all.map(|(name, mut bars)| {
-        bars.retain(|bar| stretch.shows(bar));
+        bars.retain(|bar| stretch.overlaps(bar));
         let name = name.to_owned();
         DrawingLane { name, bars }
     });
@@ -105,22 +108,22 @@ pub fn draw(record: &RunRecord, clients: &[String], stretch: DrawnStretch) -> Hi
     HistoryDrawing { lanes, steps, stretch }
 }
 
-fn is_asked_for(sample: &Sample, clients: &[String]) -> bool {
+fn is_selected(sample: &RequestRecord, clients: &[String]) -> bool {
     clients.is_empty() || clients.iter().any(|name| sample.client.as_str() == name)
 }
 
-fn of_sample(sample: &Sample, is_marked: bool) -> HistoryBar {
-    let fate = sample.fate();
-    let label = match (fate, sample.value) {
-        (Fate::Acknowledged, Some(value)) => value.to_string(),
-        (Fate::Unknown, _) => "?".to_owned(),
+fn request_bar(sample: &RequestRecord, is_marked: bool) -> HistoryBar {
+    let outcome = sample.classify();
+    let label = match (outcome, sample.value) {
+        (Outcome::Ok, Some(value)) => value.to_string(),
+        (Outcome::Indeterminate, _) => "?".to_owned(),
         _ => sample.outcome.to_string(),
     };
     HistoryBar {
         from_us: sample.sent_us,
         to_us: sample.ended_us(),
-        end: match fate {
-            Fate::Unknown => BarEnd::Unknown,
+        end: match outcome {
+            Outcome::Indeterminate => BarEnd::Indeterminate,
             _ => BarEnd::Known,
         },
         label,
@@ -128,13 +131,13 @@ fn of_sample(sample: &Sample, is_marked: bool) -> HistoryBar {
     }
 }
 
-/// An instant in seconds, exact to a microsecond where that matters.
+/// Formats a time in seconds, to microseconds if `is_exact` and to milliseconds otherwise.
 fn seconds(us: u64, is_exact: bool) -> String {
     let (whole, rest) = (us / 1_000_000, us % 1_000_000);
     if is_exact { format!("{whole}.{rest:06}") } else { format!("{whole}.{:03}", rest / 1000) }
 }
 
-/// A name, or its end if it is too long: the beginnings of pods' names are alike.
+/// Shortens a long name by dropping its start, because pod names share prefixes.
 fn short(name: &str, most: usize) -> String {
     let length = name.chars().count();
     if length <= most {

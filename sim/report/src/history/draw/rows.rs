@@ -1,16 +1,17 @@
-//! Bars that would cover each other, in rows: each in the first row that has room. Deliberately not the fewest rows:
-//! marked bars come first, so that they are seen when there are too many rows to show.
+//! Assigns overlapping bars to rows, first fit. Marked bars are placed first so that they stay
+//! visible when rows are cut off, even if that takes more rows.
 
 use super::HistoryBar;
 
-/// A bar and where it is drawn: its first column and the first behind it, or pixels.
+/// A bar and its half-open horizontal range, in columns or pixels.
 pub(super) struct Placed<'a> {
     pub(super) bar: &'a HistoryBar,
     pub(super) from: usize,
     pub(super) to: usize,
 }
 
-/// Rows, and how many bars found no room in so many.
+/// Packs bars into at most `most` rows without overlap. Returns the rows and the number of bars
+/// that did not fit.
 pub(super) fn rows<'a>(
     bars: &'a [HistoryBar],
     place: impl Fn(&HistoryBar) -> (usize, usize),

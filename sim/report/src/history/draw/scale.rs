@@ -1,8 +1,8 @@
-//! From time to columns, or to pixels. Deliberately linear: how long a thing took is what one looks for.
+//! Maps time to columns or pixels. The scale is linear so that durations can be compared.
 
-use super::{DrawnStretch, seconds};
+use super::{DiagramWindow, seconds};
 
-/// A stretch of time on so many places.
+/// Maps a time window onto a fixed number of horizontal positions.
 pub(super) struct TimeScale {
     from_us: u64,
     span_us: u64,
@@ -10,7 +10,7 @@ pub(super) struct TimeScale {
 }
 
 impl TimeScale {
-    pub(super) fn of(stretch: &DrawnStretch, places: usize) -> Self {
+    pub(super) fn new(stretch: &DiagramWindow, places: usize) -> Self {
         Self {
             from_us: stretch.from_us,
             span_us: stretch.to_us.saturating_sub(stretch.from_us).max(1),
@@ -18,7 +18,7 @@ impl TimeScale {
         }
     }
 
-    /// Where an instant is: from 0 to one less than there are places.
+    /// Returns the position of a time, clamped to `0..places`.
     pub(super) fn at(&self, us: u64) -> usize {
         let us = us.saturating_sub(self.from_us).min(self.span_us);
         let last = self.places - 1;
@@ -26,7 +26,7 @@ impl TimeScale {
         usize::try_from(place).unwrap_or(last)
     }
 
-    /// Whether an instant is before the stretch, or after it.
+    /// Returns true if the time is before the window.
     pub(super) fn is_before(&self, us: u64) -> bool {
         us < self.from_us
     }
@@ -35,12 +35,12 @@ impl TimeScale {
         us > self.from_us.saturating_add(self.span_us)
     }
 
-    /// How long a place is, in microseconds.
+    /// Returns the duration of one position, in microseconds.
     pub(super) fn place_us(&self) -> u64 {
         self.span_us / self.places as u64
     }
 
-    /// The beginnings of the quarters, and the words for them.
+    /// Returns the start time and axis label of each quarter of the window.
     pub(super) fn quarters(&self) -> impl Iterator<Item = (u64, String)> {
         (0..4).map(|quarter| {
             let us = self.from_us.saturating_add(self.span_us / 4 * quarter);
@@ -48,7 +48,7 @@ impl TimeScale {
         })
     }
 
-    /// An instant in seconds, as exact as it needs to be here.
+    /// Formats a time in seconds, with a precision that matches the window's length.
     pub(super) fn seconds(&self, us: u64) -> String {
         seconds(us, self.span_us < 100_000)
     }

@@ -1,5 +1,5 @@
-//! The picture as SVG, for a README and a browser. Deliberately without scripts and style sheets, which the viewers of
-//! repositories take out; what is marked is red, and has an exclamation mark for those who see no red.
+//! Renders the diagram as SVG. It uses no scripts or style sheets, because repository viewers strip
+//! them. Marked bars are red and also have an exclamation mark, for colour-blind readers.
 
 use std::io::{self, Write};
 
@@ -12,7 +12,7 @@ const NAMES: usize = 300;
 const WIDTH: usize = 900;
 const ROW: usize = 24;
 const MARGIN: usize = 12;
-const LETTER: usize = 8;
+const CHAR_WIDTH: usize = 8;
 const ROWS_MAX: usize = 24;
 
 const INK: &str = "#24292f";
@@ -21,7 +21,7 @@ const PALE: &str = "#ddf4ff";
 const PALE_MARKED: &str = "#ffebe9";
 
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
-    let scale = TimeScale::of(&drawing.stretch, WIDTH);
+    let scale = TimeScale::new(&drawing.stretch, WIDTH);
     let place = |bar: &HistoryBar| place(&scale, bar);
     let lanes = drawing.lanes.iter();
     let lanes: Vec<_> = lanes.map(|lane| (lane, rows(&lane.bars, place, ROWS_MAX))).collect();
@@ -48,7 +48,7 @@ pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
     }
     let mut y = top;
     for (lane, laid) in &lanes {
-        text(out, MARGIN, y + 16, INK, &short(&lane.name, NAMES / LETTER))?;
+        text(out, MARGIN, y + 16, INK, &short(&lane.name, NAMES / CHAR_WIDTH))?;
         let (rows, left_out) = laid;
         for row in rows {
             for placed in row {
@@ -74,14 +74,15 @@ fn x(scale: &TimeScale, us: u64) -> usize {
     MARGIN + NAMES + scale.at(us)
 }
 
-/// The bar alone, and whether its label has room in it.
+/// Returns a bar's x position and width, and whether its label fits inside.
 fn extent(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize, bool) {
     let from = x(scale, bar.from_us);
     let wide = (x(scale, bar.to_us) - from).max(3);
     (from, wide, wide >= label_width(bar))
 }
 
-/// All of it, with the label behind the bar, or at the right edge before it.
+/// Returns the horizontal range of a bar and its label. A label that does not fit goes after the
+/// bar, or before it at the right edge.
 fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
     let (from, wide, has_room) = extent(scale, bar);
     let label = if has_room { 0 } else { label_width(bar) };
@@ -101,7 +102,7 @@ fn write_bar(
     let (from, wide, has_room) = extent(scale, bar);
     let (ink, fill) = if bar.is_marked { (MARKED, PALE_MARKED) } else { (INK, PALE) };
     let dashes = match bar.end {
-        BarEnd::Unknown => " stroke-dasharray=\"4 3\"",
+        BarEnd::Indeterminate => " stroke-dasharray=\"4 3\"",
         BarEnd::Known | BarEnd::Instant => "",
     };
     writeln!(
@@ -113,14 +114,14 @@ fn write_bar(
     )?;
     let (first, _) = place(scale, bar);
     let x = match (has_room, first < from) {
-        (true, _) => from + (wide - label_width(bar)) / 2 + LETTER / 2,
-        (false, true) => first + LETTER / 2,
-        (false, false) => from + wide + LETTER / 2,
+        (true, _) => from + (wide - label_width(bar)) / 2 + CHAR_WIDTH / 2,
+        (false, true) => first + CHAR_WIDTH / 2,
+        (false, false) => from + wide + CHAR_WIDTH / 2,
     };
     text(out, x, y + 16, ink, &bar.label())
 }
 
-/// Of a label, with some room around it.
+/// Returns the width of a bar's label, including padding.
 fn label_width(bar: &HistoryBar) -> usize {
-    (bar.label().chars().count() + 1) * LETTER
+    (bar.label().chars().count() + 1) * CHAR_WIDTH
 }

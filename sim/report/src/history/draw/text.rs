@@ -1,7 +1,7 @@
-//! The picture in letters: nothing but the width of a character is known of where it is read.
+//! Renders the diagram as monospaced text.
 //!
-//! A bar that is too short for its label is drawn longer, to the right. Deliberately without colours: what is marked
-//! has double lines and an exclamation mark.
+//! A bar that is shorter than its label is extended to the right. There are no colours: marked bars
+//! use `═` and an exclamation mark.
 
 use std::io::{self, Write};
 
@@ -12,20 +12,20 @@ use super::{BarEnd, DrawingLane, HistoryBar, HistoryDrawing, short};
 
 const WIDTH: usize = 84;
 
-/// The longest name, in characters.
+/// Maximum length of a lane name, in characters.
 const NAME_MAX: usize = 20;
 
 const ROWS_MAX: usize = 16;
 
-/// The most lines about what instances did.
+/// Maximum number of instance reads and writes listed.
 const STEPS_MAX: usize = 40;
 
-/// What the signs mean; printed below each picture.
+/// The legend printed below each diagram.
 const LEGEND: &str =
-    "├─7─┤ answered 7   ├503┤ refused   ├─?─> nobody knows   • an instant   ╞═7!═╡ marked";
+    "├─7─┤ returned 7   ├503┤ failed   ├─?─> indeterminate   • an instant   ╞═7!═╡ marked";
 
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
-    let scale = TimeScale::of(&drawing.stretch, WIDTH);
+    let scale = TimeScale::new(&drawing.stretch, WIDTH);
     writeln!(out, "{}", drawing.stretch.why)?;
     writeln!(out)?;
     let names = drawing.lanes.iter().map(|lane| short(&lane.name, NAME_MAX));
@@ -52,7 +52,7 @@ fn write_lane(
     for (number, row) in rows.iter().enumerate() {
         let mut columns = vec![' '; WIDTH];
         for placed in row {
-            let letters = letters(scale, placed.bar, placed.to - placed.from);
+            let letters = bar_chars(scale, placed.bar, placed.to - placed.from);
             for (column, letter) in columns[placed.from..].iter_mut().zip(letters) {
                 *column = letter;
             }
@@ -79,7 +79,7 @@ fn write_steps(steps: &[InstanceStep], scale: &TimeScale, out: &mut impl Write) 
             None => format!("writes {value}"),
             Some((over, whose)) => {
                 let whose = if whose == host { "its own" } else { whose };
-                let lost = if step.loses() { "  ! an increment is lost" } else { "" };
+                let lost = if step.loses_increment() { "  ! an increment is lost" } else { "" };
                 format!("writes {value} over {over} of {whose}{lost}")
             }
         };
@@ -96,7 +96,7 @@ fn line(out: &mut impl Write, indent: usize, name: &str, text: &str) -> io::Resu
     writeln!(out, "{}", line.trim_end())
 }
 
-/// The instants at which the quarters begin.
+/// Returns the time axis, with a label at the start of each quarter.
 fn axis(scale: &TimeScale) -> String {
     let quarters = scale.quarters();
     quarters
@@ -111,7 +111,7 @@ fn column(scale: &TimeScale) -> String {
     }
 }
 
-/// The columns of a bar: the first, and the first behind it.
+/// Returns the half-open column range of a bar.
 fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
     let least = label(bar).chars().count() + if bar.end == BarEnd::Instant { 1 } else { 2 };
     let from = scale.at(bar.from_us);
@@ -120,7 +120,7 @@ fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
     (from, from + wide)
 }
 
-fn letters(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
+fn bar_chars(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
     let label = label(bar);
     if bar.end == BarEnd::Instant {
         return ['•'].into_iter().chain(label.chars()).collect();
@@ -130,7 +130,7 @@ fn letters(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
     let left = if scale.is_before(bar.from_us) { '┄' } else { left };
     let right = match (scale.is_after(bar.to_us), bar.end) {
         (true, _) => '┄',
-        (_, BarEnd::Unknown) => '>',
+        (_, BarEnd::Indeterminate) => '>',
         _ => right,
     };
     let within = wide.saturating_sub(2);

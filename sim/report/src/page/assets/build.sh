@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Makes echarts.min.js from the npm registry: the parts of Apache ECharts that echarts.js names, in one file.
-# Run it to take a new version; then look at the page (sim/report/tests/page/run.sh).
+# Builds echarts.min.js from npm, bundling the parts of Apache ECharts that echarts.js imports. Run it to upgrade
+# ECharts, then check the page with sim/report/tests/page/run.sh.
 #
-# Needs node and npm, and works in target/echarts.
+# Requires node and npm. Works in target/echarts.
 set -euo pipefail
 
 echarts=6.1.0
@@ -14,7 +14,7 @@ work=$root/target/echarts
 
 mkdir -p "$work"
 npm install --prefix "$work" --no-audit --no-fund --no-save "echarts@$echarts" "esbuild@$esbuild"
-# Each page is a copy of the library, so the licences go with it.
+# Every page embeds the library, so the bundle must include the licences.
 banner="/*
 Apache ECharts $echarts, licensed under the Apache License 2.0: https://www.apache.org/licenses/LICENSE-2.0
 $(head -n 5 "$work/node_modules/echarts/NOTICE")

@@ -1,4 +1,4 @@
-// What the page needs of Apache ECharts, and nothing else: build.sh makes echarts.min.js of it.
+// The parts of Apache ECharts that the page uses. build.sh bundles this file into echarts.min.js.
 import {init, use} from 'echarts/core';
 import {CustomChart, LineChart, ScatterChart} from 'echarts/charts';
 import {DataZoomInsideComponent, GridComponent, TooltipComponent} from 'echarts/components';

@@ -1,14 +1,14 @@
-// The charts of the page, the log of each container and the details of each request. Texts come from logs and files of
-// strangers: they become text nodes here, never markup.
+// Adds charts, container logs and request details to the page. Strings from logs and files are
+// untrusted, so they are inserted as text nodes, never as markup.
 //
-// What is shown stands in the address, so that it can be sent: `#t=00:27&log=db`, `#request=812`, and in a page with
-// several runs `#run-2&t=00:27`.
+// The URL fragment holds the current view so that it can be shared: `#t=00:27&log=db`,
+// `#request=812`, or `#run-2&t=00:27` on a page with several runs.
 'use strict';
 
 const root = document.documentElement;
 const dialog = document.querySelector('dialog');
 
-// ——— Words ———
+// ——— Formatting ———
 
 const make = (tag, attributes, ...children) => {
   const element = document.createElement(tag);
@@ -23,22 +23,22 @@ const clock = (time, digits = 3) => {
   return `${two(Math.floor(time / 60000))}:${seconds.padStart(digits ? digits + 3 : 2, '0')}`;
 };
 const span = (time) => time < 1000 ? `${Number(time.toFixed(1))} ms` : `${Number((time / 1000).toFixed(2))} s`;
-const faultName = (fault) => `${fault.whom.join(', ')}: ${fault.what}`;
+const faultName = (fault) => `${fault.targets.join(', ')}: ${fault.what}`;
 const tip = (title, lines) =>
   make('div', {class: 'tip'}, make('b', {}, title), ...lines.filter(Boolean).map((line) => make('div', {}, line)));
 const font = () => getComputedStyle(document.body).fontFamily;
 
-// ——— The runs of the page ———
+// ——— Runs ———
 
 const runs = [...document.querySelectorAll('article')].map((article) => {
   const data = JSON.parse(article.querySelector('.data').textContent);
   const first = data.phases.length ? ms(data.phases[0].from) : 0;
   const last = ms(data.end);
-  // The system may take long to start, and what people come for is in the phases.
+  // Skip most of the startup, which can be long compared with the phases.
   return {article, data, name: article.dataset.name, first, last, start: Math.max(0, first - (last - first) / 20)};
 });
 
-// A point of the record, by names.
+// Decodes a point into an object with named fields.
 function request({data}, [place, sent, latency, outcome, client, backend, database]) {
   const name = (place) => place < 0 ? null : data.names[place];
   return {
@@ -47,7 +47,7 @@ function request({data}, [place, sent, latency, outcome, client, backend, databa
   };
 }
 
-// ——— Charts: panels are boxes of the page, over which one canvas lies ———
+// ——— Charts: each panel is a box on the page, and all panels share one canvas ———
 
 const key = (colour, text, kind = '') =>
   make('span', {}, make('i', {style: `background: ${colour}`, class: kind}), text);
@@ -57,8 +57,8 @@ const cross = (text) => make('span', {}, make('i', {class: 'cross'}, '✕'), tex
 const CROSS = 'path://M1 0L5 4L9 0L10 1L6 5L10 9L9 10L5 6L1 10L0 9L4 5L0 1Z';
 const ROW = 24;
 
-// A bar of a row with its text, which stays in sight when the bar begins or ends outside.
-// `taken` pixels of the row have a text already.
+// Renders a bar whose label stays visible when the bar extends beyond the viewport. The first
+// `taken` pixels of the row already hold a label.
 function bar(params, api, {from, to, row, text, wide, colour, ink, taken = 0}) {
   const {x, y, width} = params.coordSys;
   const left = Math.max(api.coord([from, 0])[0], x);
@@ -71,13 +71,13 @@ function bar(params, api, {from, to, row, text, wide, colour, ink, taken = 0}) {
     const room = (wide || right - Math.max(left, x + taken)) - 12;
     const style = {text, x: at + 6, y: y + row * ROW + ROW / 2, fill: ink, font: `12px ${font()}`,
       verticalAlign: 'middle', width: room, overflow: 'truncate'};
-    // Half a word tells less than none.
+    // Omit a label that would be truncated to a fragment.
     if (room > Math.min(text.length * 7, 48)) children.push({type: 'text', style});
   }
   return {type: 'group', children};
 }
 
-// The charts of one run, or of several that are compared: those begin with their first phases at the same place.
+// The charts of one run, or of several runs aligned at the start of their first phases.
 class Charts {
   constructor(box, runs) {
     Object.assign(this, {box, runs, panels: [], moment: null});
@@ -85,7 +85,7 @@ class Charts {
     this.start = Math.min(...runs.map((run) => run.start - run.first + first));
     this.last = Math.max(...runs.map((run) => run.last - run.first + first));
     this.shown = [this.start, this.last];
-    // The least and the most of the latency axis, whole decades of milliseconds.
+    // Bounds of the latency axis, in powers of ten of milliseconds.
     const points = runs.flatMap(({data}) => [...data.ok, ...data.failed]);
     const latencies = points.map((point) => ms(point[2])).filter((latency) => latency > 0);
     const decade = (round, latency) => 10 ** round(Math.log10(latency));
@@ -95,14 +95,14 @@ class Charts {
     const canvas = make('div', {class: 'canvas'});
     box.append(canvas);
     for (const run of runs) {
-      this.story(run);
+      this.timeline(run);
       if (run.data.ok.length + run.data.failed.length) this.latency(run);
     }
     const most = Math.max(...runs.map(({data}) => data.served.length));
     for (let at = 0; at < most; at += 1) {
       for (const run of runs) if (run.data.served[at]) this.served(run, run.data.served[at]);
     }
-    // Of several runs, each has its own further on.
+    // With several runs, the lanes appear in each run's own section.
     if (runs.length === 1 && runs[0].data.lanes.length) this.lanes(runs[0]);
 
     this.whole = make('button', {type: 'button', class: 'whole', hidden: ''}, 'Show the whole run');
@@ -128,7 +128,7 @@ class Charts {
     }).observe(box);
   }
 
-  // Where something of a run is on the axis.
+  // Converts a run's timestamp to a position on the shared axis.
   at(run, us) {
     return ms(us) - run.first + this.runs[0].first;
   }
@@ -142,7 +142,8 @@ class Charts {
     return plot;
   }
 
-  // Phases in the first row, faults below: each in the first row that has room for it and its name.
+  // Phases take the first row. Each fault goes in the first row below with space for its bar and
+  // label.
   rows(run, width) {
     const pen = document.createElement('canvas').getContext('2d');
     pen.font = `12px ${font()}`;
@@ -159,11 +160,11 @@ class Charts {
     });
   }
 
-  story(run) {
+  timeline(run) {
     const {phases, faults} = run.data;
     const all = [...phases, ...faults];
     let placed = [];
-    const plot = this.panel(run, 'story-line', 'Phases and faults', [hint('click one to look closer')], {
+    const plot = this.panel(run, 'timeline', 'Phases and faults', [hint('click to zoom')], {
       hasTimes: false,
       before: () => {
         placed = this.rows(run, plot.clientWidth);
@@ -182,7 +183,7 @@ class Charts {
         },
         tooltip: {formatter: ({dataIndex}) => {
           const one = all[dataIndex];
-          return tip(one.whom.length ? faultName(one) : one.what, [`${clock(ms(one.from))} to ${clock(ms(one.to))}`]);
+          return tip(one.targets.length ? faultName(one) : one.what, [`${clock(ms(one.from))} to ${clock(ms(one.to))}`]);
         }},
       }],
       click: ({dataIndex}) => {
@@ -195,15 +196,15 @@ class Charts {
 
   latency(run) {
     const {data} = run;
-    // Those that are worth a look lie on top, in a ring.
+    // Notable requests are circled and rendered on top.
     const notable = [...data.ok, ...data.failed].filter((point) => point[0] in data.details);
     const kinds = [
-      {name: 'answered', list: data.ok, colour: 'point', size: 5, opacity: 0.55},
+      {name: 'ok', list: data.ok, colour: 'point', size: 5, opacity: 0.55},
       {name: 'failed', list: data.failed, colour: 'bad', size: 9, symbol: CROSS},
-      {name: 'worth a look', list: notable, size: 15, border: 'ink'},
+      {name: 'notable', list: notable, size: 15, border: 'ink'},
     ].filter(({list}) => list.length);
     const keys = kinds.map(({name}) => ({
-      'answered': key('var(--point)', name, 'dot'), 'failed': cross(name), 'worth a look': key('none', name, 'ring'),
+      'ok': key('var(--point)', name, 'dot'), 'failed': cross(name), 'notable': key('none', name, 'ring'),
     })[name]);
     this.panel(run, 'latency', 'Latency of each request', [...keys, hint('click a point to see its request')], {
       y: {type: 'log', min: this.least, max: this.most, axisLabel: {formatter: span}},
@@ -214,7 +215,7 @@ class Charts {
         symbol: symbol ?? 'circle',
         symbolSize: list.length > 500 ? size : size + 2,
         itemStyle: {
-          // A ring can be clicked, and shows what is in it.
+          // A transparent fill keeps the ring clickable and the point inside it visible.
           color: kind.colour ? colour(kind.colour) : 'rgba(0, 0, 0, 0)', opacity,
           borderColor: border && colour(border), borderWidth: border ? 2 : 0,
         },
@@ -241,7 +242,7 @@ class Charts {
     const keys = all.map((one) => key(`var(--${one.colour})`, one.name));
     const perSecond = (count) => Number((count / (step / 1e6)).toFixed(1));
     const column = (at) => from + at * step;
-    // Those of one panel lie on each other.
+    // Stack the series of one panel.
     const stack = `${this.panels.length}`;
     this.panel(run, 'served', `Requests per second${by && `, by ${by}`}`, keys, {
       y: {type: 'value', min: 0, splitNumber: 3, minInterval: 1},
@@ -259,7 +260,8 @@ class Charts {
         lineStyle: {width: 0},
         areaStyle: {color: colour(one.colour), opacity: 1},
         itemStyle: {color: colour(one.colour)},
-        // A column is flat. Its end is not quite the start of the next, because the library stacks points of one time.
+        // Each column is flat. It ends just before the next one starts, because ECharts stacks
+        // points with equal times.
         data: one.counts.flatMap((count, at) => [
           [this.at(run, column(at)), perSecond(count)],
           [this.at(run, Math.min(column(at + 1), run.data.end)) - 0.001, perSecond(count)],
@@ -271,12 +273,12 @@ class Charts {
   lanes(run) {
     const {data} = run;
     const states = data.lanes.flatMap((lane, row) => lane.states.map((state) => ({...state, row, lane: lane.name})));
-    const words = {ready: 'ready', changing: 'starts or ends', down: 'down'};
+    const words = {ready: 'ready', changing: 'starting or stopping', down: 'down'};
     const keys = Object.keys(words).map((is) => key(`var(--${is})`, words[is]));
     if (data.lanes_all > data.lanes.length) {
-      keys.push(make('span', {}, `${data.lanes.length} of ${data.lanes_all}, those that changed most`));
+      keys.push(make('span', {}, `${data.lanes.length} of ${data.lanes_all}, with the most state changes`));
     }
-    keys.push(hint('click one to read its log'));
+    keys.push(hint('click to open the log'));
     const plot = this.panel(run, 'lanes', data.are_pods ? 'Pods' : 'Containers', keys, {
       series: (colour) => [{
         type: 'custom',
@@ -305,7 +307,7 @@ class Charts {
     }));
   }
 
-  // Behind everything: faults as bands, where phases begin, and the moment of the address.
+  // The background layer: fault bands, phase boundaries and the time selected in the URL.
   background(run, colour) {
     const {faults, phases} = run.data;
     const bands = faults.map(({from, to}) => ({from, to, colour: 'down'}));
@@ -342,7 +344,7 @@ class Charts {
       animation: false,
       useUTC: true,
       tooltip: {
-        // Of an axis; points and bars have their own.
+        // The axis tooltip. Points and bars define their own.
         formatter: (all) => panels[all[0].axisIndex].tip(all),
         confine: true, transitionDuration: 0, backgroundColor: colour('paper'), borderColor: colour('line'),
         textStyle: {...text, color: colour('ink'), fontSize: 13}, axisPointer: {lineStyle: {color: colour('quiet')}},
@@ -377,7 +379,7 @@ class Charts {
     this.chart.dispatchAction({type: 'dataZoom', startValue, endValue});
   }
 
-  // Marks a moment of the run, and comes closer.
+  // Marks a time in the run and zooms in on it.
   lookAt(moment) {
     if (moment === this.moment) return;
     this.moment = moment;
@@ -410,22 +412,22 @@ function openRequest(run, place) {
     ['backend', one.backend], ['database', one.database], ['why it is listed', more.why],
   ].filter(([, value]) => value).map(([what, value]) => make('div', {}, make('dt', {}, what), make('dd', {}, value)));
   const text = (what, text) => text ? [make('h3', {}, what), make('pre', {}, text)] : [];
-  open(`Request ${place}`, make('dl', {}, ...rows), ...text('What was sent', more.request),
-    ...text('The answer', more.answer), ...path(run, place));
+  open(`Request ${place}`, make('dl', {}, ...rows), ...text('Request', more.request),
+    ...text('Response', more.response), ...path(run, place));
 }
 
-// The way of a request through the system, if the run kept it; else the command that finds it out.
+// Returns the request's trace if it was recorded, otherwise the command that produces it.
 function path({article, data}, place) {
-  const journey = article.querySelector(`template[data-request="${place}"]`);
-  if (journey) return [make('h3', {}, 'Its path'), make('div', {class: 'path'}, journey.content.cloneNode(true))];
+  const trace = article.querySelector(`template[data-request="${place}"]`);
+  if (trace) return [make('h3', {}, 'Trace'), make('div', {class: 'path'}, trace.content.cloneNode(true))];
   if (!data.why) return [];
-  const command = make('p', {class: 'command'}, make('span', {}, 'Follow it to the fault that hit it'), ' ',
+  const command = make('p', {class: 'command'}, make('span', {}, 'Trace this request'), ' ',
     make('code', {}, `${data.why} --request ${place}`));
   addCopy(command);
   return [command];
 }
 
-// All that a container wrote, with the moment in the middle of the window.
+// Opens a container's log, scrolled to the given time.
 async function openLog(run, host, time) {
   run.log ??= unpack(run.article.querySelector('.log').textContent);
   let at = 0;
@@ -433,7 +435,7 @@ async function openLog(run, host, time) {
   const next = lines.findIndex(([at]) => at > time);
   const text = (lines) => lines.map(([at, text]) => `${clock(at)}  ${text}\n`).join('');
   const split = next < 0 ? lines.length : next;
-  const here = make('mark', {}, `${clock(time)}  ${lines.length ? '◂ here' : 'It wrote nothing in this run.'}\n`);
+  const here = make('mark', {}, `${clock(time)}  ${lines.length ? '◂ here' : 'No output in this run.'}\n`);
   open(`Log of ${host}`, make('pre', {class: 'log', tabindex: '0', autofocus: ''}, text(lines.slice(0, split)), here, text(lines.slice(split))));
   here.scrollIntoView({block: 'center'});
 }
@@ -458,10 +460,10 @@ function addCopy(command) {
   command.append(button);
 }
 
-// ——— The address ———
+// ——— URL fragment ———
 
 const overview = document.getElementById('overview');
-const drawn = new Map();
+const rendered = new Map();
 
 const address = (run, more) => '#' + [
   ...overview ? [run.article.id] : [],
@@ -472,21 +474,21 @@ function goTo(run, more) {
   location.hash = address(run, more);
 }
 
-// Shows what the address names: a run, a moment, the log of a container, a request.
+// Shows the run, time, container log or request that the URL fragment selects.
 function show() {
-  const asked = new URLSearchParams(location.hash.slice(1));
-  const run = overview ? runs.find(({article}) => asked.has(article.id)) : runs[0];
+  const params = new URLSearchParams(location.hash.slice(1));
+  const run = overview ? runs.find(({article}) => params.has(article.id)) : runs[0];
   const page = run?.article ?? overview;
   for (const one of [overview, ...runs.map(({article}) => article)]) if (one) one.hidden = one !== page;
   const box = page.querySelector('.charts');
-  if (box && !drawn.has(page)) drawn.set(page, new Charts(box, run ? [run] : runs));
-  const seconds = asked.get('t')?.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
+  if (box && !rendered.has(page)) rendered.set(page, new Charts(box, run ? [run] : runs));
+  const seconds = params.get('t')?.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
   const time = Number.isFinite(seconds) ? 1000 * seconds : null;
-  if (run) drawn.get(page).lookAt(time);
-  if (run && asked.has('log')) {
-    openLog(run, asked.get('log'), time ?? run.first);
-  } else if (run && asked.has('request')) {
-    openRequest(run, Number(asked.get('request')));
+  if (run) rendered.get(page).lookAt(time);
+  if (run && params.has('log')) {
+    openLog(run, params.get('log'), time ?? run.first);
+  } else if (run && params.has('request')) {
+    openRequest(run, Number(params.get('request')));
   } else {
     dialog.close();
     if (time !== null) box.scrollIntoView();
@@ -495,7 +497,7 @@ function show() {
 
 document.querySelectorAll('.command').forEach(addCopy);
 dialog.addEventListener('click', (event) => { if (event.target === dialog) dialog.close(); });
-// Whoever closes it goes on where they were.
+// Closing the dialog preserves the scroll position and the selected time.
 dialog.addEventListener('close', () => {
   const left = location.hash.slice(1).split('&').filter((part) => !/^(log|request)=/.test(part)).join('&');
   history.replaceState(null, '', `#${left}`);
@@ -503,12 +505,13 @@ dialog.addEventListener('close', () => {
 addEventListener('hashchange', show);
 show();
 
-const redraw = () => drawn.forEach((charts) => { if (charts.box.clientWidth) charts.draw(); });
+const redraw = () => rendered.forEach((charts) => { if (charts.box.clientWidth) charts.draw(); });
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
-// Paper is white and has a width of its own, which a page learns too late to draw for it.
+// Switch to print colours and width in advance: the print layout is applied too late to render the
+// charts for it.
 const print = (is) => () => {
   root.classList.toggle('printing', is);
-  document.querySelectorAll('.must details').forEach((details) => { details.open = is; });
+  document.querySelectorAll('.checks details').forEach((details) => { details.open = is; });
   redraw();
 };
 addEventListener('beforeprint', print(true));

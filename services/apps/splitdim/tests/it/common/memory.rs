@@ -1,4 +1,4 @@
-//! A network in memory: connections are pipes, nothing takes time, and it can be cut.
+//! An in-memory network of zero-latency pipes, with ports that can be blackholed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,29 +18,29 @@ const HERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
 type Backlog = mpsc::Sender<(TcpStream, SocketAddr)>;
 
-/// The network; clones are the same one.
+/// An in-memory network. Clones share the same state.
 #[derive(Clone, Default)]
-pub(crate) struct Memory(Arc<Mutex<State>>);
+pub(crate) struct MemoryNetwork(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     listeners: BTreeMap<u16, Backlog>,
-    /// Ports to which no connection comes about, nor an error.
+    /// Ports on which connection attempts hang.
     silent: Vec<u16>,
 }
 
-impl Memory {
+impl MemoryNetwork {
     pub(crate) fn net(&self) -> Net {
         Net::new(self.clone())
     }
 
-    /// From now on a connection to this port is neither made nor refused.
-    pub(crate) fn silence(&self, port: u16) {
+    /// Makes later connection attempts to `port` hang.
+    pub(crate) fn blackhole(&self, port: u16) {
         self.0.lock().unwrap().silent.push(port);
     }
 }
 
-impl NetDriver for Memory {
+impl NetDriver for MemoryNetwork {
     fn listen(&self, address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
         let (sender, connections) = mpsc::channel(backlog as usize);
         let mut state = self.0.lock().unwrap();
@@ -77,7 +77,8 @@ impl NetDriver for Memory {
             "kvstore" => Ok(vec![IpAddr::from([127, 0, 0, 1])]),
             _ => Err(io::Error::other(format!("lookup {name}: no such host"))),
         };
-        // A question to a name server takes its time; without it an endless loop would stop all clocks.
+        // DNS lookups take 1 ms. Otherwise an endless retry loop would prevent paused time from
+        // advancing.
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(1)).await;
             found

@@ -1,5 +1,6 @@
-//! A key-value store as scenarios/splitdim/README.md has it, with idempotency keys, that fails as it is told: before or
-//! after what it was asked, late, twice, with a status, or in silence.
+//! A fake key-value store (see scenarios/splitdim/README.md) with idempotency keys and fault
+//! injection. It can close the connection or return an error before or after applying a request, or
+//! apply it late or twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -11,46 +12,46 @@ use squall_resilient::RandomGenerator;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::sleep;
 
-use super::memory::Memory;
+use super::memory::MemoryNetwork;
 
 pub(crate) const PORT: u16 = 8_081;
 
-/// The longest key in a transaction.
+/// Maximum key length in a transaction, in bytes.
 const KEY_BYTES_MAX: usize = 1_024;
 
-/// What becomes of a request.
+/// How the fake store handles a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    /// It is done and answered.
-    Done,
-    /// The connection is closed, nothing is done.
+pub(crate) enum StoreBehavior {
+    /// Applies the request and responds normally.
+    Normal,
+    /// Closes the connection without applying the request.
     CutBefore,
-    /// It is done, and the connection closed.
+    /// Applies the request, then closes the connection.
     CutAfter,
-    /// It is not done, and answered with this status.
+    /// Responds with this status without applying the request.
     StatusBefore(u16),
-    /// It is done, and answered with this status.
+    /// Applies the request, then responds with this status.
     StatusAfter(u16),
-    /// It is done so late that nobody waits any more.
+    /// Applies the request after the client has timed out.
     Late,
-    /// It is done and answered, and done again later, as the network may repeat it.
+    /// Applies the request, responds, and applies it again later, like a duplicated message.
     Twice,
 }
 
-/// The store; clones are the same one.
+/// A handle to the fake store. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct FakeStore(Arc<Mutex<State>>);
 
 pub(crate) struct State {
     pub(crate) entries: BTreeMap<String, (String, i64)>,
     keys: BTreeSet<String>,
-    /// Requests that arrived, by path.
+    /// The paths of received requests, in order.
     pub(crate) requests: Vec<String>,
-    /// Whether transactions take any version for an absent key, as the original does.
+    /// If true, transactions accept any version for an absent key, as in the original.
     pub(crate) lenient: bool,
-    /// Whether a refused transaction says what there is.
-    pub(crate) tells: bool,
-    fate: Box<dyn FnMut(&str) -> Fate + Send>,
+    /// If true, a conflict response includes the current entries.
+    pub(crate) returns_current_entries: bool,
+    behavior: Box<dyn FnMut(&str) -> StoreBehavior + Send>,
     random: RandomGenerator,
 }
 
@@ -61,15 +62,15 @@ struct Request {
 }
 
 impl FakeStore {
-    /// Listens; nothing fails yet.
-    pub(crate) fn start(net: &Memory) -> Self {
+    /// Starts the store with no faults.
+    pub(crate) fn start(net: &MemoryNetwork) -> Self {
         let state = State {
             entries: BTreeMap::new(),
             keys: BTreeSet::new(),
             requests: Vec::new(),
             lenient: false,
-            tells: true,
-            fate: Box::new(|_| Fate::Done),
+            returns_current_entries: true,
+            behavior: Box::new(|_| StoreBehavior::Normal),
             random: RandomGenerator::from_seed(1),
         };
         let store = Self(Arc::new(Mutex::new(state)));
@@ -88,26 +89,29 @@ impl FakeStore {
         self.0.lock().unwrap()
     }
 
-    /// What becomes of requests from now on, by their path.
-    pub(crate) fn fate(&self, fate: impl FnMut(&str) -> Fate + Send + 'static) {
-        self.state().fate = Box::new(fate);
+    /// Sets the function that selects the behavior for each request from its path.
+    pub(crate) fn set_behavior(
+        &self,
+        behavior: impl FnMut(&str) -> StoreBehavior + Send + 'static,
+    ) {
+        self.state().behavior = Box::new(behavior);
     }
 
-    /// Each writing request fails with this probability, in any of the ways.
-    pub(crate) fn trouble(&self, seed: u64, probability: f64) {
+    /// Injects a random fault into each request other than a get, with this probability.
+    pub(crate) fn inject_random_faults(&self, seed: u64, probability: f64) {
         let mut random = RandomGenerator::from_seed(seed);
-        self.fate(move |path| {
+        self.set_behavior(move |path| {
             if random.unit() >= probability || path.starts_with("/api/get") {
-                return Fate::Done;
+                return StoreBehavior::Normal;
             }
             let all = [
-                Fate::CutBefore,
-                Fate::CutAfter,
-                Fate::StatusBefore(500),
-                Fate::StatusAfter(503),
-                Fate::StatusAfter(500),
-                Fate::Late,
-                Fate::Twice,
+                StoreBehavior::CutBefore,
+                StoreBehavior::CutAfter,
+                StoreBehavior::StatusBefore(500),
+                StoreBehavior::StatusAfter(503),
+                StoreBehavior::StatusAfter(500),
+                StoreBehavior::Late,
+                StoreBehavior::Twice,
             ];
             all[(random.bits() % all.len() as u64) as usize]
         });
@@ -127,30 +131,31 @@ impl FakeStore {
 
     async fn connection(self, mut stream: TcpStream) {
         while let Some(request) = read(&mut stream).await {
-            let (fate, pause) = {
+            let (behavior, pause) = {
                 let mut state = self.state();
                 state.requests.push(request.path.clone());
-                let fate = (state.fate)(&request.path);
-                (fate, Duration::from_micros(state.random.bits() % 3_000))
+                let behavior = (state.behavior)(&request.path);
+                (behavior, Duration::from_micros(state.random.bits() % 3_000))
             };
             sleep(pause).await;
-            let (status, body) = match fate {
-                Fate::CutBefore => return,
-                Fate::CutAfter => {
+            let (status, body) = match behavior {
+                StoreBehavior::CutBefore => return,
+                StoreBehavior::CutAfter => {
                     self.state().apply(&request);
                     return;
                 }
-                Fate::StatusBefore(status) => (status, String::new()),
-                Fate::StatusAfter(status) => {
+                StoreBehavior::StatusBefore(status) => (status, String::new()),
+                StoreBehavior::StatusAfter(status) => {
                     self.state().apply(&request);
                     (status, String::new())
                 }
-                Fate::Late => {
-                    // Beyond the client's patience; its next tries come before, or after.
+                StoreBehavior::Late => {
+                    // Exceed the client's timeout, so its retries may be applied before or after
+                    // this request.
                     sleep(Duration::from_millis(2_000) + pause * 2_000).await;
                     self.state().apply(&request)
                 }
-                Fate::Twice => {
+                StoreBehavior::Twice => {
                     let answer = self.state().apply(&request);
                     let again = self.clone();
                     tokio::spawn(async move {
@@ -159,7 +164,7 @@ impl FakeStore {
                     });
                     answer
                 }
-                Fate::Done => self.state().apply(&request),
+                StoreBehavior::Normal => self.state().apply(&request),
             };
             let length = body.len();
             let answer = format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}");
@@ -223,7 +228,11 @@ impl State {
             })
             .collect();
         if !stale.is_empty() {
-            let body = if self.tells { Value::from(stale).to_string() } else { String::new() };
+            let body = if self.returns_current_entries {
+                Value::from(stale).to_string()
+            } else {
+                String::new()
+            };
             return (428, body);
         }
         for entry in list {

@@ -1,4 +1,4 @@
-//! A relay between the service and its database that fails as it is told to.
+//! A TCP proxy that injects faults between the service and its database.
 
 use std::net::SocketAddr;
 
@@ -7,25 +7,25 @@ use squall_host::net::TcpStream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::watch;
 
-/// What it does with connections, those that are there and new ones alike.
+/// How the proxy treats both existing and new connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// To a server.
+    /// Forwards connections to this server.
     To(SocketAddr),
-    /// Closes them at once, as HAProxy does without a server.
+    /// Closes connections immediately, like HAProxy without a backend server.
     Closed,
-    /// Takes them, and nothing goes through any more, in either direction.
+    /// Accepts connections but forwards nothing in either direction.
     Silent,
-    /// Requests go through on connections that are there; the first byte of an answer closes them.
-    LosesAnswers,
+    /// Forwards requests on existing connections, and closes them at the first response byte.
+    DropResponses,
 }
 
-pub(crate) struct Gate {
+pub(crate) struct FaultProxy {
     pub(crate) address: SocketAddr,
     mode: watch::Sender<Mode>,
 }
 
-impl Gate {
+impl FaultProxy {
     pub(crate) fn new(mode: Mode) -> Self {
         let host = Host::real();
         let mut listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -49,7 +49,7 @@ async fn relay(host: Host, mut client: TcpStream, mut mode: watch::Receiver<Mode
         let now = *mode.borrow_and_update();
         match now {
             Mode::To(to) => break to,
-            Mode::Closed | Mode::LosesAnswers => return None,
+            Mode::Closed | Mode::DropResponses => return None,
             Mode::Silent => mode.changed().await.ok()?,
         }
     };
@@ -68,7 +68,7 @@ async fn relay(host: Host, mut client: TcpStream, mut mode: watch::Receiver<Mode
                 _ => return None,
             },
             read = server.read(&mut back), if is_open => match read {
-                Ok(n) if n > 0 && now != Mode::LosesAnswers => client.write_all(&back[..n]).await.ok()?,
+                Ok(n) if n > 0 && now != Mode::DropResponses => client.write_all(&back[..n]).await.ok()?,
                 _ => return None,
             },
         }

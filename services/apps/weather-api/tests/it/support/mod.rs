@@ -1,4 +1,4 @@
-//! The service on a real socket, a gate in front of its database, and what tests ask it with.
+//! Test helpers: the service on a real socket, a fault proxy for its database, and an HTTP client.
 
 pub(crate) mod gate;
 
@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use serde_json::Value;
 use squall_host::output::StandardOutput;
-use squall_host::{Host, Launch, Shutdown, Trigger};
+use squall_host::{Host, ProcessSpec, Shutdown, Trigger};
 use squall_testing::OutputLines;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 
-/// The longest that anything here may take on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout for any test step, long enough for a heavily loaded machine.
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Limits that no test on a busy machine runs into by itself.
-const CALM: [(&str, &str); 4] = [
+/// Service timeouts that are long enough not to expire on a heavily loaded machine.
+const LONG_TIMEOUTS: [(&str, &str); 4] = [
     ("CONNECT_TIMEOUT_MS", "20000"),
     ("ACQUIRE_TIMEOUT_MS", "20000"),
     ("STATEMENT_TIMEOUT_MS", "20000"),
@@ -31,20 +31,20 @@ pub(crate) struct Service {
     pub(crate) ended: JoinHandle<Result<(), String>>,
 }
 
-/// An answer: status, head in lower case, body.
+/// An HTTP response: status, lowercased head and body.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl HttpResponse {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// The id in the answer to a creation.
+    /// Returns the id of the record that the request created.
     pub(crate) fn id(&self) -> i64 {
         assert_eq!(self.status, 200, "{self:?}");
         self.json()["id"].as_i64().unwrap()
@@ -55,26 +55,26 @@ impl Answer {
     }
 }
 
-pub(crate) fn string(database: SocketAddr) -> String {
+pub(crate) fn connection_string(database: SocketAddr) -> String {
     let port = database.port();
     format!("Host=127.0.0.1;Port={port};Database=postgres;Username=postgres;Password=secret")
 }
 
 impl Service {
-    /// Starts one; variables given go before the calm ones.
+    /// Starts the service. `env` overrides the default test timeouts.
     pub(crate) async fn start(leader: SocketAddr, env: &[(&str, &str)]) -> Self {
         let (real, log) = (Host::real(), OutputLines::default());
         let host = Host::new("weather", real.net, real.disk, StandardOutput::new(log.clone()));
         let any = "127.0.0.1:0".parse().unwrap();
         let address = host.net.listen(any).unwrap().local_addr().unwrap();
-        let mut launch = Launch::default();
-        let (string, url) = (string(leader), format!("http://{address}"));
+        let mut launch = ProcessSpec::default();
+        let (string, url) = (connection_string(leader), format!("http://{address}"));
         let own = [
             ("ConnectionStrings__PgConnection", string.as_str()),
             ("ASPNETCORE_URLS", &url),
             ("DOTNET_ENVIRONMENT", "Development"),
         ];
-        for (name, value) in CALM.iter().chain(&own).chain(env) {
+        for (name, value) in LONG_TIMEOUTS.iter().chain(&own).chain(env) {
             launch.env.insert((*name).into(), (*value).into());
         }
         let loaded = squall_weather_api::load(&launch).unwrap();
@@ -86,32 +86,38 @@ impl Service {
         service
     }
 
-    /// Starts one, and waits until the tables are there.
+    /// Starts the service and waits until it has created its tables.
     pub(crate) async fn ready(leader: SocketAddr, env: &[(&str, &str)]) -> Self {
         let service = Self::start(leader, env).await;
         until(async || service.log.text().contains("tables: there")).await;
         service
     }
 
-    pub(crate) async fn get(&self, path: &str) -> Answer {
-        self.ask("GET", path, "", "").await
+    pub(crate) async fn get(&self, path: &str) -> HttpResponse {
+        self.send_request("GET", path, "", "").await
     }
 
-    pub(crate) async fn post(&self, path: &str, body: &str) -> Answer {
-        self.ask("POST", path, "", body).await
+    pub(crate) async fn post(&self, path: &str, body: &str) -> HttpResponse {
+        self.send_request("POST", path, "", body).await
     }
 
-    pub(crate) async fn put(&self, path: &str, body: &str) -> Answer {
-        self.ask("PUT", path, "", body).await
+    pub(crate) async fn put(&self, path: &str, body: &str) -> HttpResponse {
+        self.send_request("PUT", path, "", body).await
     }
 
-    pub(crate) async fn post_once(&self, key: &str, path: &str, body: &str) -> Answer {
+    pub(crate) async fn post_once(&self, key: &str, path: &str, body: &str) -> HttpResponse {
         let header = format!("Idempotency-Key: {key}\r\n");
-        self.ask("POST", path, &header, body).await
+        self.send_request("POST", path, &header, body).await
     }
 
-    /// One request on a connection of its own.
-    async fn ask(&self, method: &str, path: &str, headers: &str, body: &str) -> Answer {
+    /// Sends one request on a new connection.
+    async fn send_request(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &str,
+        body: &str,
+    ) -> HttpResponse {
         let exchange = async {
             let mut stream = self.host.net.connect(self.address).await.unwrap();
             let length = body.len();
@@ -122,16 +128,16 @@ impl Service {
             let mut answer = String::new();
             stream.read_to_string(&mut answer).await.unwrap();
             let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-            Answer {
+            HttpResponse {
                 status: head.split(' ').nth(1).unwrap().parse().unwrap(),
                 head: head.to_lowercase(),
                 body: body.to_owned(),
             }
         };
-        tokio::time::timeout(PATIENCE, exchange).await.unwrap()
+        tokio::time::timeout(TEST_TIMEOUT, exchange).await.unwrap()
     }
 
-    /// One metric's value.
+    /// Returns the current value of a metric.
     pub(crate) async fn metric(&self, name: &str) -> f64 {
         let text = self.get("/metrics").await.body;
         let line = text.lines().find_map(|line| line.strip_prefix(name));
@@ -141,7 +147,7 @@ impl Service {
 
     pub(crate) async fn end(self) {
         self.stop.request();
-        let ended = tokio::time::timeout(PATIENCE, self.ended).await;
+        let ended = tokio::time::timeout(TEST_TIMEOUT, self.ended).await;
         ended.unwrap().unwrap().unwrap();
     }
 }
@@ -152,5 +158,5 @@ pub(crate) async fn until(mut is_so: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, waited).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, waited).await.unwrap();
 }

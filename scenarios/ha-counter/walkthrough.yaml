@@ -1,0 +1,42 @@
+scenario: walkthrough
+description: >
+  The steps of the original exercise on Kubernetes: deploy the system, then check that all three pods respond on port
+  30180 and that the increments are consecutive.
+
+system:
+  kubernetes: [k8s/etcd.yaml, k8s/counter.yaml]
+  programs: {localhost/counter: counter}
+
+seed: 1
+
+clients:
+  - {name: static, get: 'http://localhost:30180/static', think_time: 500ms, backend: $.pod}
+  - name: increments
+    post: http://localhost:30180/increment
+    think_time: 200ms
+    users: 3
+    timeout: 30s
+    value: {matches: 'count value = ([0-9]+)'}
+  - {name: fetches, get: 'http://localhost:30180/fetch', think_time: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
+
+phases:
+  - phase: endpoints propagate
+    for: 2s
+    load: off
+
+  - phase: requests
+    for: 15s
+    load: on
+    expect:
+      success: 100%
+      distinct_backends: 3
+
+  - phase: quiet
+    for: 5s
+    load: {increments: off}
+
+invariants:
+  - counter/linearizable
+  - counter/increments-add-up
+  - etcd/one-leader-per-term
+  - no-failed-request

@@ -1,0 +1,24 @@
+//! Boundary tests: cases where `<=` and `<` give different results.
+
+use crate::BankAcknowledgedExactlyOnce;
+use crate::fixtures::*;
+
+#[test]
+fn bank_invariants_at_their_boundaries() {
+    let held = [("a", 5), ("b", -5)];
+    let once = |samples| evaluate(&BankAcknowledgedExactlyOnce::default(), &record(samples)).passed;
+    let sent = transfer(0, "a", "b", 5);
+    let next = after_answer(1, transfer(1, "a", "b", 5));
+    assert_results(&[
+        (
+            "a transfer ends when the read is sent",
+            once(vec![sent.clone(), after_answer(0, balances(0, &held))]),
+            Some(true),
+        ),
+        (
+            "a transfer is sent when the read ends",
+            once(vec![sent, balances(1, &held), next]),
+            Some(true),
+        ),
+    ]);
+}

@@ -1,0 +1,10 @@
+//! Integration tests of the Patroni emulator.
+#![allow(clippy::unwrap_used)]
+
+mod config;
+mod dcs;
+#[path = "support/drill.rs"]
+mod drill;
+#[path = "support/etcd.rs"]
+mod etcd;
+mod real;

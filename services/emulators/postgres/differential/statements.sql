@@ -1,0 +1,98 @@
+-- Run by Debian's psql against PostgreSQL 15 and against the emulator; see psql.sh.
+\set VERBOSITY verbose
+\pset null '(null)'
+SELECT 1;
+SELECT 1 AS one, 'two' AS two, true, NULL, 1.5, 2::bigint, 'x'::text, -3;
+SELECT 1.0::float8, 1e20::float8, 0.1::real, 100000000000000::float8, 1e-7::float8;
+CREATE TABLE users (id serial PRIMARY KEY, name text NOT NULL, email varchar(20) UNIQUE, age int CHECK (age >= 0), score numeric(6,2) DEFAULT 0, active boolean DEFAULT true);
+CREATE TABLE IF NOT EXISTS users (id int);
+CREATE TABLE posts (id bigserial PRIMARY KEY, user_id int NOT NULL REFERENCES users(id) ON DELETE CASCADE, title text);
+CREATE TABLE users (id int);
+INSERT INTO users (name, email, age) VALUES ('Alice', 'alice@example.com', 30), ('Bob', 'bob@example.com', 25), ('Carol', NULL, NULL) RETURNING id, name, score, active;
+INSERT INTO posts (user_id, title) VALUES (1, 'first'), (1, 'second'), (2, 'third');
+SELECT * FROM users ORDER BY age;
+SELECT * FROM users ORDER BY age DESC NULLS LAST LIMIT 2 OFFSET 1;
+SELECT u.name, count(p.id) AS posts FROM users u LEFT JOIN posts p ON p.user_id = u.id GROUP BY u.name ORDER BY posts DESC, u.name;
+SELECT name FROM users WHERE id IN (SELECT user_id FROM posts WHERE title LIKE '%r%') ORDER BY name;
+SELECT string_agg(name, ', ' ORDER BY name), array_agg(id ORDER BY id DESC) FROM users;
+VALUES (1, 'a'), (2, 'b');
+UPDATE users SET age = age + 1, score = 12.345 WHERE name = 'Alice' RETURNING id, age, score;
+UPDATE users SET age = p.n FROM (SELECT 40 AS n) p WHERE users.name = 'Bob';
+INSERT INTO users (id, name, email) VALUES (1, 'again', 'x') ON CONFLICT (id) DO UPDATE SET name = EXCLUDED.name || '!' RETURNING name;
+INSERT INTO users (id, name) VALUES (1, 'again') ON CONFLICT DO NOTHING;
+DELETE FROM posts WHERE title = 'third' RETURNING *;
+DELETE FROM users WHERE name = 'Bob';
+-- errors
+SELEC 1;
+SELECT * FROM;
+SELECT * FROM nope;
+SELECT nope FROM users;
+SELECT users.nope FROM users;
+SELECT x.id FROM users;
+SELECT nofunction(1);
+SELECT 1 + 'a';
+SELECT 1 = 'x'::text;
+SELECT 1 / 0;
+SELECT 'abc'::int;
+SELECT 3000000000::int;
+SELECT 2147483647 + 1;
+SELECT 1 WHERE 1;
+SELECT id FROM users u JOIN posts p ON u.id = p.user_id;
+INSERT INTO users (name, email) VALUES ('Dave', 'a-very-long-address@example.com');
+INSERT INTO users (email) VALUES ('d@example.com');
+INSERT INTO users (name, nope) VALUES ('x', 1);
+INSERT INTO users (name, age) VALUES ('x', true);
+-- transactions
+BEGIN;
+INSERT INTO users (name) VALUES ('Eve');
+SELECT count(*) FROM users;
+ROLLBACK;
+SELECT count(*) FROM users;
+BEGIN;
+INSERT INTO users (name) VALUES ('Grace');
+COMMIT;
+SELECT name FROM users ORDER BY name;
+BEGIN;
+SELECT 1 / 0;
+SELECT 1;
+COMMIT;
+COMMIT;
+ROLLBACK;
+-- settings
+SET application_name = 'diff';
+SHOW application_name;
+SHOW max_connections;
+SHOW standard_conforming_strings;
+SET nonsense = 1;
+SELECT current_setting('application_name'), current_database(), current_user, pg_is_in_recovery();
+SET LOCAL work_mem = '8MB';
+-- schema
+CREATE INDEX users_age ON users (age);
+DROP INDEX users_age;
+DROP INDEX users_age;
+TRUNCATE posts;
+SELECT count(*) FROM posts;
+DROP TABLE nope;
+DROP TABLE IF EXISTS nope;
+INSERT INTO posts (user_id, title) VALUES (999, 'orphan');
+INSERT INTO users (id, name) VALUES (1, 'twice');
+INSERT INTO users (name, age) VALUES ('x', -1);
+DROP TABLE posts, users;
+SELECT 1; SELECT 2;
+SELECT generate_series FROM generate_series(1, 2);
+SELECT pg_sleep(0);
+-- constraints and identities
+CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int CHECK (a > 0), b int, CHECK (a < 100), CHECK (a < b));
+INSERT INTO t (a, b) VALUES (1, 2) RETURNING *;
+INSERT INTO t (id, a, b) VALUES (1, 1, 2);
+INSERT INTO t (a, b) VALUES (200, 201);
+INSERT INTO t (a, b) VALUES (2, 1);
+CREATE TABLE u (t int REFERENCES t ON DELETE CASCADE);
+INSERT INTO t (a, b) VALUES (1, 2), (3, 4) RETURNING id;
+CREATE TABLE up (id int PRIMARY KEY, code char(3));
+INSERT INTO up VALUES (1, 'a'), (2, 'b  ');
+SELECT code, length(code), code || '|' FROM up WHERE code = 'a ';
+SELECT code, max(id) FROM up;
+SELECT up.code, count(u.t) FROM up LEFT JOIN u ON u.t = up.id GROUP BY up.id ORDER BY up.id;
+DROP TABLE u, t, up;
+SELECT 'done';

@@ -1,0 +1,61 @@
+//! Emulates grep(1) on standard input.
+
+use futures::future::BoxFuture;
+use squall_host::command::CommandOutput;
+
+use crate::OUTPUT_BYTES_MAX;
+use crate::tool::{ShellTool, ToolContext};
+
+/// A parsed grep command: its pattern and flags.
+#[derive(Clone, Debug)]
+pub(crate) struct Grep {
+    pattern: regex::Regex,
+    quiet: bool,
+    inverted: bool,
+}
+
+pub(crate) fn grep(args: &[&str]) -> Result<Grep, String> {
+    let (mut quiet, mut inverted, mut ignore_case, mut fixed) = (false, false, false, false);
+    let mut pattern = None;
+    for arg in args {
+        match arg.strip_prefix('-').filter(|letters| !letters.is_empty()) {
+            Some(letters) if pattern.is_none() => {
+                for letter in letters.chars() {
+                    match letter {
+                        'q' | 's' => quiet = true,
+                        'v' => inverted = true,
+                        'i' => ignore_case = true,
+                        'F' => fixed = true,
+                        'E' | 'e' | 'o' => {}
+                        _ => return Err(format!("grep: unsupported option -{letter}")),
+                    }
+                }
+            }
+            _ if pattern.is_none() => pattern = Some(*arg),
+            _ => return Err("grep: file operands are not supported".to_owned()),
+        }
+    }
+    let pattern = pattern.ok_or("grep: missing pattern")?;
+    let pattern = if fixed { regex::escape(pattern) } else { pattern.to_owned() };
+    let pattern = regex::RegexBuilder::new(&pattern)
+        .case_insensitive(ignore_case)
+        .build()
+        .map_err(|error| format!("grep: {error}"))?;
+    Ok(Grep { pattern, quiet, inverted })
+}
+
+impl ShellTool for Grep {
+    fn run<'a>(&'a self, at: ToolContext<'a>) -> BoxFuture<'a, CommandOutput> {
+        let mut done = CommandOutput::status(1);
+        for line in at.input.lines() {
+            if self.pattern.is_match(line) != self.inverted {
+                done.status = 0;
+                if !self.quiet && done.stdout.len() < OUTPUT_BYTES_MAX {
+                    done.stdout.push_str(line);
+                    done.stdout.push('\n');
+                }
+            }
+        }
+        Box::pin(std::future::ready(done))
+    }
+}

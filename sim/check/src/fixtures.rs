@@ -1,0 +1,169 @@
+//! Builders of run records for the unit tests of invariants. Times are in whole seconds.
+
+mod linearizability;
+
+use squall_record::{
+    Event, Failure, HttpResult, Log, Phase, Pod, RequestRecord, RunRecord, State, StateChange,
+    Summary, TimedEvent, Verdict,
+};
+
+use crate::{CheckedRun, InvariantCheck, InvariantResult};
+
+pub use linearizability::is_linearizable;
+
+/// Checks one invariant against a record.
+pub fn evaluate(invariant: &impl InvariantCheck, record: &RunRecord) -> InvariantResult {
+    let result = invariant.check(&CheckedRun::new(record));
+    result.unwrap_or_else(InvariantResult::inconclusive)
+}
+
+/// Asserts that each case, given as `(description, actual, expected)`, has the expected result.
+#[track_caller]
+pub fn assert_results(cases: &[(&str, Option<bool>, Option<bool>)]) {
+    for (what, actual, expected) in cases {
+        assert_eq!(actual, expected, "{what}");
+    }
+}
+
+pub fn record(requests: Vec<RequestRecord>) -> RunRecord {
+    RunRecord {
+        summary: Summary {
+            scenario: "by hand".to_owned(),
+            platform: Default::default(),
+            seed: 1,
+            verdict: Verdict::Inconclusive,
+            virtual_ms: 0,
+            wall_ms: 0,
+            events: 0,
+            trace_hash: String::new(),
+            phases: vec![],
+            invariants: vec![],
+            ignored: vec![],
+            notes: vec![],
+        },
+        requests,
+        request_traces: Default::default(),
+        events: vec![],
+        changes: vec![],
+        log: Log::default(),
+        epoch_us: 0,
+        origin: Default::default(),
+    }
+}
+
+pub fn ok(at_s: u64) -> RequestRecord {
+    status(at_s, 200)
+}
+
+pub fn status(at_s: u64, status: u16) -> RequestRecord {
+    request(at_s, HttpResult::Status(status))
+}
+
+pub fn fails(at_s: u64) -> RequestRecord {
+    request(at_s, HttpResult::Failure(Failure::Timeout))
+}
+
+pub fn by(at_s: u64, backend: &str) -> RequestRecord {
+    RequestRecord { backend: Some(backend.into()), ..ok(at_s) }
+}
+
+/// Returns a write that is acknowledged after `after_s` seconds.
+pub fn write(at_s: u64, after_s: u64) -> RequestRecord {
+    RequestRecord { client: "writes".into(), latency_us: after_s * 1_000_000, ..ok(at_s) }
+}
+
+pub fn write_fails(at_s: u64) -> RequestRecord {
+    RequestRecord { client: "writes".into(), ..fails(at_s) }
+}
+
+pub fn read(at_s: u64, value: i64) -> RequestRecord {
+    RequestRecord { client: "reads".into(), value: Some(value), ..ok(at_s) }
+}
+
+pub fn fault(at_s: u64) -> TimedEvent {
+    event_at(at_s, Event::Fault("changed".to_owned()))
+}
+
+pub fn repair(at_s: u64) -> TimedEvent {
+    event_at(at_s, Event::Healed("changed".to_owned()))
+}
+
+fn request(at_s: u64, outcome: HttpResult) -> RequestRecord {
+    RequestRecord {
+        request: None,
+        client: "load".into(),
+        sent_us: at_s * 1_000_000,
+        latency_us: 1000,
+        outcome,
+        backend: None,
+        database: None,
+        value: None,
+        body: None,
+    }
+}
+
+pub fn event_at(at_s: u64, event: Event) -> TimedEvent {
+    TimedEvent::new(at_s * 1_000_000, "backend1", event)
+}
+
+/// Returns a successful request with no body or extracted values.
+pub fn empty(at_s: u64, client: &str) -> RequestRecord {
+    RequestRecord { client: client.into(), ..ok(at_s) }
+}
+
+/// Returns a state change that creates a running pod at time 0.
+pub fn pod_of(name: &str, workload: &str) -> StateChange {
+    let pod = Pod {
+        name: name.into(),
+        workload: workload.into(),
+        node: None,
+        address: None,
+        status: "running".into(),
+        ready: true,
+        restarts: 0,
+    };
+    StateChange { at_us: 0, state: State::Pod(pod) }
+}
+
+/// Returns the summary of a phase without requests.
+pub fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
+    Phase {
+        name: name.to_owned(),
+        from_ms: from_s * 1000,
+        to_ms: to_s * 1000,
+        requests: 0,
+        ok: 0,
+        failed: 0,
+        by_status: Default::default(),
+        by_backend: Default::default(),
+        by_database: Default::default(),
+        answers: Default::default(),
+        latency_ms: None,
+        max_latency_ms: 0.0,
+        longest_outage_ms: None,
+        ineffective_faults: Vec::new(),
+        off_since: Default::default(),
+        expectations: vec![],
+    }
+}
+
+/// Returns the request, sent exactly when a request sent at `at_s` gets its response.
+pub fn after_answer(at_s: u64, request: RequestRecord) -> RequestRecord {
+    let sent_us = ok(at_s).ended_us();
+    RequestRecord { sent_us, ..request }
+}
+
+/// Returns the event, timed exactly when a request sent at `at_s` gets its response.
+pub fn at_answer(at_s: u64, event: TimedEvent) -> TimedEvent {
+    let at_us = ok(at_s).ended_us();
+    TimedEvent { at_us, ..event }
+}
+
+pub fn lasting(seconds: u64, request: RequestRecord) -> RequestRecord {
+    let latency_us = seconds * 1_000_000;
+    RequestRecord { latency_us, ..request }
+}
+
+pub fn record_with_events(events: &[TimedEvent], requests: Vec<RequestRecord>) -> RunRecord {
+    RunRecord { events: events.to_vec(), ..record(requests) }
+}

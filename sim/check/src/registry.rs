@@ -1,0 +1,158 @@
+//! Maps invariant names to types, to parse a scenario's `invariants` and generate their schema.
+//!
+//! A list entry is a name with parameters, `- recovers: {within: 5s}`, or only a name, `- recovers`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::marker::PhantomData;
+
+use serde::de::{Deserialize, Deserializer, EnumAccess, IgnoredAny, VariantAccess, Visitor};
+use serde_json::{Value, json};
+use squall_yaml::{FileProblems, Located, YamlKey, YamlNode, YamlValue, suggestion};
+
+use crate::{Invariant, InvariantCheck};
+
+/// The invariants that a scenario file can name. The default contains the generic invariants.
+#[derive(Clone, Debug)]
+pub struct InvariantRegistry(Vec<Registration>);
+
+impl Default for InvariantRegistry {
+    fn default() -> Self {
+        let mut registry = Self(Vec::new());
+        crate::register(&mut registry);
+        registry
+    }
+}
+
+impl InvariantRegistry {
+    /// Returns the default registry with the types of `invariants` added. It can parse their
+    /// serialized form.
+    pub fn with_types_of(invariants: &[Invariant]) -> Self {
+        let mut registry = Self::default();
+        for invariant in invariants {
+            invariant.0.register(&mut registry);
+        }
+        registry
+    }
+
+    /// Registers `T`, replacing any invariant with the same name.
+    pub fn add<T: InvariantCheck>(&mut self) {
+        self.0.retain(|known| known.name != T::NAME);
+        let schema = squall_yaml::schema::<T>;
+        self.0.push(Registration { name: T::NAME, parse: parse_as::<T>, schema });
+    }
+
+    /// Parses the `invariants` list of the scenario file `root`. Invalid entries are reported to
+    /// `problems`.
+    pub fn parse(&self, root: &YamlNode, problems: &mut FileProblems) -> Vec<Located<Invariant>> {
+        let Some(YamlNode { value: YamlValue::List(entries), .. }) = root.get("invariants") else {
+            return Vec::new();
+        };
+        let parsed = entries.iter().enumerate().filter_map(|(index, entry)| {
+            let value = self.parse_entry(format!("invariants[{index}]"), entry, problems)?;
+            Some(Located { line: entry.line, value })
+        });
+        parsed.collect()
+    }
+
+    /// Defines the entries of `invariants` in the JSON schema of a scenario file.
+    pub fn add_to_schema(&self, schema: &mut Value) {
+        let mut forms = Vec::new();
+        for known in &self.0 {
+            let mut parameters = (known.schema)();
+            let mut take = |key| parameters.as_object_mut().and_then(|keys| keys.shift_remove(key));
+            let [description, definitions, ..] =
+                ["description", "definitions", "$schema", "title"].map(&mut take);
+            if let Some(Value::Object(definitions)) = definitions {
+                for (name, definition) in definitions {
+                    schema["definitions"][name] = definition;
+                }
+            }
+            if parameters.get("properties").is_none() {
+                parameters = json!({"type": "object", "additionalProperties": false});
+            }
+            if parameters.get("required").is_none() {
+                forms.push(json!({"description": description, "const": known.name}));
+            }
+            forms.push(json!({
+                "description": description,
+                "type": "object",
+                "properties": {known.name: parameters},
+                "additionalProperties": false,
+                "required": [known.name],
+            }));
+        }
+        schema["definitions"]["Invariant"] = json!({"anyOf": forms});
+        schema["properties"]["invariants"]["items"] = json!({"$ref": "#/definitions/Invariant"});
+    }
+
+    fn parse_entry(
+        &self,
+        path: String,
+        entry: &YamlNode,
+        problems: &mut FileProblems,
+    ) -> Option<Invariant> {
+        let names: Vec<&str> = match &entry.value {
+            YamlValue::Map(entries) => entries.iter().map(|(key, _)| key.text.as_str()).collect(),
+            _ => entry.text().into_iter().collect(),
+        };
+        let find = |name: &&str| self.0.iter().find(|known| known.name == *name);
+        if let Some(known) = names.iter().find_map(find) {
+            return (known.parse)(path, entry, problems);
+        }
+        let message = match names.first() {
+            Some(name) => format!("{path}: unknown invariant `{name}`"),
+            None => format!("{path}: expected the name of an invariant"),
+        };
+        let known: Vec<&str> = self.0.iter().map(|known| known.name).collect();
+        problems.add_with_help(
+            entry.line,
+            message,
+            suggestion(names.first().unwrap_or(&""), &known),
+        );
+        None
+    }
+}
+
+#[derive(Clone, Debug)]
+struct Registration {
+    name: &'static str,
+    parse: fn(String, &YamlNode, &mut FileProblems) -> Option<Invariant>,
+    schema: fn() -> Value,
+}
+
+fn parse_as<T: InvariantCheck>(
+    path: String,
+    entry: &YamlNode,
+    problems: &mut FileProblems,
+) -> Option<Invariant> {
+    // Nest the entry under its path, so that error messages start with it.
+    let line = entry.line;
+    let value = YamlValue::Map(vec![(YamlKey { line, text: path }, entry.clone())]);
+    let parsed: BTreeMap<String, Tagged<T>> = problems.read(&YamlNode { line, value })?;
+    parsed.into_values().next().map(|Tagged(invariant)| invariant.into())
+}
+
+/// Deserializes like an enum whose only variant is named `T::NAME` and contains a `T`.
+struct Tagged<T>(T);
+
+impl<'de, T: InvariantCheck> Deserialize<'de> for Tagged<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_enum("Invariant", const { &[T::NAME] }, TaggedVisitor(PhantomData))
+    }
+}
+
+struct TaggedVisitor<T>(PhantomData<T>);
+
+impl<'de, T: InvariantCheck> Visitor<'de> for TaggedVisitor<T> {
+    type Value = Tagged<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}`", T::NAME)
+    }
+
+    fn visit_enum<A: EnumAccess<'de>>(self, access: A) -> Result<Tagged<T>, A::Error> {
+        let (IgnoredAny, parameters) = access.variant()?;
+        parameters.newtype_variant().map(Tagged)
+    }
+}

@@ -1,0 +1,120 @@
+//! Queries and checks on the client requests of a run, relative to its faults.
+
+use squall_record::{Cause, RequestRecord, RunRecord};
+use squall_units::Time;
+
+use crate::{Counted, InvariantResult, seconds, us};
+
+/// Checks that no request is `bad`, and names the first one that is.
+pub fn check_requests<'a>(
+    requests: impl IntoIterator<Item = &'a RequestRecord>,
+    bad: impl Fn(&RequestRecord) -> bool,
+    good_word: &str,
+) -> InvariantResult {
+    let (mut total, mut count, mut first) = (0_u64, 0_u64, None);
+    for request in requests {
+        total += 1;
+        if bad(request) {
+            count += 1;
+            first = first.or(Some(request));
+        }
+    }
+    match first {
+        Some(request) => InvariantResult::fail(format!(
+            "{count} of {total} not {good_word}; the first: {}, sent at {}: {} after {}",
+            request.client,
+            seconds(request.sent_us),
+            request.outcome,
+            seconds(request.latency_us)
+        ))
+        .first_violation(request),
+        None if total == 0 => InvariantResult::inconclusive("no request was sent"),
+        None => InvariantResult::pass(format!("{total} of {total} {good_word}")),
+    }
+}
+
+/// Downgrades a pass to inconclusive if all requests completed before the first fault.
+pub fn under_faults(record: &RunRecord, result: InvariantResult) -> InvariantResult {
+    let mut requests = record.requests.iter();
+    match faults_us(record).next() {
+        Some(fault_us)
+            if result.passed == Some(true) && requests.all(|one| one.ended_us() < fault_us) =>
+        {
+            InvariantResult::inconclusive(format!(
+                "{}, and none was sent since the first fault, at {}",
+                result.detail,
+                seconds(fault_us)
+            ))
+        }
+        _ => result,
+    }
+}
+
+/// Returns the start time of each fault, in order.
+pub fn faults_us(record: &RunRecord) -> impl Iterator<Item = u64> {
+    let faults = record.events.iter();
+    let faults = faults.filter(|event| event.is_fault());
+    faults.map(|fault| fault.at_us)
+}
+
+/// Returns the requests of one client.
+pub fn client_requests<'a>(
+    record: &'a RunRecord,
+    client: &str,
+) -> impl Iterator<Item = &'a RequestRecord> {
+    let requests = record.requests.iter();
+    requests.filter(move |request| request.client.as_str() == client)
+}
+
+/// Checks every read with `wrong`, and reports the first violation.
+pub fn check_reads(
+    record: &RunRecord,
+    counted: &Counted,
+    wrong: impl Fn(&RequestRecord, i64) -> Option<String>,
+) -> InvariantResult {
+    let (mut total, mut count, mut first, mut last_us) = (0_u64, 0_u64, None, None);
+    for read in client_requests(record, &counted.reads).filter(|read| read.is_ok()) {
+        let Some(value) = read.value else { continue };
+        total += 1;
+        last_us = last_us.max(Some(read.sent_us));
+        if let Some(why) = wrong(read, value) {
+            count += 1;
+            first.get_or_insert((read, value, why));
+        }
+    }
+    let fault_us = faults_us(record).max();
+    match first {
+        Some((read, value, why)) => InvariantResult::fail(format!(
+            "{count} of {total} reads wrong; the first, sent at {}, counts {value} {why}",
+            seconds(read.sent_us)
+        ))
+        .first_violation(read),
+        None if total == 0 => {
+            InvariantResult::inconclusive(format!("no read of {} has a value", counted.reads))
+        }
+        None if last_us <= fault_us => InvariantResult::inconclusive(format!(
+            "{total} of {total} reads correct, and none since the last fault, at {}",
+            seconds(fault_us.unwrap_or_default())
+        )),
+        None => InvariantResult::pass(format!("{total} of {total} reads correct")),
+    }
+}
+
+/// Returns the requests sent at least `within` after the last fault or heal (or after the start, if
+/// there was none), and that time.
+pub fn after_last_change(
+    record: &RunRecord,
+    within: Time,
+) -> (impl Iterator<Item = &RequestRecord>, u64) {
+    let changes = record.events.iter();
+    let changes = changes.filter(|one| one.event.cause() != Cause::Note);
+    let last_us = changes.map(|one| one.at_us).max();
+    let from_us = last_us.unwrap_or(0).saturating_add(us(within));
+    let requests = record.requests.iter();
+    (requests.filter(move |s| s.sent_us >= from_us), from_us)
+}
+
+/// Returns true if a fault was injected after `at_us`.
+pub fn has_fault_after(record: &RunRecord, at_us: u64) -> bool {
+    faults_us(record).any(|fault_us| fault_us > at_us)
+}

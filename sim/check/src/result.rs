@@ -1,0 +1,56 @@
+//! The result of checking one invariant.
+
+use std::collections::BTreeMap;
+
+use squall_record::{Name, RequestRecord};
+
+/// The result of checking an invariant, with its metrics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InvariantResult {
+    /// Whether the invariant passed; `None` if inconclusive.
+    pub passed: Option<bool>,
+    /// A one-line explanation for the report.
+    pub detail: String,
+    pub metrics: BTreeMap<String, i64>,
+    /// Indexes of the violating requests in the run record.
+    pub blames: Vec<usize>,
+    /// Client and send time of the first violating request, if its index is not known.
+    pub(crate) first: Option<(Name, u64)>,
+}
+
+impl InvariantResult {
+    pub fn new(passed: Option<bool>, detail: impl Into<String>) -> Self {
+        let detail = detail.into();
+        Self { passed, detail, metrics: BTreeMap::new(), blames: Vec::new(), first: None }
+    }
+
+    pub fn pass(detail: impl Into<String>) -> Self {
+        Self::new(Some(true), detail)
+    }
+
+    pub fn fail(detail: impl Into<String>) -> Self {
+        Self::new(Some(false), detail)
+    }
+
+    pub fn inconclusive(detail: impl Into<String>) -> Self {
+        Self::new(None, detail)
+    }
+
+    /// Adds a metric to the result.
+    pub fn metric(mut self, name: &str, value: impl TryInto<i64>) -> Self {
+        let value = value.try_into().unwrap_or(i64::MAX);
+        self.metrics.insert(name.to_owned(), value);
+        self
+    }
+
+    /// Marks the first violating request.
+    pub fn first_violation(self, request: &RequestRecord) -> Self {
+        Self { first: Some((request.client.clone(), request.sent_us)), ..self }
+    }
+
+    /// Marks these requests (indexes into the run record) as the violating ones.
+    pub fn blame(mut self, requests: impl IntoIterator<Item = usize>) -> Self {
+        self.blames.extend(requests);
+        self
+    }
+}

@@ -1,0 +1,165 @@
+//! Finds the significant differences between two versions over many seeds.
+//!
+//! A difference is significant if its mean exceeds the [`MetricTolerance`] and a sign test over the
+//! seeds gives p < 0.001. With 20 seeds, 18 must agree.
+
+use serde::Serialize;
+use squall_record::{FailedCheck, Summary};
+use squall_report::metrics::{self, MetricTolerance, MetricUnit};
+
+/// The significance level of the sign test.
+const SIGNIFICANCE_LEVEL: f64 = 0.001;
+
+/// The smallest number of seeds with which the sign test can reach significance.
+pub(super) const SEEDS_MIN: usize = 11;
+
+#[derive(Serialize)]
+pub(super) struct VersionDifferences {
+    /// True if both versions produce the same event trace for every seed, meaning that the edit has
+    /// no effect on the simulation.
+    pub(super) runs_are_identical: bool,
+    /// Checks that fail significantly more often in one version.
+    pub(super) checks: Vec<CheckDifference>,
+    /// Metrics that differ significantly, largest difference first.
+    pub(super) metrics: Vec<Difference>,
+}
+
+/// An expectation or invariant, and the number of runs that fail it in each version.
+#[derive(Debug, PartialEq, Serialize)]
+pub(super) struct CheckDifference {
+    pub(super) what: String,
+    pub(super) old: usize,
+    pub(super) new: usize,
+}
+
+#[derive(Debug, PartialEq, Serialize)]
+pub(super) struct Difference {
+    pub(super) phase: String,
+    pub(super) name: String,
+    pub(super) unit: MetricUnit,
+    pub(super) old: f64,
+    pub(super) new: f64,
+    pub(super) seeds: usize,
+    /// The difference as a multiple of the tolerance.
+    #[serde(skip)]
+    weight: f64,
+}
+
+impl VersionDifferences {
+    /// Compares the runs of two versions. Both lists must have the same seeds in the same order.
+    pub(super) fn new(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> Self {
+        let [old, new] = runs.each_ref().map(|runs| runs.iter().map(|run| &run.trace_hash));
+        let mut measures = metric_differences(runs, tolerance);
+        measures.sort_by(|a, b| b.weight.total_cmp(&a.weight));
+        Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics: measures }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.checks.is_empty() && self.metrics.is_empty()
+    }
+}
+
+fn metric_differences(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> Vec<Difference> {
+    let all: Vec<_> = runs.iter().flatten().map(metrics::from_summary).collect();
+    let rows = metrics::side_by_side(&all).into_iter();
+    let differences = rows.filter_map(|row| {
+        let (old, new) = row.values.split_at(runs[0].len());
+        let pairs = old.iter().zip(new);
+        let pairs = pairs.filter_map(|(old, new)| Some(((*old)?, (*new)?)));
+        let pairs: Vec<(f64, f64)> = pairs.collect();
+        let average = |of: fn(&(f64, f64)) -> f64| {
+            pairs.iter().map(of).sum::<f64>() / pairs.len().max(1) as f64
+        };
+        let (old, new) = (average(|pair| pair.0), average(|pair| pair.1));
+        let weight = tolerance.excess_ratio(row.unit, old, new);
+        let seeds = agreeing(pairs.iter().map(|(old, new)| new - old), new - old)?;
+        (weight >= 1.0).then_some(Difference {
+            phase: row.phase,
+            name: row.name,
+            unit: row.unit,
+            old,
+            new,
+            seeds,
+            weight,
+        })
+    });
+    differences.collect()
+}
+
+fn check_differences(runs: &[Vec<Summary>; 2]) -> Vec<CheckDifference> {
+    let broken = runs.each_ref().map(|runs| runs.iter().map(FailedCheck::from_summary));
+    let [old, new] = broken.map(Iterator::collect::<Vec<_>>);
+    let mut all: Vec<&FailedCheck> = Vec::new();
+    for breach in old.iter().chain(&new).flatten() {
+        if !all.contains(&breach) {
+            all.push(breach);
+        }
+    }
+    let checks = all.into_iter().filter_map(|breach| {
+        let has = |broken: &Vec<FailedCheck>| broken.contains(breach);
+        let count = |runs: &[Vec<FailedCheck>]| runs.iter().filter(|broken| has(broken)).count();
+        let (all_old, all_new) = (count(&old), count(&new));
+        let pairs = old.iter().zip(&new);
+        let by = pairs.map(|(old, new)| f64::from(has(new)) - f64::from(has(old)));
+        agreeing(by, all_new as f64 - all_old as f64)?;
+        Some(CheckDifference { what: breach.to_string(), old: all_old, new: all_new })
+    });
+    checks.collect()
+}
+
+/// Returns the number of per-seed differences that have the same sign as `average`, or `None` if
+/// the sign test is not significant. Zero differences are ignored.
+fn agreeing(by: impl Iterator<Item = f64>, average: f64) -> Option<usize> {
+    let (mut more, mut less) = (0, 0);
+    for by in by {
+        more += usize::from(by > 0.0);
+        less += usize::from(by < 0.0);
+    }
+    let (with, against) = if average > 0.0 { (more, less) } else { (less, more) };
+    (with > against && p_value(with, against) < SIGNIFICANCE_LEVEL).then_some(with)
+}
+
+/// Returns the two-sided p-value of the sign test.
+fn p_value(most: usize, fewest: usize) -> f64 {
+    let all = most + fewest;
+    // Sum the binomial tail from its extreme. Use logarithms, because the terms underflow with many
+    // seeds.
+    let mut this = -(all as f64) * std::f64::consts::LN_2;
+    let mut sum = 0.0;
+    for heads in (most..=all).rev() {
+        sum += this.exp();
+        this += (heads as f64 / (all - heads + 1) as f64).ln();
+    }
+    2.0 * sum
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sign_test_requires_nearly_all_seeds_to_agree() {
+        let agree = |more: usize, less: usize, same: usize| {
+            let by = [(more, 5.0), (less, -1.0), (same, 0.0)].into_iter();
+            let by = by.flat_map(|(count, by)| std::iter::repeat_n(by, count));
+            agreeing(by, 1.0).is_some()
+        };
+        assert!(agree(SEEDS_MIN, 0, 0) && !agree(SEEDS_MIN - 1, 0, 0));
+        assert!(agree(18, 2, 0) && !agree(17, 3, 0));
+        // A failure in only some runs can be significant too.
+        assert!(agree(11, 0, 189) && !agree(10, 0, 190));
+        assert!(agree(1_200, 800, 0) && !agree(1_020, 980, 0));
+    }
+
+    #[test]
+    fn mean_dominated_by_outlier_is_not_significant() {
+        let by = std::iter::repeat_n(-1.0, 19).chain([1_000.0]);
+        assert_eq!(agreeing(by, 49.0), None);
+    }
+
+    #[test]
+    fn p_value_matches_binomial_distribution() {
+        assert!((p_value(3, 0) - 0.25).abs() < 1e-12);
+        assert!((p_value(18, 2) - 422.0 / 1_048_576.0).abs() < 1e-12);
+    }
+}

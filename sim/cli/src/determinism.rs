@@ -1,0 +1,182 @@
+//! `--check-determinism`: runs the same seed in a second process and compares the event traces. Any
+//! difference is a simulator error.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use squall_record::{RunRecord, Summary};
+
+use crate::args::RunArgs;
+use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
+use crate::explore;
+
+/// Runs the scenario twice and compares the traces: once in this process by calling `run_once` with
+/// a trace path, and once in a second process.
+pub(crate) fn run(
+    args: &RunArgs,
+    seed: u64,
+    run_once: impl FnOnce(PathBuf) -> Result<RunRecord, CommandExit>,
+) -> CommandResult {
+    let scratch = Scratch::new().map_err(simulator_error)?;
+    let first_trace = args.trace.clone();
+    let first_trace = first_trace.unwrap_or_else(|| scratch.file("first"));
+    let second_trace = scratch.file("second");
+    // Run both concurrently.
+    let child = start(args, seed, &second_trace).map_err(simulator_error)?;
+    let first = run_once(first_trace.clone());
+    let output = child.wait_with_output();
+    let (first, output) = (first?.summary, output.map_err(simulator_error)?);
+    let Ok(mut second) = serde_json::from_slice::<Summary>(&output.stdout) else {
+        print_stderr(format_args!(
+            "error: the second process has no result ({}): {}",
+            output.status,
+            String::from_utf8_lossy(&output.stderr)
+        ));
+        return Err(CommandExit::SimulatorError);
+    };
+    if let Some(difference) =
+        first_difference(&first_trace, &second_trace).map_err(simulator_error)?
+    {
+        print_stderr(difference);
+        return Err(CommandExit::SimulatorError);
+    }
+    let (events, trace) = (first.events, &first.trace_hash);
+    // Only the real time may differ.
+    second.wall_ms = first.wall_ms;
+    if first != second {
+        print_stderr(format_args!(
+            "error: the same {events} events, but not the same result (traces {trace} and {})",
+            second.trace_hash
+        ));
+        return Err(CommandExit::SimulatorError);
+    }
+    print_stderr(format_args!("deterministic: {events} events, trace {trace}"));
+    Ok(first.verdict.into())
+}
+
+fn start(args: &RunArgs, seed: u64, trace: &Path) -> io::Result<Child> {
+    Command::new(std::env::current_exe()?)
+        .arg("run")
+        .arg(&args.file.path)
+        .args(explore::options(&args.selection.with_seed(seed)))
+        .args(["--format", "json", "--trace"])
+        .arg(trace)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+}
+
+/// Describes the first line at which two traces differ.
+fn first_difference(first: &Path, second: &Path) -> io::Result<Option<String>> {
+    let open = |path: &Path| match File::open(path) {
+        Ok(file) => Ok(BufReader::new(file)),
+        Err(error) => Err(at(path, &error)),
+    };
+    let (mut first, mut second) = (open(first)?, open(second)?);
+    for number in 1_u64.. {
+        let (mut a, mut b) = (Vec::new(), Vec::new());
+        first.read_until(b'\n', &mut a)?;
+        second.read_until(b'\n', &mut b)?;
+        if a != b {
+            let (a, b) = (String::from_utf8_lossy(&a), String::from_utf8_lossy(&b));
+            return Ok(Some(describe(number, a.trim_end(), b.trim_end())));
+        }
+        if a.is_empty() {
+            break;
+        }
+    }
+    Ok(None)
+}
+
+/// Formats a difference. Each trace line starts with the virtual time in milliseconds and the host.
+fn describe(number: u64, first: &str, second: &str) -> String {
+    let place = |line: &str| {
+        let mut words = line.split_whitespace();
+        Some(format!("at {} ms on {}", words.next()?, words.next()?))
+    };
+    let place = place(first).or_else(|| place(second));
+    let place = place.unwrap_or_else(|| "at the end".to_owned());
+    let [first, second] = [first, second].map(|line| match line {
+        "" => "(the end)",
+        line => line,
+    });
+    format!(
+        "error: the two runs differ at event {number}, {place}\n  first:  {first}\n  second: {second}"
+    )
+}
+
+/// Adds a path to an I/O error.
+fn at(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// A temporary directory that is removed on drop.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new() -> io::Result<Self> {
+        let mut attempt = 0;
+        loop {
+            let name = format!("squall-{}-{attempt}", std::process::id());
+            let path = std::env::temp_dir().join(name);
+            match std::fs::create_dir(&path) {
+                Ok(()) => return Ok(Self(path)),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists && attempt < 100 => {
+                    attempt += 1;
+                }
+                Err(error) => return Err(at(&path, &error)),
+            }
+        }
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.0.join(format!("{name}.trace"))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        // Ignore errors: the directory is in the system's temporary directory.
+        drop(std::fs::remove_dir_all(&self.0));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn difference(first: &str, second: &str) -> Option<String> {
+        let scratch = Scratch::new().unwrap();
+        let (a, b) = (scratch.file("a"), scratch.file("b"));
+        std::fs::write(&a, first).unwrap();
+        std::fs::write(&b, second).unwrap();
+        first_difference(&a, &b).unwrap()
+    }
+
+    #[test]
+    fn first_difference_includes_time_and_host() {
+        let same = "0.000001 a run x\n";
+        assert_eq!(difference(same, same), None);
+        assert_eq!(difference("", ""), None);
+        let text = difference(
+            &format!("{same}1.500000 nginx send y\n3.0 c run z\n"),
+            &format!("{same}1.500000 nginx lost y\n"),
+        )
+        .unwrap();
+        assert!(text.contains("differ at event 2, at 1.500000 ms on nginx"), "{text}");
+        assert!(
+            text.contains("first:  1.500000 nginx send y\n  second: 1.500000 nginx lost y"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn shorter_trace_is_a_difference() {
+        let text = difference("0.1 a run x\n0.2 b run y\n", "0.1 a run x\n").unwrap();
+        assert!(text.contains("event 2, at 0.2 ms on b"), "{text}");
+        assert!(text.contains("second: (the end)"), "{text}");
+    }
+}

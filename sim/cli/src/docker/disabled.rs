@@ -1,0 +1,24 @@
+//! Replaces the `docker` module when the `docker` feature is disabled.
+
+use std::sync::Arc;
+
+use squall_platform_common::CleanupReport;
+use squall_record::RunRecord;
+use squall_runner::{ProgressListener, RunOptions};
+use squall_scenario::ScenarioPlan;
+
+use crate::exit::{CommandExit, bad_input};
+
+const LEFT_OUT: &str = "this build has no Docker support; `cargo squall` builds with all features";
+
+pub(crate) fn run(
+    _: &ScenarioPlan,
+    _: &RunOptions,
+    _: Arc<dyn ProgressListener>,
+) -> Result<RunRecord, CommandExit> {
+    Err(bad_input(LEFT_OUT))
+}
+
+pub(crate) fn clean() -> Result<CleanupReport, String> {
+    Err(LEFT_OUT.to_owned())
+}

@@ -1,0 +1,157 @@
+//! Selects the table's columns and computes its cells.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_host::{Diagnostic, Diagnostics};
+
+use super::runs::{TableRow, TableRun};
+
+/// The column for the maximum request latency.
+pub(super) const LONGEST: &str = "longest_ms";
+
+const VERDICT: &str = "verdict";
+const FAILS: &str = "fails";
+
+/// Columns that come last unless `--columns` positions them.
+const LAST: [&str; 3] = [VERDICT, FAILS, LONGEST];
+
+/// Columns that come first when `--columns` is not given.
+pub(super) const FIRST: [&str; 4] = ["requests", "ok", "failed", "indeterminate"];
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ResultTable {
+    /// Column names, as accepted by `--columns`.
+    pub(super) columns: Vec<String>,
+    pub(super) rows: Vec<Vec<String>>,
+}
+
+impl ResultTable {
+    /// Builds the table with the requested columns, or with all columns if none are requested.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if no run has a requested column.
+    pub(super) fn new(rows: &[TableRow], asked: &[String]) -> Result<Self, Diagnostics> {
+        let runs = rows.iter().flat_map(|row| &row.runs);
+        let measures = runs.flat_map(|run| run.metrics.keys()).map(String::as_str);
+        let known: BTreeSet<&str> = measures.chain(LAST).collect();
+        let unknown = asked.iter().filter(|name| !known.contains(name.as_str()));
+        let problems = unknown.map(|name| {
+            let known: Vec<&str> = known.iter().copied().collect();
+            Diagnostic::new(format!("no run has a metric `{name}`"))
+                .help(format!("there are: {}", known.join(", ")))
+        });
+        Diagnostics::check(problems.collect())?;
+        let mut columns: Vec<&str> = asked.iter().map(String::as_str).collect();
+        if columns.is_empty() {
+            columns.extend(FIRST.into_iter().filter(|name| known.contains(name)));
+            let others = known.iter().filter(|name| !LAST.contains(name));
+            columns.extend(others.filter(|name| !FIRST.contains(name)));
+        }
+        for name in LAST {
+            if !columns.contains(&name) {
+                columns.push(name);
+            }
+        }
+        let has_variants = rows.iter().any(|row| row.variant.is_some());
+        let mut head = vec!["scenario"];
+        head.extend(has_variants.then_some("variant"));
+        head.extend(&columns);
+        let rows = rows.iter().map(|row| {
+            let variant = row.variant.clone().unwrap_or_default();
+            let mut cells = vec![row.scenario.clone()];
+            cells.extend(has_variants.then_some(variant));
+            cells.extend(columns.iter().map(|column| cell(&row.runs, column)));
+            cells
+        });
+        Ok(Self { rows: rows.collect(), columns: head.into_iter().map(str::to_owned).collect() })
+    }
+}
+
+/// Returns the cell of one column for a row's runs.
+fn cell(runs: &[TableRun], column: &str) -> String {
+    match column {
+        VERDICT => counted(runs, |run| vec![run.verdict.as_str()]),
+        FAILS => counted(runs, |run| run.fails.iter().map(String::as_str).collect()),
+        _ => range(runs.iter().filter_map(|run| run.metrics.get(column))),
+    }
+}
+
+/// Lists the distinct values in `runs`. A value that occurs in only some runs is shown with its
+/// count.
+fn counted(runs: &[TableRun], words: impl Fn(&TableRun) -> Vec<&str>) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for word in runs.iter().flat_map(words) {
+        *counts.entry(word).or_default() += 1;
+    }
+    let all = runs.len();
+    let words = counts.iter().map(|(word, count)| {
+        if *count == all { (*word).to_owned() } else { format!("{word} ({count} of {all})") }
+    });
+    words.collect::<Vec<_>>().join(", ")
+}
+
+/// Formats values as `min..max`, a single value, or an empty string.
+fn range<'a>(values: impl Iterator<Item = &'a i64> + Clone) -> String {
+    match (values.clone().min(), values.max()) {
+        (Some(least), Some(greatest)) if least == greatest => least.to_string(),
+        (Some(least), Some(greatest)) => format!("{least}..{greatest}"),
+        _ => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_explore::sweep::SweepVerdict;
+
+    use super::*;
+
+    fn run(seed: u64, verdict: SweepVerdict, fails: &[&str], measures: &[(&str, i64)]) -> TableRun {
+        let measures = measures.iter().map(|(name, value)| ((*name).to_owned(), *value));
+        TableRun {
+            seed,
+            verdict,
+            fails: fails.iter().map(|&name| name.to_owned()).collect(),
+            metrics: measures.collect(),
+            contradiction: None,
+        }
+    }
+
+    fn row(variant: Option<&str>, runs: Vec<TableRun>) -> TableRow {
+        TableRow {
+            file: "s.yaml".into(),
+            scenario: "s".to_owned(),
+            variant: variant.map(str::to_owned),
+            runs,
+        }
+    }
+
+    fn rows() -> Vec<TableRow> {
+        let naive = vec![
+            run(1, SweepVerdict::Failed, &["sum"], &[("sum", -7), ("ok", 9), (LONGEST, 30_000)]),
+            run(2, SweepVerdict::Passed, &[], &[("sum", 0), ("ok", 9), (LONGEST, 12)]),
+        ];
+        let broken = vec![run(1, SweepVerdict::Hung, &[], &[])];
+        vec![row(Some("naive"), naive), row(Some("broken"), broken)]
+    }
+
+    #[test]
+    fn default_columns_list_request_counts_first() {
+        let table = ResultTable::new(&rows(), &[]).unwrap();
+        let all = ["scenario", "variant", "ok", "sum", "verdict", "fails", "longest_ms"];
+        assert_eq!(table.columns, all);
+        let words = "failed (1 of 2), passed (1 of 2)";
+        assert_eq!(table.rows[0], ["s", "naive", "9", "-7..0", words, "sum (1 of 2)", "12..30000"]);
+        assert_eq!(table.rows[1], ["s", "broken", "", "", "hung", "", ""]);
+    }
+
+    #[test]
+    fn requested_columns_keep_their_order() {
+        let asked = ["longest_ms", "sum"].map(str::to_owned);
+        let rows = [row(None, rows().remove(0).runs)];
+        let table = ResultTable::new(&rows, &asked).unwrap();
+        assert_eq!(table.columns, ["scenario", "longest_ms", "sum", "verdict", "fails"]);
+        let problems = ResultTable::new(&rows, &["sums".to_owned()]).unwrap_err();
+        assert!(problems.to_string().contains("`sums`"), "{problems}");
+    }
+}

@@ -1,0 +1,116 @@
+//! Regenerates the tables in a Markdown file, each from the command in the comment above it:
+//!
+//! ```text
+//! <!-- table: squall matrix scenarios/splitdim --columns ok,sum -->
+//! …
+//! <!-- /table -->
+//! ```
+//!
+//! Paths are relative to the current directory. The command is split on whitespace; no shell is
+//! involved, so quoting is not supported.
+
+use std::io::Write;
+use std::num::NonZeroUsize;
+use std::ops::Range;
+use std::path::Path;
+
+use clap::Parser;
+use squall_host::{Diagnostic, Origin};
+use squall_scenario::ProgramRegistry;
+
+use super::args::MatrixArgs;
+use super::{check_expected, make, print};
+use crate::args::{CliArgs, CliCommand};
+use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
+use crate::files;
+
+const BEGIN: &str = "<!-- table:";
+const END: &str = "<!-- /table -->";
+
+/// Regenerates a file's tables, or only checks them if `is_check` is set.
+pub(super) fn update(
+    path: &Path,
+    is_check: bool,
+    jobs: Option<NonZeroUsize>,
+    programs: &ProgramRegistry,
+) -> CommandResult {
+    let shown = path.display().to_string();
+    let text = std::fs::read_to_string(path).map_err(|error| {
+        let origin = Origin::new(shown.as_str(), 0);
+        reject_input(Diagnostic::at(origin, format!("cannot read the file: {error}")))
+    })?;
+    let found = find(&shown, &text).map_err(reject_input)?;
+    let mut exit = CommandExit::Passed;
+    let mut changed = text.clone();
+    // Replace from the end, so that earlier offsets stay valid.
+    for mut marked in found.into_iter().rev() {
+        marked.args.jobs = jobs;
+        let (rows, table) = make(&marked.args, programs)?;
+        if check_expected(&rows) != CommandExit::Passed {
+            exit = CommandExit::Failed;
+        }
+        let made = format!("\n{}", print::markdown(&table));
+        if made != text[marked.body.clone()] {
+            changed.replace_range(marked.body, &made);
+            if is_check {
+                exit = CommandExit::Failed;
+                print_stderr(format_args!(
+                    "{shown}:{}: this table is out of date\n    help: squall matrix --update {shown}",
+                    marked.line
+                ));
+            }
+        }
+    }
+    if !is_check && changed != text {
+        files::write(path, |out| out.write_all(changed.as_bytes()))?;
+    }
+    Ok(exit)
+}
+
+#[derive(Debug)]
+struct Marked {
+    line: u32,
+    args: MatrixArgs,
+    /// The byte range of the table, between its opening and closing HTML comments.
+    body: Range<usize>,
+}
+
+fn find(file: &str, text: &str) -> Result<Vec<Marked>, Diagnostic> {
+    let mut found = Vec::new();
+    let mut at = 0;
+    while let Some(begin) = text[at..].find(BEGIN).map(|begin| at + begin) {
+        let line = u32::try_from(text[..begin].lines().count() + 1).unwrap_or(u32::MAX);
+        let bad =
+            |message: &str, help: &str| Diagnostic::at(Origin::new(file, line), message).help(help);
+        let command = begin + BEGIN.len();
+        let close = text[command..].find("-->").map(|close| command + close);
+        let close = close.ok_or_else(|| bad("unterminated table comment", "write `-->`"))?;
+        let body = close + "-->".len();
+        let end = text[body..].find(END).map(|end| body + end);
+        let end = end.ok_or_else(|| {
+            bad("the table has no end marker", "write `<!-- /table -->` below it")
+        })?;
+        let words = text[command..close].split_whitespace();
+        let args = match CliArgs::try_parse_from(words).map(|args| args.command) {
+            Ok(CliCommand::Matrix(args)) if args.update.is_none() => args,
+            Ok(_) => {
+                let help = "write for example `<!-- table: squall matrix scenarios/splitdim -->`";
+                return Err(bad("this command does not produce a table", help));
+            }
+            Err(error) => {
+                let why = error.to_string();
+                let why = why.lines().next().unwrap_or_default();
+                return Err(bad(&format!("invalid command: {why}"), "see `squall matrix --help`"));
+            }
+        };
+        found.push(Marked { line, args, body: body..end });
+        at = end + END.len();
+    }
+    if found.is_empty() {
+        let help =
+            "put `<!-- table: squall matrix FILE -->` and `<!-- /table -->` around the table";
+        let problem = Diagnostic::at(Origin::new(file, 0), "no table markers found");
+        return Err(problem.help(help));
+    }
+    Ok(found)
+}

@@ -1,0 +1,80 @@
+//! Executes runs in parallel child processes with a progress bar, for `squall matrix` and `squall
+//! compare`.
+//!
+//! Out of scope: sweeps, which stream each result as it arrives (`squall_explore::sweep`).
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::num::NonZeroUsize;
+use std::os::fd::AsFd;
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
+use squall_explore::sweep::{SweepOutcome, VerdictCounts};
+
+use crate::exit::{CommandExit, print_stderr, simulator_error};
+use crate::sweep::interrupt::InterruptSignal;
+use crate::sweep::progress::SweepProgress;
+
+/// Interval between progress updates.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Returns the requested number of parallel jobs. Default: the number of cores.
+pub(crate) fn jobs(asked: Option<NonZeroUsize>) -> NonZeroUsize {
+    asked.unwrap_or_else(|| std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN))
+}
+
+/// Runs each item in a child process and returns the outcomes in order. Stops after the first item
+/// for which `is_last` is true.
+pub(crate) fn run_all<W, T: Serialize + DeserializeOwned>(
+    work: &[W],
+    jobs: NonZeroUsize,
+    limits: ChildLimits,
+    run: impl Fn(&W) -> T,
+    is_last: impl Fn(&ChildOutcome<T>) -> bool,
+) -> Result<Vec<ChildOutcome<T>>, CommandExit> {
+    let all = || -> Result<Option<Vec<ChildOutcome<T>>>, Box<dyn Error>> {
+        let interrupt = InterruptSignal::new()?;
+        let mut progress = SweepProgress::new(work.len() as u64, None);
+        let mut counts = VerdictCounts::default();
+        let mut pool: ChildPool<usize, T> = ChildPool::new(limits);
+        let (mut next, mut end) = (0, work.len());
+        let mut ended = BTreeMap::new();
+        let is_whole = loop {
+            while pool.len() < jobs.get() && next < end {
+                pool.start(next, || run(&work[next]))?;
+                next += 1;
+            }
+            match pool.wait(Some(Instant::now() + TICK), Some(interrupt.as_fd()))? {
+                PoolEvent::Ended(number, how) => {
+                    if is_last(&how) {
+                        // Let earlier items finish, because one of them may also satisfy `is_last`.
+                        end = end.min(number + 1);
+                        pool.retain(|number| *number < end);
+                    }
+                    counts.runs += 1;
+                    counts.passed += 1; // failures are reported at the end
+                    ended.insert(number, how);
+                }
+                PoolEvent::Timeout => {}
+                PoolEvent::Interrupt => break false,
+                PoolEvent::Empty => break true,
+            }
+            progress.show(&counts);
+        };
+        progress.clear();
+        Ok(is_whole.then(|| ended.into_values().collect()))
+    };
+    all().map_err(simulator_error)?.ok_or_else(|| {
+        print_stderr("interrupted");
+        CommandExit::Inconclusive
+    })
+}
+
+/// Returns the simulator error message of a run without a result.
+pub(crate) fn error_message(outcome: &SweepOutcome) -> &str {
+    let first = outcome.findings.first();
+    first.map_or("", |finding| &finding.text)
+}

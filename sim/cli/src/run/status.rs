@@ -1,0 +1,100 @@
+//! Shows the current phase on stderr during a long run: one line that is redrawn on a terminal,
+//! periodic lines otherwise.
+//!
+//! A separate thread prints the status, because the simulation's thread only has virtual time.
+
+use std::io::{self, IsTerminal, Write};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use squall_host::Mutex;
+use squall_record::{PhaseView, PlatformKind};
+use squall_runner::ProgressListener;
+
+use crate::exit::print_stderr;
+use crate::output;
+
+const REDRAW_EVERY: Duration = Duration::from_millis(500);
+
+/// The initial interval between printed status lines. The interval grows during the run.
+const PRINT_EVERY_MIN: Duration = Duration::from_secs(10);
+const PRINT_EVERY_MAX: Duration = Duration::from_secs(60);
+
+/// The status line of a run. It is shown from its creation until [`Self::finish`].
+pub(super) struct StatusLine {
+    /// The thread and a channel that advances it to the next phase. `None` once finished.
+    thread: Mutex<Option<(Sender<()>, JoinHandle<()>)>>,
+}
+
+impl StatusLine {
+    /// Starts to show the status of a run with these phases.
+    pub(super) fn start(phases: Vec<String>, platform: PlatformKind) -> Self {
+        // Real platforms print messages of their own, which a redrawn line would garble.
+        let redraws = platform == PlatformKind::Simulation && io::stderr().is_terminal();
+        let (sender, receiver) = mpsc::channel();
+        let thread = thread::Builder::new().spawn(move || show(&phases, &receiver, redraws));
+        // The run does not depend on the status line.
+        Self { thread: Mutex::new(thread.ok().map(|thread| (sender, thread))) }
+    }
+
+    /// Stops the updates and erases the line.
+    pub(super) fn finish(&self) {
+        let thread = self.thread.lock().take();
+        if let Some((sender, thread)) = thread {
+            drop(sender);
+            drop(thread.join());
+        }
+    }
+
+    fn advance(&self) {
+        if let Some((sender, _)) = &*self.thread.lock() {
+            // This fails only if the thread has panicked.
+            let _ = sender.send(());
+        }
+    }
+}
+
+impl ProgressListener for StatusLine {
+    fn system_is_up(&self, _at: Duration) {
+        self.advance();
+    }
+
+    fn phase_ended(&self, _view: PhaseView<'_>) {
+        self.advance();
+    }
+}
+
+/// Prints the status at regular intervals until the channel is closed.
+fn show(phases: &[String], advances: &Receiver<()>, redraws: bool) {
+    let mut interval = if redraws { REDRAW_EVERY } else { PRINT_EVERY_MIN };
+    // A failure to write to stderr cannot be reported.
+    let redraw = |line: &str| drop(write!(io::stderr(), "\r\u{1b}[K{line}"));
+    let started = Instant::now();
+    let (mut number, mut due) = (0_usize, started + interval);
+    loop {
+        match advances.recv_timeout(due.saturating_duration_since(Instant::now())) {
+            Ok(()) => number += 1,
+            Err(RecvTimeoutError::Disconnected) => break,
+            Err(RecvTimeoutError::Timeout) => {
+                let status = match number.checked_sub(1).map(|index| phases.get(index)) {
+                    None => "starting the system".to_owned(),
+                    Some(Some(name)) => format!("phase {number} of {}: {name}", phases.len()),
+                    Some(None) => "finishing".to_owned(),
+                };
+                let line = format!("[{} s] {status}", started.elapsed().as_secs());
+                let line: String = line.chars().take(output::width(io::stderr()) - 1).collect();
+                if redraws {
+                    redraw(&line);
+                } else {
+                    print_stderr(line);
+                    interval = PRINT_EVERY_MAX.min(interval * 2);
+                }
+                due = Instant::now() + interval;
+            }
+        }
+    }
+    if redraws {
+        redraw("");
+    }
+}

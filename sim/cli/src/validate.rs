@@ -1,0 +1,261 @@
+//! `squall validate`: reports errors and ignored settings in files, without running anything.
+
+mod input_kind;
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use squall_compose::{self as compose, plan};
+use squall_container::FileSource;
+use squall_host::launch::MountedFile;
+use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
+use squall_kubernetes as kubernetes;
+use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
+
+use self::input_kind::{InputKind, ProgramConfig, WHOLE};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
+};
+
+struct FileReport {
+    what: String,
+    /// Directives that the simulation ignores.
+    without_effect: Vec<(String, Origin)>,
+    warnings: Vec<Diagnostic>,
+}
+
+/// Runs `squall validate`.
+pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> CommandResult {
+    let mut exit = CommandExit::Passed;
+    // Scenarios often share a Compose file, so report each diagnostic only once.
+    let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
+    for path in files {
+        match validate_file(path, programs) {
+            Ok(mut good) => {
+                good.without_effect = take_unreported(good.without_effect, &mut reported_effects);
+                for warning in &good.warnings {
+                    print_stderr(format_args!("warning: {warning}"));
+                }
+                check_stdout(print(path, &good))?;
+            }
+            Err(Diagnostics(problems)) => {
+                exit = reject_input(Diagnostics(take_unreported(problems, &mut reported)))
+            }
+        }
+    }
+    Ok(exit)
+}
+
+/// Runs `squall validate --supported`.
+pub(crate) fn supported(program: &str) -> CommandResult {
+    let words = match program {
+        "kubernetes" => Some(kubernetes::supported()),
+        program => squall_service::supported(program),
+    };
+    let words =
+        words.ok_or_else(|| bad_input(format_args!("this build has no emulator for {program}")))?;
+    let mut out = anstream::stdout().lock();
+    check_stdout(words.iter().try_for_each(|(word, here)| writeln!(out, "{word:<36} {here}")))?;
+    Ok(CommandExit::Passed)
+}
+
+/// Returns the items that have not been reported yet, and marks them as reported.
+fn take_unreported<T: Clone + PartialEq>(mut all: Vec<T>, reported: &mut Vec<T>) -> Vec<T> {
+    all.retain(|one| !reported.contains(one));
+    reported.extend_from_slice(&all);
+    all
+}
+
+fn print(path: &Path, good: &FileReport) -> io::Result<()> {
+    let mut out = anstream::stdout().lock();
+    writeln!(out, "{}: {}", path.display(), good.what)?;
+    for (directive, origin) in &good.without_effect {
+        if directive.contains(": ") {
+            writeln!(out, "{origin}: ignored: {directive}")?
+        } else {
+            writeln!(out, "{origin}: `{directive}` has no effect here")?
+        }
+    }
+    out.flush()
+}
+
+fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+    let shown = path.display().to_string();
+    if path.is_dir() {
+        return manifests(&shown, programs);
+    }
+    let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
+    let text = std::fs::read(path)
+        .and_then(squall_host::launch::text)
+        .map_err(|error| about_file(format!("cannot read: {error}")))?;
+    match InputKind::detect(path, &text) {
+        Some(InputKind::Scenario) => {
+            let title = file::title(&shown.as_str().into(), &text)?;
+            scenario(path, &title.variants, programs)
+        }
+        Some(InputKind::Faults) => chaos(&shown, &text),
+        Some(InputKind::Manifests) => manifests(&shown, programs),
+        Some(InputKind::Compose) => compose_file(&shown, programs),
+        Some(InputKind::Config(sort)) => config(&shown, &text, &sort, programs),
+        Some(InputKind::Foreign(command)) => {
+            let problem = about_file("Squall has no emulator for the program that reads this file".to_owned());
+            Err(problem.help(format!("validate it with `{command} {shown}`")).into())
+        }
+        None => Err(about_file("unrecognized file type".to_owned())
+            .help("expected a scenario, a Compose file, a Kubernetes manifest, a chaos resource, or an nginx, \
+                 HAProxy, PostgreSQL or Patroni configuration")
+            .into()),
+    }
+}
+
+fn scenario(
+    path: &Path,
+    variants: &[String],
+    programs: &ProgramRegistry,
+) -> Result<FileReport, Diagnostics> {
+    let plan = ScenarioPlan::open(path, programs)?;
+    let scenario = &plan.scenario;
+    let mut good = FileReport {
+        what: format!(
+            "the scenario {}: {} containers, {} phases, {:?}",
+            scenario.name,
+            plan.outline.members.len(),
+            scenario.phases.len(),
+            plan.timeline.end
+        ),
+        without_effect: Vec::new(),
+        warnings: Vec::new(),
+    };
+    if !variants.is_empty() {
+        good.what += &format!(", variants: {}", variants.join(", "));
+    }
+    good.add(&plan);
+    let mut problems: Vec<Diagnostic> = Vec::new();
+    for variant in variants {
+        match ScenarioPlan::open_as(path, Some(variant), programs) {
+            Ok(plan) => good.add(&plan),
+            Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
+        }
+    }
+    Diagnostics::check(problems)?;
+    Ok(good)
+}
+
+impl FileReport {
+    /// Adds a plan's warnings and ignored settings, without duplicates.
+    fn add(&mut self, plan: &ScenarioPlan) {
+        for warning in plan.outline.warnings.iter().chain(&plan.warnings) {
+            if !self.warnings.contains(warning) {
+                self.warnings.push(warning.clone());
+            }
+        }
+        for directive in &plan.outline.without_effect {
+            if !self.without_effect.contains(directive) {
+                self.without_effect.push(directive.clone());
+            }
+        }
+    }
+}
+
+/// Validates Chaos Mesh and Istio resources on their own, without resolving their selectors.
+fn chaos(path: &str, text: &str) -> Result<FileReport, Diagnostics> {
+    let documents = squall_chaos::read(&path.into(), text)?;
+    let names = documents.iter();
+    let names = names.map(|document| format!("{} {}", document.kind, document.name));
+    let names = names.collect::<Vec<_>>().join(", ");
+    let warnings = documents.into_iter().flat_map(|document| document.warnings);
+    Ok(FileReport {
+        what: format!("faults: {names}"),
+        without_effect: Vec::new(),
+        warnings: warnings.collect(),
+    })
+}
+
+/// Validates Kubernetes manifests by planning them as a run would.
+fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+    let manifests = kubernetes::read(&[path.to_owned()], &FileSource::default())?;
+    let plan = programs.with_context(programs.own(), &[], |around| {
+        kubernetes::plan::plan(&manifests, around, &[])
+    })?;
+    Ok(FileReport {
+        what: format!("Kubernetes manifests: {} objects", manifests.len()),
+        without_effect: plan.ignored,
+        warnings: plan.warnings,
+    })
+}
+
+fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+    let project = compose::read(path, &compose::ComposeOptions::default())?;
+    let cluster =
+        programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
+    Ok(FileReport {
+        what: format!("a Compose file: {} containers", cluster.containers.len()),
+        without_effect: cluster.ignored,
+        warnings: cluster.warnings,
+    })
+}
+
+/// Validates a configuration file by loading it in its program's emulator.
+fn config(
+    path: &str,
+    text: &str,
+    sort: &ProgramConfig,
+    programs: &ProgramRegistry,
+) -> Result<FileReport, Diagnostics> {
+    let (what, program) = (sort.what, sort.program);
+    let Some(load) = programs.load(program) else {
+        let message = format!("this is {what}, but this build has no emulator for {program}");
+        let problem = Diagnostic::at(Origin::new(path, 0), message);
+        return Err(problem.help("`cargo squall` builds with all emulators").into());
+    };
+    // Use an absolute path, because nginx resolves relative paths against its own prefix.
+    let directory = std::env::current_dir().unwrap_or_default();
+    let absolute = directory.join(path).display().to_string();
+    let args = sort.args.iter().map(|arg| arg.replace("FILE", &absolute));
+    let mounted = |path: &str, text: &str| {
+        let file = MountedFile { shown_as: path.into(), content: text.into() };
+        (path.to_owned(), file)
+    };
+    let files = sort.whole.map(|whole| {
+        let whole = mounted(WHOLE, &whole.replace("FILE", &absolute));
+        Files::mounted(BTreeMap::from([whole, mounted(&absolute, text)]))
+    });
+    let launch = ProcessSpec {
+        args: args.collect(),
+        // The PostgreSQL image requires an authentication setting.
+        env: [("POSTGRES_HOST_AUTH_METHOD".to_owned(), "trust".to_owned())].into(),
+        files: files.unwrap_or_else(Files::real),
+        ..ProcessSpec::default()
+    };
+    let prefix = format!("{}/", directory.display());
+    let as_named = |origin: &mut Origin| {
+        if let Some(relative) = origin.file.strip_prefix(&prefix) {
+            origin.file = relative.into();
+        }
+    };
+    let all_as_named = |list: &mut Vec<Diagnostic>| {
+        let origins = list.iter_mut().filter_map(|one| one.origin.as_mut());
+        origins.for_each(as_named);
+    };
+    let loaded = load.load(&launch).map_err(|Diagnostics(mut problems)| {
+        all_as_named(&mut problems);
+        Diagnostics(problems)
+    })?;
+    let mut facts = loaded.info;
+    all_as_named(&mut facts.warnings);
+    for (_, origin) in &mut facts.without_effect {
+        as_named(origin);
+    }
+    let names = facts.names_required.iter().map(|(name, _)| name.as_str());
+    let names = names.collect::<Vec<_>>().join(", ");
+    Ok(FileReport {
+        what: if names.is_empty() {
+            what.to_owned()
+        } else {
+            format!("{what}; these names must resolve when it starts: {names}")
+        },
+        without_effect: facts.without_effect,
+        warnings: facts.warnings,
+    })
+}

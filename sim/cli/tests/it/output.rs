@@ -1,0 +1,84 @@
+//! Tests of the size and verbosity of `squall run`'s output.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::Path;
+
+use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
+use rustix::termios::{Winsize, tcsetwinsize};
+
+use crate::common::{command, directory, err, out, squall};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+/// A scenario that violates an invariant although every request succeeds.
+const LOSES_MONEY: &str = "scenarios/splitdim/shrunk-kvstore.yaml";
+
+fn max_width(text: &str) -> usize {
+    text.lines().map(|line| line.chars().count()).max().unwrap()
+}
+
+#[test]
+fn tutorial_run_fits_one_screen() {
+    let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
+    let text = err(&output) + &out(&output);
+    assert!(text.lines().count() <= 40, "{text}");
+    assert!(max_width(&text) <= 120, "{text}");
+    for part in ["api-1, api-2   stub", "without db", "\npassed: shop", "replay: squall run"] {
+        assert!(text.contains(part), "no `{part}` in\n{text}");
+    }
+}
+
+#[test]
+fn quiet_prints_only_the_verdict() {
+    let output = squall(Path::new(ROOT), &["run", "examples/tutorial", "--quiet"]);
+    assert_eq!(out(&output).lines().count(), 1, "{}", out(&output));
+    assert!(out(&output).starts_with("passed: shop"), "{}", out(&output));
+    assert_eq!(err(&output), "");
+}
+
+#[test]
+fn verbose_adds_phases_and_setting_locations() {
+    let normal = out(&squall(Path::new(ROOT), &["run", LOSES_MONEY]));
+    let verbose = out(&squall(Path::new(ROOT), &["run", LOSES_MONEY, "--verbose"]));
+    for part in ["======= quiet ========", "two.conf: worker_processes (4)"] {
+        assert!(verbose.contains(part) && !normal.contains(part), "`{part}`:\n{normal}{verbose}");
+    }
+    assert!(normal.contains("2 settings are not simulated: build, worker_processes"), "{normal}");
+    assert!(max_width(&verbose) <= 120, "{verbose}");
+}
+
+#[test]
+fn every_headline_names_the_failed_check() {
+    let directory = directory("headline");
+    let file = format!("{ROOT}/{LOSES_MONEY}");
+    let args = ["run", &file, "--quiet", "--markdown", "run.md", "--html", "run.html"];
+    let reason = "bank/balances-sum-to-zero is violated";
+    assert_eq!(out(&squall(&directory, &args)), format!("failed: shrunk-kvstore: {reason}\n"));
+    for (file, start) in [("run.md", "### "), ("run.html", "<p class=\"headline\">")] {
+        let text = fs::read_to_string(directory.join(file)).unwrap();
+        let headline = text.lines().find(|line| line.starts_with(start)).unwrap();
+        assert!(headline.contains(reason), "{headline}");
+    }
+}
+
+#[test]
+fn lines_fit_a_narrow_terminal_except_commands() {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let master = openpt(flags).unwrap();
+    unlockpt(&master).unwrap();
+    tcsetwinsize(&master, Winsize { ws_row: 24, ws_col: 60, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
+    let mut child = command(Path::new(ROOT), &["run", LOSES_MONEY])
+        .env("NO_COLOR", "1")
+        .stdout(ioctl_tiocgptpeer(&master, flags).unwrap())
+        .spawn()
+        .unwrap();
+    let mut bytes = Vec::new();
+    // The read ends with EIO when the child exits.
+    drop(File::from(master).read_to_end(&mut bytes));
+    child.wait().unwrap();
+    let text = String::from_utf8(bytes).unwrap();
+    let (report, commands) = text.split_once("  replay: ").unwrap();
+    assert!(max_width(report) <= 60, "{text}");
+    assert_eq!(commands.lines().next().unwrap(), format!("squall run {LOSES_MONEY} --seed 7"));
+}

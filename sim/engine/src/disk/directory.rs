@@ -1,0 +1,379 @@
+//! The file namespace of a disk and its metadata journal.
+//!
+//! Creating, renaming and removing a file append to a journal. A power loss may undo any suffix of
+//! the journal, because ext4 and XFS commit their journals in order. A sync commits the journal up
+//! to the last entry for its directory. Later entries for other directories stay uncommitted, which
+//! POSIX allows although ext4 commits them all.
+//!
+//! Directories are durable on creation, because the real implementation syncs them when it creates
+//! them. A removed directory reappears after a power loss only if a file in it does.
+//!
+//! Out of scope: timing, links, permissions. All paths are [`normalize`]d.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
+use std::sync::Arc;
+
+use squall_host::disk::ExternalStore;
+
+use super::file::{DiskFile, random_prefix_len};
+use crate::errno;
+use squall_fault::SeededRandom;
+
+#[derive(Debug)]
+pub(crate) struct DiskFiles {
+    /// The file id of each path, as visible to processes.
+    names: BTreeMap<String, u64>,
+    durable: BTreeMap<String, u64>,
+    /// Namespace changes that are not yet durable.
+    journal: VecDeque<Change>,
+    files: BTreeMap<u64, DiskFile>,
+    directories: BTreeSet<String>,
+    next: u64,
+    used: u64,
+    pub(super) capacity: u64,
+    /// A guest's files, which are stored outside this structure.
+    annex: Option<Arc<dyn ExternalStore>>,
+    is_full: bool,
+    pub(super) is_volume: bool,
+}
+
+/// An atomic namespace change: paths and their new file ids (`None` removes the path).
+type Change = Vec<(String, Option<u64>)>;
+
+impl DiskFiles {
+    pub(super) fn new(capacity: u64, is_volume: bool) -> Self {
+        Self {
+            names: BTreeMap::new(),
+            durable: BTreeMap::new(),
+            journal: VecDeque::new(),
+            files: BTreeMap::new(),
+            directories: BTreeSet::from(["/".to_owned()]),
+            next: 0,
+            used: 0,
+            capacity,
+            annex: None,
+            is_full: false,
+            is_volume,
+        }
+    }
+
+    pub(super) fn annex(
+        &mut self,
+        new: &dyn Fn() -> Arc<dyn ExternalStore>,
+    ) -> Arc<dyn ExternalStore> {
+        let is_full = self.is_full;
+        let new = || {
+            let annex = new();
+            annex.set_full(is_full);
+            annex
+        };
+        self.annex.get_or_insert_with(new).clone()
+    }
+
+    /// Sets whether writes to a guest's files fail because the disk is full. For other files,
+    /// `ENOSPC` is injected elsewhere.
+    pub(super) fn set_full(&mut self, is_full: bool) {
+        self.is_full = is_full;
+        if let Some(annex) = &self.annex {
+            annex.set_full(is_full);
+        }
+    }
+
+    /// Deletes everything outside `directories`, immediately and durably.
+    pub(super) fn retain_directories(&mut self, directories: &[String]) {
+        if let Some(annex) = &self.annex {
+            annex.keep(directories);
+        }
+        let directories: Vec<String> =
+            directories.iter().map(|directory| normalize(directory)).collect();
+        let is_kept = |path: &str| {
+            directories.iter().any(|directory| {
+                let inside = path.strip_prefix(directory.as_str());
+                directory == "/"
+                    || inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+            })
+        };
+        self.names.retain(|path, _| is_kept(path));
+        self.durable.retain(|path, _| is_kept(path));
+        self.journal.retain(|change| change.iter().all(|(path, _)| is_kept(path)));
+        let live = self.names.values().chain(self.durable.values());
+        let live: BTreeSet<u64> = live.copied().collect();
+        self.files.retain(|id, _| live.contains(id));
+        self.count_used();
+    }
+
+    /// Creates a file that is durable immediately, unless `path` already exists.
+    pub(super) fn install_file(&mut self, path: String, data: &[u8]) {
+        let is_free = !self.names.contains_key(&path) && !self.directories.contains(&path);
+        if !is_free || self.make_directory(parent(&path)).is_err() {
+            return;
+        }
+        let mut file = DiskFile::default();
+        file.append(data);
+        file.sync();
+        self.files.insert(self.next, file);
+        self.names.insert(path.clone(), self.next);
+        self.durable.insert(path, self.next);
+        self.next += 1;
+        self.used += data.len() as u64;
+    }
+
+    /// Appends as much of `data` as fits and fails with `ENOSPC` if that is not all of it. This
+    /// models a short `write` followed by a failing one (write(2)).
+    pub(super) fn append(&mut self, path: &str, data: &[u8]) -> io::Result<()> {
+        if self.directories.contains(path) {
+            return fail(libc::EISDIR);
+        }
+        self.make_directory(parent(path))?;
+        let id = match self.names.get(path) {
+            Some(id) => *id,
+            None => self.create(path.to_owned()),
+        };
+        let room = self.capacity.saturating_sub(self.used);
+        let fitting = data.len().min(usize::try_from(room).unwrap_or(usize::MAX));
+        if let Some(file) = self.files.get_mut(&id) {
+            file.append(&data[..fitting]);
+            self.used += fitting as u64;
+        }
+        if fitting == data.len() { Ok(()) } else { fail(libc::ENOSPC) }
+    }
+
+    pub(super) fn sync(&mut self, path: &str) -> io::Result<()> {
+        if !self.directories.contains(path) {
+            let id = self.find(path)?;
+            if let Some(file) = self.files.get_mut(&id) {
+                file.sync();
+            }
+        }
+        let directories = [path, parent(path)];
+        let mut changes = self.journal.iter();
+        let until = changes
+            .rposition(|change| change.iter().any(|(path, _)| directories.contains(&parent(path))));
+        self.commit(until.map_or(0, |last| last + 1));
+        Ok(())
+    }
+
+    /// Simulates a failed sync. Journal entries are retained, because the file system would retry
+    /// them.
+    pub(super) fn fail_sync(&mut self, path: &str, random: &mut SeededRandom) {
+        if let Ok(id) = self.find(path)
+            && let Some(file) = self.files.get_mut(&id)
+        {
+            file.fail_sync(random);
+        }
+    }
+
+    pub(super) fn read(&self, path: &str) -> io::Result<&[u8]> {
+        let id = self.find_file(path)?;
+        Ok(self.files.get(&id).map_or(&[], |file| &file.data))
+    }
+
+    /// Returns the length of a file in bytes, or 0 if `path` is not a file.
+    pub(super) fn length(&self, path: &str) -> u64 {
+        self.read(path).map_or(0, |data| data.len() as u64)
+    }
+
+    pub(super) fn truncate(&mut self, path: &str, length: u64) -> io::Result<()> {
+        let id = self.find_file(path)?;
+        let Some(file) = self.files.get_mut(&id) else {
+            return fail(libc::ENOENT);
+        };
+        let before = file.data.len() as u64;
+        if length > before {
+            return fail(libc::EINVAL);
+        }
+        file.truncate(length as usize);
+        self.used -= before - length;
+        Ok(())
+    }
+
+    pub(super) fn rename(&mut self, from: String, to: String) -> io::Result<()> {
+        let file = self.find_file(&from)?;
+        if self.directories.contains(&to) {
+            return fail(libc::EISDIR);
+        }
+        if !self.directories.contains(parent(&to)) {
+            return fail(self.lookup_errno(&to));
+        }
+        if from == to {
+            return Ok(());
+        }
+        self.names.remove(&from);
+        if let Some(replaced) = self.names.insert(to.clone(), file) {
+            self.free(replaced);
+        }
+        let change = vec![(from, None), (to, Some(file))];
+        self.journal.push_back(change);
+        Ok(())
+    }
+
+    pub(super) fn remove(&mut self, path: String) -> io::Result<()> {
+        if self.directories.contains(&path) {
+            return self.remove_directory(&path);
+        }
+        let file = self.find(&path)?;
+        self.names.remove(&path);
+        self.free(file);
+        self.journal.push_back(vec![(path, None)]);
+        Ok(())
+    }
+
+    fn remove_directory(&mut self, directory: &str) -> io::Result<()> {
+        if directory == "/" {
+            return fail(libc::EBUSY);
+        }
+        if !self.list(directory)?.is_empty() {
+            return fail(libc::ENOTEMPTY);
+        }
+        self.directories.remove(directory);
+        Ok(())
+    }
+
+    pub(super) fn list(&self, directory: &str) -> io::Result<Vec<String>> {
+        if self.names.contains_key(directory) {
+            return fail(libc::ENOTDIR);
+        }
+        let prefix = directory.trim_end_matches('/').to_owned() + "/";
+        let names = self.names.keys().chain(&self.directories);
+        let inside = names
+            .filter_map(|path| path.strip_prefix(&prefix))
+            .filter(|rest| !rest.is_empty() && !rest.contains('/'));
+        let mut names: Vec<String> = inside.map(str::to_owned).collect();
+        names.sort_unstable();
+        Ok(names)
+    }
+
+    /// Simulates power loss: a random prefix of the journal, and of each file's unsynced data,
+    /// becomes durable.
+    pub(super) fn lose_power(&mut self, random: &mut SeededRandom) {
+        if let Some(annex) = &self.annex {
+            annex.lose_power();
+        }
+        self.commit(random_prefix_len(random, self.journal.len()));
+        self.journal.clear();
+        self.names.clone_from(&self.durable);
+        let directories = self.names.keys().flat_map(|path| ancestors(path));
+        self.directories.extend(directories.map(str::to_owned));
+        self.drop_unlinked();
+        for file in self.files.values_mut() {
+            file.lose_power(random);
+        }
+        self.count_used();
+    }
+
+    fn create(&mut self, path: String) -> u64 {
+        let file = self.next;
+        self.next += 1;
+        self.files.insert(file, DiskFile::default());
+        self.names.insert(path.clone(), file);
+        self.journal.push_back(vec![(path, Some(file))]);
+        file
+    }
+
+    fn commit(&mut self, count: usize) {
+        let mut is_nameless = false;
+        for (path, file) in self.journal.drain(..count).flatten() {
+            is_nameless |= file.is_none();
+            match file {
+                Some(file) => self.durable.insert(path, file),
+                None => self.durable.remove(&path),
+            };
+        }
+        if is_nameless {
+            self.drop_unlinked();
+        }
+    }
+
+    /// Drops files that no path refers to, either now or after a power loss.
+    fn drop_unlinked(&mut self) {
+        let noted = self.journal.iter().flatten();
+        let noted = noted.filter_map(|(_, file)| file.as_ref());
+        let named = self.names.values().chain(self.durable.values());
+        let kept: BTreeSet<u64> = named.chain(noted).copied().collect();
+        self.files.retain(|id, _| kept.contains(id));
+    }
+
+    /// Releases the space of an unlinked file immediately.
+    fn free(&mut self, file: u64) {
+        self.used -= self.length_of(&file);
+    }
+
+    fn length_of(&self, file: &u64) -> u64 {
+        self.files.get(file).map_or(0, |file| file.data.len() as u64)
+    }
+
+    fn count_used(&mut self) {
+        self.used = self.names.values().map(|file| self.length_of(file)).sum();
+    }
+
+    fn find(&self, path: &str) -> io::Result<u64> {
+        match self.names.get(path) {
+            Some(id) => Ok(*id),
+            None => fail(self.lookup_errno(path)),
+        }
+    }
+
+    /// Like [`DiskFiles::find`], but fails with `EISDIR` for a directory.
+    fn find_file(&self, path: &str) -> io::Result<u64> {
+        if self.directories.contains(path) { fail(libc::EISDIR) } else { self.find(path) }
+    }
+
+    /// Returns the errno for a path that does not exist.
+    fn lookup_errno(&self, path: &str) -> i32 {
+        if ancestors(path).any(|above| self.names.contains_key(above)) {
+            libc::ENOTDIR
+        } else {
+            libc::ENOENT
+        }
+    }
+
+    fn make_directory(&mut self, directory: &str) -> io::Result<()> {
+        if self.directories.contains(directory) {
+            return Ok(());
+        }
+        let above: Vec<&str> = std::iter::once(directory).chain(ancestors(directory)).collect();
+        if above.iter().any(|path| self.names.contains_key(*path)) {
+            return fail(libc::ENOTDIR);
+        }
+        self.directories.extend(above.into_iter().map(str::to_owned));
+        Ok(())
+    }
+}
+
+fn fail<T>(number: i32) -> io::Result<T> {
+    Err(errno(number))
+}
+
+/// Returns the parent directory of a normalized path. The root is its own parent.
+fn parent(path: &str) -> &str {
+    match path.rfind('/') {
+        None | Some(0) => "/",
+        Some(slash) => &path[..slash],
+    }
+}
+
+/// Returns the ancestors of a normalized path, from the parent to the root.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    let mut next = path;
+    std::iter::from_fn(move || {
+        if next == "/" {
+            return None;
+        }
+        next = parent(next);
+        Some(next)
+    })
+}
+
+/// Returns `path` without `.`, `..` and repeated slashes.
+pub(super) fn normalize(path: &str) -> String {
+    let mut parts = Vec::new();
+    for part in path.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => drop(parts.pop()),
+            part => parts.push(part),
+        }
+    }
+    format!("/{}", parts.join("/"))
+}

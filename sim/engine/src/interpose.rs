@@ -1,0 +1,119 @@
+//! Interposes libc functions to provide virtual time and seeded entropy, and to detect calls that a
+//! simulation must not make.
+//!
+//! On a simulation thread, these functions are replaced:
+//!
+//! | function | behaviour |
+//! |---|---|
+//! | `clock_gettime`, `gettimeofday`, `time` | returns the clock of the current host |
+//! | `getrandom`, `syscall(SYS_getrandom)`, `getentropy` | returns bytes from the seeded generator |
+//! | `epoll_wait` | records the runtime's timeout and returns immediately |
+//! | `pthread_create`, `socket`, `nanosleep`, `clock_nanosleep` | rejected: the run ends with a simulator error |
+//!
+//! This covers std, tokio, hyper, `rand`, `uuid` and `HashMap` without changes to them. Other
+//! threads reach the real functions through `dlsym(RTLD_NEXT)`. Production binaries do not link
+//! this crate.
+//!
+//! Interposition cannot cover clocks read from the CPU (`rdtsc`) or blocking locks (the watchdog
+//! detects those).
+
+mod sys;
+
+use std::cell::{Cell, RefCell};
+
+use libc::c_int;
+
+use crate::HostId;
+use crate::clock::HostClock;
+use squall_fault::SeededRandom;
+pub(crate) use sys::resolve_symbols;
+
+thread_local! {
+    /// Virtual nanoseconds since the epoch, or 0 if this is not a simulation thread.
+    static NOW_NS: Cell<u64> = const { Cell::new(0) };
+    /// The host that is currently running, to which log lines and errors are attributed.
+    static HOST: Cell<HostId> = const { Cell::new(HostId(0)) };
+    /// The clock of the current host.
+    static CLOCK: Cell<HostClock> = const { Cell::new(HostClock::TRUE) };
+    /// The generator behind `getrandom`.
+    static ENTROPY: RefCell<Option<SeededRandom>> = const { RefCell::new(None) };
+    /// The last `epoll_wait` timeout: milliseconds until the runtime's next timer, or -1 if it has
+    /// none.
+    static PARK_MS: Cell<c_int> = const { Cell::new(0) };
+    /// Description of the first forbidden call made on this thread.
+    static VIOLATION: Cell<Option<&'static str>> = const { Cell::new(None) };
+}
+
+/// Makes the current thread a simulation thread.
+pub(crate) fn enter(seed: u64, epoch_ns: u64) {
+    ENTROPY.set(Some(SeededRandom::new(seed, "getrandom")));
+    VIOLATION.set(None);
+    CLOCK.set(HostClock::TRUE);
+    NOW_NS.set(epoch_ns);
+}
+
+/// Makes the current thread an ordinary thread again.
+pub(crate) fn leave() {
+    NOW_NS.set(0);
+}
+
+pub(crate) fn set_now_ns(now_ns: u64) {
+    NOW_NS.set(now_ns);
+}
+
+/// Sets the currently running host and its clock.
+pub(crate) fn set_host(host: HostId, clock: HostClock) {
+    HOST.set(host);
+    CLOCK.set(clock);
+}
+
+pub(crate) fn host() -> HostId {
+    HOST.get()
+}
+
+/// Returns virtual nanoseconds since the epoch, without the current host's clock skew.
+pub(crate) fn now_ns() -> u64 {
+    NOW_NS.get()
+}
+
+/// Clears the recorded `epoll_wait` timeout. Called before a runtime is driven.
+pub(crate) fn arm_park() {
+    PARK_MS.set(0);
+}
+
+/// Returns the parked runtime's timeout: milliseconds until its next timer, or -1 if it has none.
+/// Returns `None` if the runtime has not parked.
+pub(crate) fn parked() -> Option<c_int> {
+    match PARK_MS.get() {
+        0 => None,
+        ms => Some(ms),
+    }
+}
+
+/// Returns and clears the description of the first forbidden call, if any.
+pub(crate) fn take_violation() -> Option<&'static str> {
+    VIOLATION.take()
+}
+
+fn is_simulating() -> bool {
+    NOW_NS.get() != 0
+}
+
+fn wall_ns() -> u64 {
+    CLOCK.get().wall_ns(NOW_NS.get())
+}
+
+fn record_violation(what: &'static str) {
+    if VIOLATION.get().is_none() {
+        VIOLATION.set(Some(what));
+    }
+}
+
+fn fill(out: &mut [u8]) {
+    ENTROPY.with_borrow_mut(|entropy| {
+        let entropy = entropy.as_mut().expect("always set on a simulation thread");
+        for chunk in out.chunks_mut(8) {
+            chunk.copy_from_slice(&entropy.next().to_le_bytes()[..chunk.len()]);
+        }
+    });
+}

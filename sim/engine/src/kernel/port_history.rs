@@ -1,0 +1,70 @@
+//! Records listening ports and refused connections, to diagnose clients that are configured with
+//! the wrong port.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use super::Kernel;
+use super::ports::EPHEMERAL;
+
+#[derive(Debug, Default)]
+pub(super) struct PortHistory {
+    listened: BTreeSet<SocketAddr>,
+    /// The hosts whose processes have listened on a port. Several hosts may share a kernel.
+    servers: BTreeSet<u32>,
+    refused: BTreeMap<SocketAddr, u64>,
+}
+
+impl PortHistory {
+    /// Records that a process of host `owner` listens on `at`.
+    pub(super) fn record_listener(&mut self, at: SocketAddr, owner: u32) {
+        if !EPHEMERAL.contains(&at.port()) {
+            self.listened.insert(at);
+            self.servers.insert(owner);
+        }
+    }
+
+    /// Records a connection that was refused because `at` had no listener.
+    pub(super) fn record_refusal(&mut self, at: SocketAddr) {
+        *self.refused.entry(at).or_default() += 1;
+    }
+}
+
+/// A port that received connection attempts but never had a listener on the requested address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WrongPort {
+    pub host: String,
+    pub port: u16,
+    /// The number of refused connections.
+    pub times: u64,
+    /// The addresses on which the host's processes have listened.
+    pub listens: Vec<SocketAddr>,
+}
+
+impl Kernel {
+    pub(crate) fn has_listened(&self, owner: u32) -> bool {
+        self.port_history.servers.contains(&owner)
+    }
+
+    /// Returns the ports that refused connections and never had a listener on the requested
+    /// address. Empty if the host has never listened on any port.
+    pub(crate) fn wrong_ports(&self, host: &str) -> Vec<WrongPort> {
+        let PortHistory { listened, refused, .. } = &self.port_history;
+        let any = IpAddr::from(Ipv4Addr::UNSPECIFIED);
+        let is_heard = |at: &SocketAddr| {
+            listened.contains(at) || listened.contains(&SocketAddr::new(any, at.port()))
+        };
+        let mut ports: BTreeMap<u16, u64> = BTreeMap::new();
+        for (at, times) in refused.iter().filter(|(at, _)| !is_heard(at)) {
+            *ports.entry(at.port()).or_default() += times;
+        }
+        ports.retain(|_, _| !listened.is_empty());
+        let wrong = ports.into_iter().map(|(port, times)| WrongPort {
+            host: host.to_owned(),
+            port,
+            times,
+            listens: listened.iter().copied().collect(),
+        });
+        wrong.collect()
+    }
+}

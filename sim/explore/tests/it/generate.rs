@@ -1,0 +1,240 @@
+//! Tests that generated schedules are deterministic and respect their budget: concurrency, minimum
+//! healthy containers and phase end.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use squall_explore::generate;
+use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
+use squall_host::pattern;
+use squall_scenario::file::explore::ExploreBudget;
+use squall_scenario::file::write::write;
+use squall_scenario::file::{Located, StepAction};
+use squall_scenario::{OutlineUnit, Scenario};
+
+use crate::arbitrary;
+
+/// Returns a system with a proxy, two single-container services and one service with three
+/// replicas.
+fn facts() -> SystemLayout {
+    let service = |name: &str, containers: &[&str], peers: &[&str]| OutlineUnit {
+        name: name.to_owned(),
+        programs: vec![],
+        runs_images: false,
+        is_job: false,
+        pods: containers.iter().map(|&c| c.to_owned()).collect(),
+        peers: peers.iter().map(|&p| p.to_owned()).collect(),
+    };
+    SystemLayout {
+        services: vec![
+            service("proxy", &["proxy"], &["backend", "db1", "db2"]),
+            service("backend", &["backend-1", "backend-2", "backend-3"], &["proxy"]),
+            service("db1", &["db1"], &["proxy"]),
+            service("db2", &["db2"], &["proxy"]),
+        ],
+        roles: vec![RoleLayout {
+            name: "leader".to_owned(),
+            among: ["backend-1", "backend-2", "backend-3"].map(str::to_owned).into(),
+            peers: vec!["proxy".to_owned()],
+        }],
+        clients: vec![ClientLayout { name: "load".to_owned(), targets: vec!["proxy".to_owned()] }],
+        shares_machines: false,
+        has_threads: false,
+    }
+}
+
+const FILE: &str = "
+scenario: exploring
+system: {compose: docker-compose.yml}
+phases:
+  - {phase: quiet, for: 5s}
+  - {phase: faults, for: 60s, explore: {}, steps: [{at: 30s, scale: {db1: 2}}]}
+  - {phase: well, for: 20s}
+";
+
+fn exploring(budget: ExploreBudget) -> Scenario {
+    let mut scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
+    scenario.phases[1].explore = Some(budget);
+    scenario
+}
+
+/// Generates `explore` limits that refer only to existing services.
+fn budget() -> impl Strategy<Value = ExploreBudget> {
+    let pattern = || {
+        prop_oneof![
+            Just("*"),
+            Just("db*"),
+            Just("backend"),
+            Just("db1"),
+            Just("proxy"),
+            Just("leader")
+        ]
+    };
+    let located = |value: &str| Located { line: 0, value: value.to_owned() };
+    let services = proptest::collection::vec(pattern().prop_map(located), 0..3);
+    let alive = pattern().prop_filter("a role", |name| *name != "leader");
+    let alive = proptest::collection::vec((alive.prop_map(located), 0..3_u32), 0..3);
+    (arbitrary::budget(), services, alive).prop_map(|(budget, services, alive)| ExploreBudget {
+        services,
+        min_healthy: squall_yaml::OrderedMap(alive),
+        ..budget
+    })
+}
+
+struct ObservedFault {
+    from: Duration,
+    to: Duration,
+    targets: Vec<String>,
+    /// Whether the fault also targets the leader, which is one of the backends.
+    leader: bool,
+}
+
+/// Reconstructs the generated faults from the scenario's steps.
+fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
+    let steps = scenario.phases[1].steps.iter();
+    let steps = steps.filter(|step| !matches!(step.action, StepAction::Scale(..)));
+    steps
+        .map(|step| {
+            let names: Vec<&Located<String>> = match &step.action {
+                StepAction::Process(_, names)
+                | StepAction::Power(names, false)
+                | StepAction::Machine(names, _) => names.iter().collect(),
+                StepAction::Link(links, _) | StepAction::Reset(links) => {
+                    let ends = [&links.from, &links.to].map(|end| {
+                        let names = end.iter().flatten();
+                        names.filter(|name| name.value != "load").collect::<Vec<_>>()
+                    });
+                    // In a split, the majority side counts as healthy.
+                    match ends {
+                        [one, other] if one.is_empty() || other.is_empty() => [one, other].concat(),
+                        [one, other] if one.len() < other.len() => one,
+                        [one, other] if one.len() > other.len() => other,
+                        ends => ends.concat(),
+                    }
+                }
+                other => panic!("no fault: {other:?}"),
+            };
+            let facts = facts();
+            let of = |name: &str| -> Vec<String> {
+                let service = facts.services.iter().find(|service| service.name == name);
+                service.map_or(vec![name.to_owned()], |service| service.pods.clone())
+            };
+            let (leaders, names): (Vec<&Located<String>>, Vec<&Located<String>>) =
+                names.into_iter().partition(|name| name.value == "leader");
+            ObservedFault {
+                from: step.at,
+                to: step.at + step.duration.unwrap_or_default(),
+                targets: names.iter().flat_map(|name| of(&name.value)).collect(),
+                leader: !leaders.is_empty(),
+            }
+        })
+        .collect()
+}
+
+proptest! {
+    #[test]
+    fn generated_fault_schedule_respects_configured_limits(budget in budget(), seed: u64) {
+        let drawn = generate(&exploring(budget.clone()), &facts(), seed);
+        let faults = faults(&drawn);
+        let lasts = drawn.phases[1].length.fixed().unwrap();
+        let containers = facts().services.into_iter().flat_map(|service| {
+            service.pods.into_iter().map(move |container| (service.name.clone(), container))
+        });
+        let containers: Vec<(String, String)> = containers.collect();
+        for fault in &faults {
+            prop_assert!(fault.to <= lasts, "the fault outlasts its phase");
+            let length = fault.to - fault.from;
+            let is_cut_short = fault.to == lasts;
+            prop_assert!(length.is_zero() || is_cut_short || length >= budget.duration.0);
+            prop_assert!(length <= budget.duration.1);
+            let wanted = |name: &str| {
+                budget.services.is_empty() || budget.services.iter().any(|p| pattern::text(&p.value, name))
+            };
+            let is_wanted = containers.iter().any(|(service, container)| {
+                wanted(service) && fault.targets.contains(container)
+            });
+            let leads = budget.services.iter().any(|wanted| wanted.value == "leader");
+            let is_wanted = if fault.leader { leads } else { is_wanted };
+            prop_assert!(is_wanted, "the fault targets no service of the budget");
+        }
+        // The limits can only be exceeded at the start of a fault.
+        for now in faults.iter().map(|fault| fault.from) {
+            let there = faults.iter().filter(|f| f.from <= now && now <= f.to).count();
+            prop_assert!(there <= budget.max_concurrent as usize, "{} at once", there);
+            let felt = |f: &&ObservedFault| f.from <= now && now <= f.to + budget.cooldown;
+            // The leader could be any of the backends.
+            let leader = faults.iter().filter(felt).any(|f| f.leader);
+            let felt: Vec<&String> = faults.iter().filter(felt).flat_map(|f| &f.targets).collect();
+            for (pattern, wanted) in &budget.min_healthy.0 {
+                let leads = leader && pattern::text(&pattern.value, "backend");
+                let well = containers.iter().filter(|(service, container)| {
+                    pattern::text(&pattern.value, service) && !felt.contains(&container)
+                });
+                let well = well.count().saturating_sub(usize::from(leads));
+                prop_assert!(well >= *wanted as usize, "{} of {}", wanted, pattern.value);
+            }
+        }
+    }
+
+    #[test]
+    fn schedule_is_deterministic_and_round_trips(budget in budget(), seed: u64) {
+        let scenario = exploring(budget);
+        let drawn = generate(&scenario, &facts(), seed);
+        prop_assert_eq!(&drawn, &generate(&scenario, &facts(), seed));
+        prop_assert!(drawn.phases.iter().all(|phase| phase.explore.is_none()));
+        let again = Scenario::read("x.yaml".into(), &write(&drawn, "")).unwrap();
+        prop_assert_eq!(arbitrary::without_lines(again), arbitrary::without_lines(drawn));
+    }
+}
+
+#[test]
+fn seeds_vary_the_fault_kinds() {
+    let text = FILE.replace("explore: {}", "explore: {max_concurrent: 2}");
+    let scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+    let mut sets = BTreeSet::new();
+    let mut count = 0;
+    for seed in 0..100 {
+        let drawn = generate(&scenario, &facts(), seed);
+        let words = drawn.phases[1].steps.iter().map(|step| match &step.action {
+            StepAction::Process(process, _) => format!("{process:?}"),
+            StepAction::Link(_, fault) => fault.kind().name().to_owned(),
+            StepAction::Machine(_, fault) => fault.kind().name().to_owned(),
+            other => format!("{other:?}").split('(').next().unwrap().to_owned(),
+        });
+        let words: BTreeSet<String> = words.filter(|word| word != "Scale").collect();
+        count += faults(&drawn).len();
+        sets.insert(words);
+    }
+    assert!(sets.len() > 50, "{} sets of kinds", sets.len());
+    assert!((300..3000).contains(&count), "{count} faults in 100 schedules");
+}
+
+#[test]
+fn generated_faults_target_a_job_only_if_named_explicitly() {
+    let mut facts = facts();
+    facts.services[3].is_job = true;
+    let is_killed = |services: &str| {
+        let budget = format!("explore: {{faults: [kill], services: {services}}}");
+        let scenario =
+            Scenario::read("x.yaml".into(), &FILE.replace("explore: {}", &budget)).unwrap();
+        (0..50).any(|seed| write(&generate(&scenario, &facts, seed), "").contains("kill: db2"))
+    };
+    assert!(!is_killed("['*']"));
+    assert!(is_killed("[db2]"));
+}
+
+#[test]
+fn power_off_is_not_generated_for_shared_hosts() {
+    let powerless = |shares_machines| {
+        let facts = SystemLayout { shares_machines, ..facts() };
+        (0..50).all(|seed| {
+            let scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
+            let drawn = generate(&scenario, &facts, seed);
+            let mut steps = drawn.phases.iter().flat_map(|phase| &phase.steps);
+            !steps.any(|step| matches!(step.action, StepAction::Power(..)))
+        })
+    };
+    assert!(powerless(true));
+    assert!(!powerless(false));
+}

@@ -1,0 +1,170 @@
+//! Exec sessions: interactive shells and commands that run in a guest's sandbox, as with `docker
+//! exec`.
+//!
+//! While an interactive shell is blocked only on terminal input, the simulator blocks too and
+//! virtual time is frozen. While it also waits for something else, as `nc` does, virtual time
+//! advances at wall-clock speed.
+
+use std::path::Path;
+use std::task::Context;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::oneshot;
+
+use super::{BatchResult, ProcessId, Sandbox, ThreadStatus};
+use crate::config::Config;
+use crate::console::Console;
+use crate::rootfs;
+use crate::run::Error;
+use crate::safe_open::GuestRoot;
+use crate::spawn::{ProcessNamespaces, SpawnError};
+
+/// Virtual time between terminal polls while no thread is waiting for terminal input.
+const TERMINAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Step size while virtual time advances at wall-clock speed.
+const REAL_TIME_STEP: Duration = Duration::from_millis(10);
+/// Wall-clock time to wait when a process may be about to receive a signal, or to resume a write to
+/// a full terminal.
+const SHORT_WAIT: Duration = Duration::from_millis(1);
+
+/// A command to run in a guest's sandbox, with its console.
+pub(crate) struct ExecSession {
+    pub(crate) config: Config,
+    /// Extra files to write into the sandbox before the command starts.
+    pub(crate) files: Vec<(String, Bytes)>,
+    pub(crate) console: Console,
+    /// Receives the command's exit status or spawn error. Dropping the receiver kills the command.
+    pub(crate) exit_sender: oneshot::Sender<Result<i32, Error>>,
+}
+
+/// Whether blocked threads wait for terminal input: not at all, along with other events, or
+/// exclusively.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TerminalWait {
+    Nothing,
+    Also,
+    Only,
+}
+
+impl Sandbox {
+    /// Spawns an exec session's command in this sandbox.
+    pub(crate) fn start_exec_session(&mut self, visitor: ExecSession) {
+        let root = format!("/proc/{}/root", self.processes[0].pid);
+        if let Ok(inside) = GuestRoot::new(Path::new(&root)) {
+            for (path, content) in &visitor.files {
+                // Skip files that cannot be written.
+                let _ = inside.write(Path::new(path), content, 0o644);
+            }
+        }
+        let Some(first) = &self.processes[0].pidfd else {
+            return; // the sandbox is exiting
+        };
+        let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
+        let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends));
+        let started = plan.and_then(|plan| rootfs::start(&plan, ProcessNamespaces::Join(first)));
+        match started {
+            Ok(pid) => {
+                let process = self.add_process(pid, None);
+                self.processes[process].user = visitor.config.user;
+                let thread = self.add_thread(pid, process);
+                self.exec_sessions.push((process, visitor));
+                self.watchdog.arm();
+                self.wait_for_stop(thread); // wait for the exec stop
+                self.watchdog.disarm();
+            }
+            Err(error) => drop(visitor.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
+        }
+    }
+
+    /// Runs the guest's threads for one poll and relays console I/O. Waits for terminal input if
+    /// the sandbox is otherwise idle.
+    pub(crate) fn run_batch_with_consoles(&mut self, cx: &mut Context<'_>) -> BatchResult {
+        loop {
+            let rest = self.run_batch(cx);
+            if self.exec_sessions.is_empty() {
+                return rest;
+            }
+            let (mut has_printed, mut may_be_signalled) = (false, false);
+            for (_, visitor) in &mut self.exec_sessions {
+                has_printed |= visitor.console.relay();
+                may_be_signalled |= visitor.console.may_have_signalled();
+            }
+            if may_be_signalled {
+                self.handle_sent_signal(None, libc::SIGINT);
+            }
+            if self.reap_exec_sessions(cx) {
+                return BatchResult::Busy;
+            }
+            let BatchResult::Idle(time) = rest else {
+                return rest;
+            };
+            let may_go_on = may_be_signalled || has_printed && self.has_sleepers();
+            let mut consoles = self.exec_sessions.iter().map(|(_, visitor)| &visitor.console);
+            let Some(console) = consoles.find(|console| console.is_terminal()) else {
+                if may_go_on {
+                    continue;
+                }
+                return BatchResult::Idle(time);
+            };
+            let asks = self.terminal_wait(console);
+            let at_most = |longest: Duration| time.map_or(longest, |time| time.min(longest));
+            if may_go_on && asks != TerminalWait::Also {
+                console.wait(Some(SHORT_WAIT));
+            } else if asks == TerminalWait::Only {
+                console.wait(None);
+            } else if asks == TerminalWait::Also {
+                console.wait(Some(REAL_TIME_STEP));
+                return BatchResult::Idle(Some(at_most(REAL_TIME_STEP)));
+            } else {
+                return BatchResult::Idle(Some(at_most(TERMINAL_POLL_INTERVAL)));
+            }
+        }
+    }
+
+    /// Kills cancelled exec sessions and reports the exit status of finished ones. Returns true if
+    /// any finished.
+    fn reap_exec_sessions(&mut self, cx: &mut Context<'_>) -> bool {
+        let mut given_up = Vec::new();
+        for (process, visitor) in &mut self.exec_sessions {
+            if visitor.exit_sender.poll_closed(cx).is_ready() {
+                given_up.push(*process);
+            }
+        }
+        for process in &given_up {
+            self.kill(*process);
+        }
+        let has_ended = |process: ProcessId| self.processes[process].pidfd.is_none();
+        let gone: Vec<_> =
+            self.exec_sessions.extract_if(.., |(process, _)| has_ended(*process)).collect();
+        let has_left = !gone.is_empty();
+        for (process, ExecSession { console, exit_sender: left, .. }) in gone {
+            if console.is_terminal() {
+                drop(console); // restores the terminal mode
+                self.handle_sent_signal(None, libc::SIGHUP);
+            }
+            let _ = left.send(Ok(self.processes[process].status)); // the caller may be gone
+        }
+        has_left
+    }
+
+    fn has_sleepers(&self) -> bool {
+        let mut living = self.live_threads.iter();
+        living.any(|thread| self.threads[*thread].status == ThreadStatus::InKernel)
+    }
+
+    fn terminal_wait(&self, console: &Console) -> TerminalWait {
+        let living = self.live_threads.iter().map(|thread| &self.threads[*thread]);
+        let waiting = living.filter(|thread| thread.status == ThreadStatus::Blocked);
+        let asks = waiting.map(|thread| {
+            let files = &thread.wait.files;
+            let keys = files.iter().filter(|(file, _)| console.is_terminal_fd(file));
+            match keys.count() {
+                0 => TerminalWait::Nothing,
+                keys if keys == files.len() && thread.wait.until_ns.is_none() => TerminalWait::Only,
+                _ => TerminalWait::Also,
+            }
+        });
+        asks.max().unwrap_or(TerminalWait::Nothing)
+    }
+}

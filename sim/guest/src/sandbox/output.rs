@@ -1,0 +1,71 @@
+//! Forwards a guest's stdout and stderr to the host's log.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read;
+
+use squall_host::output::StandardOutput;
+
+/// Maximum log line length in bytes. Longer lines are split, as Docker does.
+const LINE_MAX: usize = 16 << 10;
+
+pub(crate) struct GuestOutput {
+    pipe: File,
+    log: StandardOutput,
+    line: Vec<u8>,
+    /// The last output line that looks like an error, or else the last line. Used in exit errors.
+    pub(crate) exit_message: String,
+    /// Warnings already logged, so that each is logged only once.
+    warnings: BTreeSet<String>,
+}
+
+impl GuestOutput {
+    pub(super) fn new(pipe: File, log: StandardOutput) -> Self {
+        let exit_message = "no output".to_owned();
+        Self { pipe, log, line: Vec::new(), exit_message, warnings: BTreeSet::new() }
+    }
+
+    /// Logs a denied operation or exceeded limit once, and records it as the likely cause if the
+    /// guest exits.
+    pub(crate) fn warn_denied(&mut self, diagnostic: String) {
+        if self.warnings.insert(diagnostic.clone()) {
+            self.log.line(&format!("squall: {diagnostic}"));
+            self.exit_message = diagnostic;
+        }
+    }
+
+    /// Forwards the guest's output to the host's log, line by line.
+    pub(super) fn forward(&mut self) {
+        let mut bytes = [0_u8; 4096];
+        while let Ok(length @ 1..) = self.pipe.read(&mut bytes) {
+            for piece in bytes[..length].split_inclusive(|byte| *byte == b'\n') {
+                self.line.extend(piece);
+                if piece.ends_with(b"\n") || self.line.len() >= LINE_MAX {
+                    self.end_line();
+                }
+            }
+        }
+    }
+
+    pub(super) fn end_line(&mut self) {
+        let line = std::mem::take(&mut self.line);
+        if !line.is_empty() {
+            let text = String::from_utf8_lossy(&line);
+            let text = text.trim_end_matches(['\n', '\r']);
+            self.log.line(text);
+            let is_error = |text: &str| {
+                let text = text.to_lowercase();
+                ["error", "exception", "fatal", "panic"].iter().any(|word| text.contains(word))
+            };
+            // Many programs log the cause of their exit and then further lines.
+            if !text.trim().is_empty() && (is_error(text) || !is_error(&self.exit_message)) {
+                self.exit_message = text.trim().to_owned();
+            }
+        }
+    }
+
+    /// Returns the device number of the kernel's pipefs.
+    pub(crate) fn pipefs_device(&self) -> u64 {
+        rustix::fs::fstat(&self.pipe).map_or(0, |about| about.st_dev)
+    }
+}

@@ -1,0 +1,316 @@
+//! Runs one thread from one ptrace stop to the next.
+
+use super::{
+    EXEC_NS, FORK_NS, GuestThread, STOP_NS, Sandbox, SyscallResult, THREAD_NS, ThreadId,
+    ThreadStatus,
+};
+use crate::syscalls;
+use crate::tracee::{self, Registers, RunUntil, Syscall, ThreadStop};
+
+impl Sandbox {
+    /// Handles the thread's pending syscall, if any, and runs the thread to its next ptrace stop.
+    pub(super) fn step(&mut self, thread: ThreadId) {
+        if std::mem::take(&mut self.threads[thread].is_in_loop) {
+            match self.still_spins(thread) {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(stop) => {
+                    self.runs += 1;
+                    if !self.handle_stop(thread, stop) {
+                        self.wait_for_stop(thread);
+                    }
+                    return;
+                }
+            }
+        }
+        self.runs += 1;
+        let mut until = RunUntil::SeccompStop;
+        let call = self.threads[thread].call.take();
+        let decided = self.threads[thread].decided.take();
+        let decided = decided.or_else(|| Some(syscalls::dispatch(self, thread, &call?)));
+        let mut is_between_calls = true;
+        if let Some(step) = decided {
+            match step {
+                SyscallResult::PassThrough => is_between_calls = false,
+                SyscallResult::PassThroughThen(after) => {
+                    self.threads[thread].exit_hook = Some(after);
+                    until = RunUntil::SyscallStop;
+                }
+                SyscallResult::Return(value) => self.emulate_return(thread, value),
+                SyscallResult::ReturnAsKernel(value) => {
+                    is_between_calls = false;
+                    self.skip_syscall(thread, value);
+                }
+                SyscallResult::Block(wait) => {
+                    self.threads[thread].call = call;
+                    self.block_thread(thread, wait);
+                    return;
+                }
+                SyscallResult::Retry => {
+                    self.threads[thread].call = call;
+                    return;
+                }
+                SyscallResult::Exited => return,
+            }
+            let thread = &mut self.threads[thread];
+            thread.is_woken = false;
+            if until == RunUntil::SeccompStop {
+                thread.until_ns = None;
+            }
+        }
+        if until == RunUntil::SeccompStop {
+            self.maybe_start_search(thread, is_between_calls);
+        }
+        self.resume(thread, until, 0);
+        self.wait_for_stop(thread);
+    }
+
+    /// Skips the pending syscall and returns `value` to the guest.
+    pub(super) fn emulate_return(&mut self, thread: ThreadId, value: i64) {
+        self.trace_result(thread, value);
+        self.skip_syscall(thread, value);
+    }
+
+    fn skip_syscall(&self, thread: ThreadId, value: i64) {
+        let thread = &self.threads[thread];
+        let answered = Registers { orig_rax: u64::MAX, rax: value as u64, ..thread.registers };
+        tracee::set_registers(thread.tid, &answered);
+    }
+
+    /// Rewinds the thread so that it executes its syscall again.
+    pub(super) fn restart_syscall(&mut self, thread: ThreadId) {
+        let thread = &mut self.threads[thread];
+        tracee::restart_syscall(thread.tid, &thread.registers);
+        (thread.call, thread.decided, thread.written) = (None, None, None);
+    }
+
+    /// Modifies the registers of the syscall that the kernel is about to execute.
+    pub(crate) fn modify_syscall(&self, thread: ThreadId, change: impl FnOnce(&mut Registers)) {
+        let thread = &self.threads[thread];
+        let mut registers = thread.registers;
+        change(&mut registers);
+        tracee::set_registers(thread.tid, &registers);
+    }
+
+    /// Injects a syscall into a stopped thread and returns its result.
+    pub(crate) fn inject_syscall<const N: usize>(
+        &self,
+        thread: ThreadId,
+        number: i64,
+        args: [u64; N],
+    ) -> i64 {
+        let GuestThread { tid, registers, .. } = &self.threads[thread];
+        let gate = registers.rip - 2; // `syscall` is two bytes long
+        // Injection fails only if the thread was killed, and then the result is unused.
+        tracee::inject(*tid, gate, number, args).unwrap_or(-i64::from(libc::EAGAIN))
+    }
+
+    /// Overwrites the return value of a syscall at its syscall-exit stop.
+    pub(crate) fn set_result(&self, thread: ThreadId, value: i64) {
+        let tid = self.threads[thread].tid;
+        if let Ok(mut registers) = tracee::registers(tid) {
+            registers.rax = value as u64;
+            tracee::set_registers(tid, &registers);
+        }
+    }
+
+    /// Waits for the next ptrace stop of the running thread.
+    pub(super) fn wait_for_stop(&mut self, thread: ThreadId) {
+        self.watchdog.reset(self.threads[thread].loop_length > 0);
+        loop {
+            let stop = tracee::wait(self.threads[thread].tid, false);
+            let stop = stop.or_else(|| self.check_running_thread(thread));
+            if self.threads[thread].status != ThreadStatus::Ready {
+                return; // the watchdog parked it
+            }
+            let Some(stop) = stop else { continue };
+            let first = self.process(thread).pid;
+            if stop == ThreadStop::Vanished && self.threads[thread].tid != first {
+                // The thread called `execve` and has taken over the leader's tid.
+                self.threads[thread].tid = first;
+                continue;
+            }
+            if self.handle_stop(thread, stop) {
+                return;
+            }
+        }
+    }
+
+    /// Handles a ptrace stop. Returns true if control goes back to the scheduler, or false if the
+    /// thread was resumed.
+    pub(super) fn handle_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
+        self.clock.read_back();
+        if stop == ThreadStop::Other {
+            // The watchdog may have caused this stop at a wall-clock time, so it must have no
+            // effect.
+            tracee::resume(self.threads[thread].tid, self.resume_mode(thread), 0);
+            return false;
+        }
+        if let Some(is_over) = self.handle_search_stop(thread, stop) {
+            return is_over;
+        }
+        self.clock.advance(STOP_NS);
+        let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
+        match stop {
+            ThreadStop::Seccomp if self.record_syscall_entry(thread, |_, _| true) => return true,
+            ThreadStop::Seccomp | ThreadStop::Other => {}
+            ThreadStop::Syscall => match self.threads[thread].exit_hook.take() {
+                Some(after) => {
+                    if let Some(wait) = self.run_exit_hook(thread, after) {
+                        self.block_thread(thread, wait);
+                        return true;
+                    }
+                    self.maybe_start_search(thread, true);
+                }
+                None if self.record_syscall_entry(thread, Self::is_intercepted_now) => return true,
+                None => {}
+            },
+            ThreadStop::Clone { child, is_vfork } => {
+                let child = self.handle_clone(thread, child);
+                self.clock.advance(match child {
+                    Some(child) if child == process => THREAD_NS,
+                    _ => FORK_NS,
+                });
+                if let Some(child) = child.filter(|_| is_vfork) {
+                    self.threads[thread].status = ThreadStatus::Vfork(child);
+                    return true;
+                }
+            }
+            ThreadStop::Exec => {
+                self.clock.advance(EXEC_NS);
+                self.handle_exec(thread);
+            }
+            ThreadStop::GroupStop => {
+                tracee::listen(tid);
+                self.threads[thread].status = ThreadStatus::Stopped;
+                self.notify_parent(process);
+                return true;
+            }
+            ThreadStop::Signal(libc::SIGSEGV) if self.emulate_rdtsc(tid) => {}
+            ThreadStop::Signal(signal) => {
+                if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {
+                    let objection = syscalls::describe_unsupported_abi(number, architecture);
+                    let program = &self.process(thread).program;
+                    self.output.warn_denied(format!("`{program}` made {objection}"));
+                }
+                return self.deliver(thread, signal);
+            }
+            ThreadStop::Exited { status, by_signal } => {
+                self.last_status = status;
+                self.mark_dead(thread);
+                if by_signal {
+                    self.reap(process);
+                }
+                return true;
+            }
+            ThreadStop::Vanished => {
+                self.mark_dead(thread);
+                return true;
+            }
+        }
+        self.resume(thread, RunUntil::SeccompStop, 0);
+        false
+    }
+
+    /// Resumes a thread with a signal. Returns true if the signal terminates its process.
+    fn deliver(&mut self, thread: ThreadId, signal: i32) -> bool {
+        self.unprotect_memory(thread); // the kernel writes the signal frame to its stack
+        let process = self.threads[thread].process;
+        let signal = match signal {
+            libc::SIGSTOP if !self.is_stopped_by(process, signal) => 0,
+            signal => signal,
+        };
+        let is_end = self.is_fatal_signal(thread, signal);
+        if is_end && process == 0 {
+            self.kill_all(128 + signal);
+            return true;
+        }
+        self.resume(thread, RunUntil::SeccompStop, signal);
+        if signal == libc::SIGCONT {
+            self.notify_parent(process);
+        }
+        if is_end {
+            self.reap(process);
+        }
+        is_end
+    }
+
+    /// Records the syscall at whose entry the thread is stopped, if `is_wanted` accepts it. Returns
+    /// true if so.
+    fn record_syscall_entry(
+        &mut self,
+        thread: ThreadId,
+        is_wanted: fn(&Self, &Registers) -> bool,
+    ) -> bool {
+        let registers = tracee::registers(self.threads[thread].tid);
+        let Some(registers) = registers.ok().filter(|at| is_wanted(self, at)) else {
+            return false;
+        };
+        let call = Syscall::from_registers(&registers);
+        self.trace(thread, &call);
+        let thread = &mut self.threads[thread];
+        (thread.registers, thread.call) = (registers, Some(call));
+        true
+    }
+
+    /// Returns true at the entry of a syscall that is intercepted because of an active disk fault
+    /// or the process limit.
+    pub(super) fn is_intercepted_now(&self, registers: &Registers) -> bool {
+        let number = registers.orig_rax as i64;
+        is_at_entry(registers)
+            && (self.has_disk_fault && syscalls::is_disk_syscall(number)
+                || self.is_at_process_limit() && syscalls::is_clone_syscall(number))
+    }
+
+    /// Runs the exit hook of a syscall that the kernel has executed.
+    fn run_exit_hook(
+        &mut self,
+        thread: ThreadId,
+        after: super::SyscallExitHook,
+    ) -> Option<super::ThreadWait> {
+        let GuestThread { tid, registers, .. } = &self.threads[thread];
+        let result = tracee::registers(*tid).ok()?;
+        // Restore the guest's original arguments and keep the kernel's result.
+        let restored = Registers {
+            rdi: registers.rdi,
+            rsi: registers.rsi,
+            rdx: registers.rdx,
+            r10: registers.r10,
+            ..result
+        };
+        tracee::set_registers(*tid, &restored);
+        let wait = after(self, thread, result.rax as i64);
+        if wait.is_none() {
+            self.threads[thread].until_ns = None;
+            let result = tracee::registers(self.threads[thread].tid).ok()?;
+            self.trace_result(thread, result.rax as i64);
+        }
+        wait
+    }
+
+    /// Emulates a trapped `rdtsc` or `rdtscp` with virtual nanoseconds. Returns false if the
+    /// SIGSEGV had another cause.
+    fn emulate_rdtsc(&mut self, tid: i32) -> bool {
+        let Ok(mut registers) = tracee::registers(tid) else {
+            return false;
+        };
+        let length = match tracee::read(tid, registers.rip, 3)[..] {
+            [0x0f, 0x31, ..] => 2,
+            [0x0f, 0x01, 0xf9] => 3, // rdtscp, which also returns the CPU number
+            _ => return false,
+        };
+        let count = self.clock.now_ns;
+        registers.rip += length;
+        (registers.rax, registers.rdx) = (count & 0xffff_ffff, count >> 32);
+        if length == 3 {
+            registers.rcx = 0;
+        }
+        tracee::set_registers(tid, &registers);
+        true
+    }
+}
+
+/// Returns true at a syscall-entry stop, where the kernel sets `rax` to `-ENOSYS`.
+pub(super) fn is_at_entry(registers: &Registers) -> bool {
+    registers.rax as i64 == -i64::from(libc::ENOSYS)
+}

@@ -1,0 +1,185 @@
+//! Blocking and waking guest threads.
+
+use std::collections::BTreeSet;
+use std::os::fd::OwnedFd;
+
+use rustix::event::epoll;
+
+use super::{GuestThread, ProcessId, Sandbox, ThreadId, ThreadStatus};
+use crate::sockets::events::poll_events;
+use crate::syscalls::FUTEX_OWNER_DIED;
+use crate::tracee;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FutexKey {
+    Private(ProcessId, u64),
+    /// A process-shared futex, identified by inode and offset.
+    Shared(u64, u64),
+}
+
+/// The conditions that a blocked thread waits for. Any one of them wakes it.
+#[derive(Default)]
+pub(crate) struct ThreadWait {
+    /// Our duplicates of the guest's fds, each with the events to wait for.
+    pub(crate) files: Vec<(OwnedFd, epoll::EventFlags)>,
+    /// Deadline on the guest's monotonic clock, in nanoseconds.
+    pub(crate) until_ns: Option<u64>,
+    pub(crate) futex: Option<FutexKey>,
+    /// If the thread is waiting for a file lock, the scheduler's run counter (`Sandbox::runs`) when
+    /// the wait began.
+    pub(crate) lock_since: Option<u64>,
+    pub(crate) for_child: bool,
+    /// The temporary signal mask during the wait, as with `ppoll` or `sigsuspend`.
+    pub(crate) mask: Option<u64>,
+    /// Combined mask of the signalfds (signalfd(2)) among the awaited fds.
+    pub(crate) signalfd_mask: u64,
+    /// Whether the kernel has already executed the syscall, so that it must be restarted on
+    /// wake-up.
+    pub(crate) needs_restart: bool,
+}
+
+impl Sandbox {
+    pub(super) fn block_thread(&mut self, thread: ThreadId, wait: ThreadWait) {
+        self.suspend_search(thread);
+        for (file, events) in &wait.files {
+            let data = epoll::EventData::new_u64(thread as u64);
+            // Files that epoll rejects are always ready, so no thread blocks on them.
+            let _ = epoll::add(&self.wait_epoll, file, data, *events);
+        }
+        if let Some(futex) = wait.futex {
+            self.futexes.entry(futex).or_default().push_back(thread);
+        }
+        let process = self.threads[thread].process;
+        // A signal may have arrived before the thread blocked.
+        let is_unheard = std::mem::take(&mut self.threads[thread].has_unchecked_signal);
+        let reads_signals = wait.signalfd_mask != 0 && !wait.needs_restart;
+        let may_be_signalled = is_unheard || wait.mask.is_some() || reads_signals;
+        self.threads[thread].wait = wait;
+        self.threads[thread].status = ThreadStatus::Blocked;
+        if may_be_signalled {
+            self.check_pending_signals(process);
+        }
+    }
+
+    /// Unregisters and returns a thread's wait conditions.
+    pub(super) fn stop_waiting(&mut self, thread: ThreadId) -> ThreadWait {
+        let wait = std::mem::take(&mut self.threads[thread].wait);
+        self.jobs.retain(|(other, _)| *other != thread);
+        for (file, _) in &wait.files {
+            // Closing our duplicate would not remove it from the epoll set, because the guest still
+            // has the file open.
+            let _ = epoll::delete(&self.wait_epoll, file);
+        }
+        if let Some(futex) = wait.futex
+            && let Some(queue) = self.futexes.get_mut(&futex)
+        {
+            queue.retain(|other| *other != thread);
+            if queue.is_empty() {
+                self.futexes.remove(&futex);
+            }
+        }
+        wait
+    }
+
+    /// Marks a thread runnable and appends it to the run queue, unless it is the current thread.
+    pub(super) fn enqueue(&mut self, thread: ThreadId) {
+        self.threads[thread].status = ThreadStatus::Ready;
+        self.run_queue.push(thread);
+    }
+
+    /// Wakes a blocked thread so that its syscall is handled again.
+    pub(super) fn make_ready(&mut self, thread: ThreadId) {
+        if self.stop_waiting(thread).needs_restart {
+            self.restart_syscall(thread);
+        }
+        self.enqueue(thread);
+    }
+
+    /// Wakes a blocked thread and completes its syscall with `value`.
+    pub(super) fn complete_syscall(&mut self, thread: ThreadId, value: i64) {
+        self.stop_waiting(thread);
+        self.emulate_return(thread, value);
+        let waited = &mut self.threads[thread];
+        (waited.call, waited.decided, waited.written) = (None, None, None);
+        waited.until_ns = None;
+        self.enqueue(thread);
+    }
+
+    pub(super) fn wake_polled(&mut self) {
+        let ready = poll_events(&self.wait_epoll);
+        let threads: BTreeSet<u64> = ready.iter().map(|event| event.data.u64()).collect();
+        for thread in threads.into_iter().map(|thread| thread as ThreadId) {
+            if self.threads[thread].status == ThreadStatus::Blocked {
+                self.make_ready(thread);
+            }
+        }
+    }
+
+    /// Wakes up to `count` futex waiters in FIFO order, and returns how many were woken.
+    pub(crate) fn wake_futex(&mut self, futex: FutexKey, count: usize) -> i64 {
+        let mut woken = 0;
+        while (woken as usize) < count
+            && let Some(thread) = self.futexes.get(&futex).and_then(|queue| queue.front().copied())
+        {
+            self.threads[thread].is_woken = true;
+            self.make_ready(thread);
+            woken += 1;
+        }
+        woken
+    }
+
+    /// Returns true if any thread is waiting on the futex.
+    pub(crate) fn has_futex_waiters(&self, futex: FutexKey) -> bool {
+        self.futexes.contains_key(&futex)
+    }
+
+    /// Wakes one waiter of each robust futex that the kernel has marked `FUTEX_OWNER_DIED`
+    /// (get_robust_list(2)).
+    pub(super) fn wake_robust_futex_waiters(&mut self) {
+        let is_left = |thread: &ThreadId| {
+            let GuestThread { tid, registers, .. } = &self.threads[*thread];
+            tracee::read_u32(*tid, registers.rdi).is_some_and(|word| word & FUTEX_OWNER_DIED != 0)
+        };
+        let queues = self.futexes.iter();
+        let left = queues.filter(|(_, queue)| queue.front().is_some_and(is_left));
+        let left: Vec<FutexKey> = left.map(|(futex, _)| *futex).collect();
+        for futex in left {
+            self.wake_futex(futex, 1);
+        }
+    }
+
+    /// Wakes threads whose deadline has passed, and fires expired timers.
+    pub(super) fn expire(&mut self) {
+        let now_ns = self.clock.now_ns;
+        let is_due = |due_ns: Option<u64>| due_ns.is_some_and(|due_ns| due_ns <= now_ns);
+        for thread in self.live_threads.clone() {
+            let waiting = &self.threads[thread];
+            if let ThreadStatus::Preempted(until_ns) = waiting.status
+                && until_ns <= now_ns
+            {
+                self.enqueue(thread);
+                continue;
+            }
+            if waiting.status != ThreadStatus::Blocked || !is_due(waiting.wait.until_ns) {
+                continue;
+            }
+            match waiting.written {
+                None => self.make_ready(thread),
+                // The write timed out (`SO_SNDTIMEO`).
+                Some(0) => self.complete_syscall(thread, -i64::from(libc::EAGAIN)),
+                Some(written) => self.complete_syscall(thread, written as i64),
+            }
+        }
+        self.fire_timers();
+    }
+
+    /// Returns the next time at which [`Sandbox::expire`] has work to do.
+    pub(super) fn next_due_ns(&self) -> Option<u64> {
+        let waits =
+            self.live_threads.iter().filter_map(|thread| match self.threads[*thread].status {
+                ThreadStatus::Preempted(until_ns) => Some(until_ns),
+                _ => self.threads[*thread].wait.until_ns,
+            });
+        waits.chain(self.next_timer_ns()).min()
+    }
+}

@@ -1,0 +1,108 @@
+//! Writes to sockets and pipes that block on a full buffer.
+//!
+//! Writes are not intercepted, because almost none block. One that does sleeps in the kernel, and
+//! would resume outside our control as soon as the buffer is drained. So it is interrupted, turned
+//! into an emulated wait, and later restarted with the remaining data.
+
+use rustix::event::epoll::EventFlags;
+use rustix::fs::FileType;
+
+use super::{Sandbox, SyscallResult, ThreadId, ThreadWait};
+use crate::syscalls::SyscallBuffers;
+use crate::tracee::{self, Registers, ThreadStop};
+
+const WRITES: &[i64] = numbers!(SYS_write SYS_sendto SYS_writev SYS_sendmsg SYS_sendfile);
+/// The kernel-internal errno of an interrupted syscall, visible to tracers.
+const ERESTARTSYS: i64 = 512;
+/// Size of the x86-64 red zone below the stack pointer, in bytes.
+const RED_ZONE: u64 = 128;
+/// Size of `struct msghdr`, in 64-bit words.
+const MSGHDR_WORDS: usize = 7;
+
+/// Returns the registers for a syscall that writes the data remaining after `written` bytes.
+fn remaining_write(tid: i32, at: &Registers, written: u64) -> Registers {
+    let mut rest = *at;
+    let header = at.rsp - RED_ZONE - 8 * MSGHDR_WORDS as u64;
+    match at.orig_rax as i64 {
+        libc::SYS_sendfile => rest.r10 -= written,
+        libc::SYS_writev => {
+            (rest.rsi, rest.rdx) = store_remaining_iovecs(tid, (at.rsi, at.rdx), written, header);
+        }
+        libc::SYS_sendmsg => {
+            let [_, _, list, count, _, _, flags] = tracee::read_words::<MSGHDR_WORDS>(tid, at.rsi);
+            let (list, count) = store_remaining_iovecs(tid, (list, count), written, header);
+            // Control messages, such as passed fds, were sent with the first part.
+            tracee::write_words(tid, header, &[0, 0, list, count, 0, 0, flags]);
+            rest.rsi = header;
+        }
+        _ => (rest.rsi, rest.rdx) = (at.rsi + written, at.rdx - written),
+    }
+    rest
+}
+
+/// Stores the `struct iovec` array of the unwritten data just below `end`. Returns its address and
+/// length.
+fn store_remaining_iovecs(tid: i32, (at, count): (u64, u64), written: u64, end: u64) -> (u64, u64) {
+    let left = SyscallBuffers::from_iovecs(tid, at, count).remaining_iovecs(written);
+    let place = end - 8 * left.len() as u64;
+    tracee::write_words(tid, place, &left);
+    (place, left.len() as u64 / 2)
+}
+
+impl Sandbox {
+    /// Interrupts a write that is blocked in the kernel, and blocks the thread in the simulator
+    /// instead. `call` is the content of `/proc/[tid]/syscall`. Returns `Some` if the thread
+    /// stopped for another reason.
+    pub(super) fn take_over_write(&mut self, thread: ThreadId, call: &str) -> Option<ThreadStop> {
+        let mut words = call.split(' ');
+        let number = words.next()?.parse().ok()?;
+        let file = i32::from_str_radix(words.next()?.trim_start_matches("0x"), 16).ok()?;
+        if !WRITES.contains(&number) {
+            return None;
+        }
+        let file = self.dup_guest_fd(thread, file)?;
+        let kind = FileType::from_raw_mode(rustix::fs::fstat(&file).ok()?.st_mode);
+        if !kind.is_socket() && !kind.is_fifo() {
+            return None;
+        }
+        let tid = self.threads[thread].tid;
+        let stop = tracee::interrupt(tid);
+        let at = tracee::registers(tid).ok()?;
+        let result = at.rax as i64;
+        // A write that has blocked before was resumed with `PTRACE_SYSCALL`, so it stops at syscall
+        // exit first.
+        let is_cut_short = stop == ThreadStop::Syscall && (result >= 0 || result == -ERESTARTSYS);
+        if stop != ThreadStop::Other && !is_cut_short {
+            return Some(stop);
+        }
+        let written = u64::try_from(at.rax as i64).unwrap_or(0);
+        let rest = remaining_write(tid, &at, written);
+        let own = &mut self.threads[thread];
+        if own.written.is_none() {
+            own.registers = at;
+        }
+        own.written = Some(own.written.unwrap_or(0) + written);
+        (own.exit_hook, own.decided) =
+            (None, Some(SyscallResult::PassThroughThen(Box::new(Self::end_write))));
+        tracee::restart_syscall(tid, &rest);
+        if tracee::run_to_syscall_stop(tid).is_err() {
+            return Some(ThreadStop::Vanished);
+        }
+        let timeout_ns = self.timeout_ns(&file, libc::SO_SNDTIMEO);
+        let wait = ThreadWait {
+            until_ns: timeout_ns.map(|ns| self.until_ns(thread, ns)),
+            files: vec![(file, EventFlags::OUT)],
+            ..ThreadWait::default()
+        };
+        self.block_thread(thread, wait);
+        None
+    }
+
+    fn end_write(&mut self, thread: ThreadId, result: i64) -> Option<ThreadWait> {
+        let before = self.threads[thread].written.take().unwrap_or(0) as i64;
+        if before > 0 {
+            self.set_result(thread, before + result.max(0));
+        }
+        None
+    }
+}

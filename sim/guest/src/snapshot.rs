@@ -1,0 +1,109 @@
+//! Saves the files that a guest has written, and restores them before it starts in a later run.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{
+    FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown, symlink,
+};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustix::fs::{CWD, FileType, Mode, sendfile};
+use rustix::io::retry_on_intr;
+use rustix::process::geteuid;
+use squall_host::Host;
+
+use crate::filesystem::{GuestFiles, volumes};
+use crate::safe_open::{is_opaque, set_opaque};
+
+/// Copies the files and volumes of a stopped guest into a new directory. Returns their total size
+/// in bytes.
+///
+/// # Errors
+/// Fails if the files cannot be read or the directory cannot be written.
+pub fn save(host: &Host, into: &Path) -> io::Result<u64> {
+    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    let mut size_bytes = 0;
+    for (name, place) in snapshot_dirs(host, &own)? {
+        fs::create_dir_all(into.join(&name))?;
+        size_bytes += copy_directory(&place, &into.join(name))?;
+    }
+    Ok(size_bytes)
+}
+
+/// Restores a snapshot written by [`save`]. The restored files survive a power loss. A volume that
+/// is not empty is skipped, because another guest has already restored it.
+///
+/// # Errors
+/// Fails if the snapshot cannot be read or does not fit on the disk.
+pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
+    let own = GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
+    for (name, place) in snapshot_dirs(host, &own)? {
+        if fs::read_dir(&place)?.next().is_none() {
+            copy_directory(&from.join(name), &place)?;
+        }
+    }
+    if host.disk.may_lose_power() {
+        own.sync_all(); // volumes are always durable
+    }
+    Ok(())
+}
+
+/// Returns the directories that hold a guest's files, each with its name in a snapshot.
+fn snapshot_dirs(host: &Host, own: &GuestFiles) -> io::Result<Vec<(String, PathBuf)>> {
+    let volumes = volumes(host)?.into_iter().enumerate();
+    let volumes = volumes.map(|(index, (_, place))| (format!("volume{index}"), place));
+    Ok([("files".to_owned(), own.ensure_dir("/")?)].into_iter().chain(volumes).collect())
+}
+
+/// Recursively copies a directory, preserving owners, modes, whiteouts and opaque markers. Sockets
+/// and FIFOs are skipped. Returns the total file size in bytes.
+pub(crate) fn copy_directory(from: &Path, to: &Path) -> io::Result<u64> {
+    let mut entries: Vec<fs::DirEntry> = fs::read_dir(from)?.collect::<io::Result<_>>()?;
+    entries.sort_by_cached_key(fs::DirEntry::file_name); // tmpfs lists entries by creation order
+    let mut size_bytes = 0;
+    for entry in entries {
+        let (own, copy) = (entry.path(), to.join(entry.file_name()));
+        let kind = entry.file_type()?;
+        if kind.is_symlink() {
+            symlink(fs::read_link(&own)?, &copy)?;
+        } else if kind.is_dir() {
+            fs::create_dir(&copy)?;
+            size_bytes += copy_directory(&own, &copy)?;
+        } else if kind.is_file() {
+            size_bytes += copy_file(&own, &copy)?;
+        } else if kind.is_char_device() && entry.metadata()?.rdev() == 0 {
+            rustix::fs::mknodat(CWD, &copy, FileType::CharacterDevice, Mode::empty(), 0)?;
+        }
+    }
+    if is_opaque(from) {
+        set_opaque(to)?;
+    }
+    copy_ownership(&File::open(to)?, &fs::metadata(from)?)?;
+    Ok(size_bytes)
+}
+
+/// Copies a file with half the syscalls of `fs::copy`. This matters because each run of a sweep may
+/// copy a thousand small database files.
+fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
+    let own = File::open(from)?;
+    let copy = File::options().write(true).create(true).truncate(true).mode(0o600).open(to)?; // the file may be a secret
+    let about = own.metadata()?;
+    let mut size_bytes = 0;
+    while size_bytes < about.len() {
+        match retry_on_intr(|| sendfile(&copy, &own, None, about.len() as usize))? {
+            0 => break, // the file was truncated
+            sent => size_bytes += sent as u64,
+        }
+    }
+    copy_ownership(&copy, &about)?;
+    Ok(size_bytes)
+}
+
+/// Copies the owner and mode from `other` to a file or directory.
+pub(crate) fn copy_ownership(file: &File, other: &fs::Metadata) -> io::Result<()> {
+    if geteuid().is_root() {
+        fchown(file, Some(other.uid()), Some(other.gid()))?;
+    }
+    file.set_permissions(fs::Permissions::from_mode(other.mode() & 0o7777))
+}

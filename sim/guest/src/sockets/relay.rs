@@ -1,0 +1,310 @@
+//! Relays data between a guest's socket and the simulated host's socket.
+
+use std::collections::VecDeque;
+use std::net::SocketAddrV4;
+use std::os::fd::{AsFd, OwnedFd};
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
+
+use bytes::{Buf, BytesMut};
+use rustix::io::Errno;
+use rustix::net::{RecvFlags, Shutdown, recv, send, shutdown};
+use squall_host::net::{TcpStream, UdpSocket};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::{GuestSocket, OptionValues, ReconnectBehavior, SocketState, errno, rendezvous, v4};
+use crate::syscalls::is_read_closed;
+
+/// Size of the relay buffer, in bytes. It holds the largest datagram.
+pub(super) const BUFFER_SIZE: usize = 65_536;
+
+/// Relays the two byte streams of a guest's TCP connection.
+///
+/// The guest holds one end of a Unix socket pair and we hold the other (`ours`), which we bridge to
+/// a connection on the simulated network. Each call relays what it can without blocking, and
+/// readiness on either side triggers the next call.
+pub(crate) struct StreamRelay {
+    stream: TcpStream,
+    to_guest: Direction,
+    to_net: Direction,
+    /// Bytes relayed since the counter was last taken.
+    pub(super) bytes: u64,
+    /// Whether the guest accepted this connection and has replied to all requests so far.
+    pub(super) awaits_request: bool,
+    is_accepted: bool,
+    /// Whether a syscall has reported the established connection to the guest.
+    pub(crate) is_connect_reported: bool,
+}
+
+#[derive(Default)]
+struct Direction {
+    /// Data read from the sender but not yet written to the receiver.
+    buffered: BytesMut,
+    end: EofState,
+}
+
+/// Progress of EOF through one direction of the relay.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum EofState {
+    #[default]
+    Open,
+    /// The sender has reached EOF, which is not yet forwarded.
+    Sent,
+    Received,
+}
+
+impl StreamRelay {
+    pub(super) fn new(stream: TcpStream) -> Self {
+        Self {
+            stream,
+            to_guest: Direction::default(),
+            to_net: Direction::default(),
+            bytes: 0,
+            awaits_request: false,
+            is_accepted: false,
+            is_connect_reported: false,
+        }
+    }
+
+    /// Creates the relay for a connection that the guest has accepted.
+    pub(super) fn accepted(stream: TcpStream) -> Self {
+        Self {
+            awaits_request: true,
+            is_accepted: true,
+            is_connect_reported: true,
+            ..Self::new(stream)
+        }
+    }
+
+    /// Returns true if both directions have reached EOF.
+    pub(super) fn is_finished(&self) -> bool {
+        self.to_guest.end > EofState::Open && self.to_net.end == EofState::Received
+    }
+
+    /// Applies the guest's socket options to the simulated connection.
+    pub(crate) fn apply_options(&mut self, options: &OptionValues) {
+        // Ignore errors: a dead connection reports its error on the next read.
+        if let Some(keepalive) = options.keepalive() {
+            let _ = self.stream.set_keepalive(keepalive);
+        }
+        if let Some(timeout) = options.user_timeout() {
+            let _ = self.stream.set_user_timeout(timeout);
+        }
+        if options.resets_on_close() {
+            self.stream.set_reset_on_drop();
+        }
+    }
+
+    /// Relays available data in both directions. Returns the connection's errno on failure.
+    fn relay(&mut self, cx: &mut Context<'_>, ours: &OwnedFd, piece: &mut [u8]) -> Result<(), i32> {
+        self.relay_to_guest(cx, ours, piece)?;
+        self.relay_to_net(cx, ours, piece)
+    }
+
+    fn relay_to_guest(
+        &mut self,
+        cx: &mut Context<'_>,
+        ours: &OwnedFd,
+        piece: &mut [u8],
+    ) -> Result<(), i32> {
+        while self.flush_to_guest(ours) {
+            if self.to_guest.end > EofState::Open {
+                return self.forward_eof_to_guest(cx, ours);
+            }
+            let mut piece = ReadBuf::new(piece);
+            match Pin::new(&mut self.stream).poll_read(cx, &mut piece) {
+                Poll::Pending => return Ok(()),
+                Poll::Ready(result) => result.map_err(|error| errno(&error))?,
+            }
+            let read = piece.filled();
+            if read.is_empty() {
+                self.to_guest.end = EofState::Sent;
+            }
+            self.to_guest.buffered.extend_from_slice(read);
+            self.bytes += read.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Writes buffered data to the guest. Returns true if the buffer is now empty.
+    fn flush_to_guest(&mut self, ours: &OwnedFd) -> bool {
+        let Direction { buffered: under_way, end } = &mut self.to_guest;
+        while !under_way.is_empty() {
+            match send(ours, under_way, rendezvous::NONBLOCKING) {
+                Ok(length) => under_way.advance(length),
+                Err(Errno::AGAIN) => return false,
+                Err(_) => {
+                    under_way.clear();
+                    // The guest has shut down both directions, so the peer gets a reset.
+                    if is_read_closed(ours) {
+                        self.stream.set_reset_on_drop();
+                        *end = (*end).max(EofState::Sent);
+                    }
+                }
+            }
+        }
+        true
+    }
+
+    /// Forwards EOF to the guest, and checks for the reset that a closed peer sends if the guest
+    /// writes.
+    fn forward_eof_to_guest(&mut self, cx: &mut Context<'_>, ours: &OwnedFd) -> Result<(), i32> {
+        if self.to_guest.end == EofState::Sent {
+            let _ = shutdown(ours, Shutdown::Write);
+            self.to_guest.end = EofState::Received;
+        }
+        match Pin::new(&mut self.stream).poll_write(cx, &[]) {
+            Poll::Ready(Err(error)) if self.to_net.end == EofState::Open => Err(errno(&error)),
+            _ => Ok(()),
+        }
+    }
+
+    fn relay_to_net(
+        &mut self,
+        cx: &mut Context<'_>,
+        ours: &OwnedFd,
+        piece: &mut [u8],
+    ) -> Result<(), i32> {
+        loop {
+            while !self.to_net.buffered.is_empty() {
+                match Pin::new(&mut self.stream).poll_write(cx, &self.to_net.buffered) {
+                    Poll::Pending => return Ok(()),
+                    Poll::Ready(Err(error)) => return Err(errno(&error)),
+                    Poll::Ready(Ok(length)) => self.to_net.buffered.advance(length),
+                }
+            }
+            if self.to_net.end == EofState::Sent
+                && Pin::new(&mut self.stream).poll_shutdown(cx).is_ready()
+            {
+                self.to_net.end = EofState::Received;
+            }
+            if self.to_net.end > EofState::Open {
+                return Ok(());
+            }
+            match recv(ours, &mut *piece, RecvFlags::DONTWAIT) {
+                Err(Errno::AGAIN) => return Ok(()),
+                Ok((length @ 1.., _)) => {
+                    self.to_net.buffered.extend_from_slice(&piece[..length]);
+                    self.bytes += length as u64;
+                    self.awaits_request = self.is_accepted;
+                }
+                Ok(_) => self.to_net.end = EofState::Sent,
+                Err(_) => {
+                    // The guest closed the socket with unread data.
+                    self.stream.set_reset_on_drop();
+                    self.to_net.end = EofState::Sent;
+                }
+            }
+        }
+    }
+}
+
+impl GuestSocket {
+    /// Relays a socket's pending data. Outgoing datagrams are returned rather than sent, because
+    /// the socket may first need to be bound to a port.
+    pub(super) fn relay(&mut self, piece: &mut [u8]) -> Vec<Vec<u8>> {
+        let is_gone = self.is_closed_by_guest;
+        let waker = self.waker.clone();
+        let mut cx = Context::from_waker(&waker);
+        let Some(ours) = &self.ours else {
+            return Vec::new();
+        };
+        let mut sent = Vec::new();
+        match &mut self.state {
+            SocketState::New(_)
+            | SocketState::Listening { .. }
+            | SocketState::Connecting { .. }
+                if is_gone =>
+            {
+                self.state = SocketState::Closed;
+            }
+            SocketState::New(_)
+            | SocketState::Listening { .. }
+            | SocketState::Failed(_)
+            | SocketState::Closed => {}
+            SocketState::Connecting { connection, theirs } => {
+                match connection.as_mut().poll(&mut cx) {
+                    Poll::Pending => {}
+                    Poll::Ready(Err(error)) => self.fail(errno(&error)),
+                    Poll::Ready(Ok(stream)) => {
+                        rendezvous::make_writable(ours, theirs.as_fd());
+                        self.local = stream.local_addr().map_or(self.local, v4);
+                        let mut exchange = StreamRelay::new(stream);
+                        exchange.apply_options(&self.options);
+                        self.state = SocketState::Open(exchange);
+                        return self.relay(piece);
+                    }
+                }
+            }
+            SocketState::Open(exchange) => {
+                let done = exchange.relay(&mut cx, ours, piece);
+                let is_over = is_gone && exchange.to_net.buffered.is_empty();
+                match done {
+                    Ok(()) if is_over => self.state = SocketState::Closed,
+                    Ok(()) => {}
+                    Err(_) if is_gone => self.state = SocketState::Closed,
+                    Err(errno) => self.fail(errno),
+                }
+            }
+            SocketState::Udp { socket, senders } => {
+                if let Some(socket) = socket {
+                    receive(socket, senders, &mut cx, ours, piece, self.peer);
+                }
+                sent = read_guest_datagrams(ours, is_gone, piece);
+            }
+            SocketState::Route(_) => sent = read_guest_datagrams(ours, is_gone, piece),
+        }
+        sent
+    }
+
+    /// Marks the connection as failed. The guest sees it close, and gets `errno` from a read or
+    /// `SO_ERROR`.
+    fn fail(&mut self, errno: i32) {
+        self.errno = errno;
+        // Closing our end with unread data makes the guest's end see a reset.
+        self.ours = None;
+        self.state = SocketState::Failed(match &self.state {
+            SocketState::Open(exchange) if exchange.is_connect_reported => {
+                ReconnectBehavior::AlreadyConnected
+            }
+            _ => ReconnectBehavior::ReportError,
+        });
+    }
+}
+
+/// Reads the datagrams that the guest has written.
+fn read_guest_datagrams(ours: &OwnedFd, is_gone: bool, piece: &mut [u8]) -> Vec<Vec<u8>> {
+    let mut sent: Vec<Vec<u8>> = Vec::new();
+    // A zero-length read is an empty datagram, or EOF if it repeats.
+    let is_end = |sent: &[Vec<u8>]| is_gone || sent.last().is_some_and(Vec::is_empty);
+    while let Ok((length, _)) = recv(ours, &mut *piece, RecvFlags::DONTWAIT)
+        && (length > 0 || !is_end(&sent))
+    {
+        sent.push(piece[..length].to_vec());
+    }
+    sent
+}
+
+/// Relays datagrams from the network to the guest. A connected socket receives only from its peer.
+fn receive(
+    socket: &UdpSocket,
+    senders: &mut VecDeque<SocketAddrV4>,
+    cx: &mut Context<'_>,
+    ours: &OwnedFd,
+    piece: &mut [u8],
+    peer: Option<SocketAddrV4>,
+) {
+    loop {
+        let received = pin!(socket.recv_from(&mut *piece)).poll(cx);
+        let Poll::Ready(Ok((length, from))) = received else {
+            return;
+        };
+        if peer.is_some_and(|peer| peer != v4(from)) {
+            continue;
+        }
+        // Drop the datagram if the buffer is full.
+        if send(ours, &piece[..length], rendezvous::NONBLOCKING).is_ok() {
+            senders.push_back(v4(from));
+        }
+    }
+}

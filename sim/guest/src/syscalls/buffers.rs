@@ -1,0 +1,117 @@
+//! Decodes the buffer arguments of the read and write syscall families. Their layouts differ, so
+//! only this module parses them.
+
+use crate::tracee::{self, Syscall};
+
+const IOV_MAX: u64 = 1_024;
+
+/// The guest buffers that a syscall reads into or writes from, as (address, length) pairs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SyscallBuffers(Vec<(u64, usize)>);
+
+impl SyscallBuffers {
+    /// Returns the buffers of a read or write syscall, or `None` for any other syscall.
+    pub(super) fn from_syscall(tid: i32, call: &Syscall) -> Option<Self> {
+        let [_, at, count, ..] = call.args;
+        Some(match call.number {
+            libc::SYS_read | libc::SYS_pread64 | libc::SYS_recvfrom => Self::single(at, count),
+            libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => Self::single(at, count),
+            libc::SYS_readv | libc::SYS_preadv | libc::SYS_preadv2 => {
+                Self::from_iovecs(tid, at, count)
+            }
+            libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => {
+                Self::from_iovecs(tid, at, count)
+            }
+            libc::SYS_recvmsg | libc::SYS_sendmsg => Self::from_msghdr(tid, at),
+            _ => return None,
+        })
+    }
+
+    fn single(at: u64, length: u64) -> Self {
+        Self(vec![(at, length as usize)])
+    }
+
+    /// Reads the buffers from an array of `struct iovec`.
+    pub(crate) fn from_iovecs(tid: i32, at: u64, count: u64) -> Self {
+        let pieces = (0..count.min(IOV_MAX)).map(|index| {
+            let [base, length] = tracee::read_words(tid, at + index * 16);
+            (base, length as usize)
+        });
+        Self(pieces.collect())
+    }
+
+    /// Reads the buffers from a `struct msghdr`.
+    pub(super) fn from_msghdr(tid: i32, at: u64) -> Self {
+        let [_, _, list, count] = tracee::read_words(tid, at);
+        Self::from_iovecs(tid, list, count)
+    }
+
+    /// Returns the buffers without their first `done` bytes, encoded as a `struct iovec` array.
+    pub(crate) fn remaining_iovecs(&self, mut done: u64) -> Vec<u64> {
+        let mut left = Vec::new();
+        for (at, length) in &self.0 {
+            let skipped = done.min(*length as u64);
+            done -= skipped;
+            if skipped < *length as u64 {
+                left.extend([at + skipped, *length as u64 - skipped]);
+            }
+        }
+        left
+    }
+
+    /// Reads up to `length` bytes from the buffers.
+    pub(super) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
+        let mut data = Vec::new();
+        for (at, room) in &self.0 {
+            data.extend(tracee::read(tid, *at, (length - data.len()).min(*room)));
+        }
+        data
+    }
+
+    pub(super) fn write(&self, tid: i32, mut data: &[u8]) {
+        for (at, room) in &self.0 {
+            let (piece, rest) = data.split_at(data.len().min(*room));
+            tracee::write(tid, *at, piece);
+            data = rest;
+        }
+    }
+}
+
+/// Returns true if a read or write syscall uses and advances the file offset.
+pub(super) fn moves_offset(call: &Syscall) -> bool {
+    const MOVING: &[i64] = numbers!(SYS_read SYS_readv SYS_write SYS_writev);
+    const OPTIONAL_OFFSET: &[i64] = numbers!(SYS_preadv2 SYS_pwritev2);
+    let has_none = call.args[3] as i64 == -1;
+    MOVING.contains(&call.number) || OPTIONAL_OFFSET.contains(&call.number) && has_none
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Decodes buffers from the test's own memory, which can be read like a guest's.
+    fn buffers(number: i64, at: *const u64, count: u64) -> Option<SyscallBuffers> {
+        let call = Syscall { number, args: [3, at as u64, count, 0, 0, 0] };
+        SyscallBuffers::from_syscall(std::process::id() as i32, &call)
+    }
+
+    #[test]
+    fn buffers_are_decoded_for_every_read_and_write_variant() {
+        let list = [0x1000_u64, 5, 0x2000, 7];
+        let message = [0, 0, list.as_ptr() as u64, 2, 0, 0, 0_u64];
+        let both = SyscallBuffers(vec![(0x1000, 5), (0x2000, 7)]);
+        for number in numbers!(SYS_readv SYS_preadv SYS_preadv2 SYS_writev SYS_pwritev SYS_pwritev2)
+        {
+            assert_eq!(buffers(*number, list.as_ptr(), 2), Some(both.clone()));
+        }
+        for number in numbers!(SYS_recvmsg SYS_sendmsg) {
+            assert_eq!(buffers(*number, message.as_ptr(), 0), Some(both.clone()));
+        }
+        for number in numbers!(SYS_read SYS_pread64 SYS_recvfrom SYS_write SYS_pwrite64 SYS_sendto)
+        {
+            let one = SyscallBuffers(vec![(list.as_ptr() as u64, 9)]);
+            assert_eq!(buffers(*number, list.as_ptr(), 9), Some(one));
+        }
+        assert_eq!(both.remaining_iovecs(6), [0x2001, 6]);
+    }
+}

@@ -1,0 +1,458 @@
+//! File syscalls: deterministic metadata, syncs, locks, and file I/O during disk faults.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use squall_host::disk::ExternalAccess;
+
+use super::buffers::{SyscallBuffers, moves_offset};
+use super::user;
+use crate::clock::S;
+use crate::filesystem::GuestFiles;
+use crate::proc;
+use crate::safe_open::GuestRoot;
+use crate::sandbox::{
+    CompletionHook, HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail,
+};
+use crate::settings::GuestUser;
+use crate::tracee::{self, Syscall};
+
+/// Handles `chmod` and `utime` variants by recording the virtual time of the change. gunicorn
+/// workers use such timestamps as a heartbeat, and health checks use them to detect progress.
+pub(super) fn touch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let pid = sandbox.process(thread).pid;
+    let (directory, name) = match call.number {
+        libc::SYS_chmod | libc::SYS_utime | libc::SYS_utimes => (libc::AT_FDCWD, call.args[0]),
+        libc::SYS_fchmod => (call.int(0), 0),
+        _ => (call.int(0), call.args[1]),
+    };
+    let file = match name {
+        0 => Some(format!("/proc/{pid}/fd/{directory}")),
+        name => resolve_path_arg(sandbox, thread, directory, name)
+            .map(|path| format!("/proc/{pid}/root{}", path.display())),
+    };
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, _, result| {
+        let about = file.filter(|_| result == 0).and_then(|file| fs::metadata(file).ok());
+        if let Some(about) = about {
+            let now_ns = sandbox.clock.read_ns(libc::CLOCK_REALTIME);
+            sandbox.metadata.touched.insert((about.dev(), about.ino()), now_ns);
+        }
+        None
+    }))
+}
+
+/// Mask for the lower of two 32-bit fields in a 64-bit word.
+const LOW: u64 = u32::MAX as u64;
+
+/// Handles the `stat` family and makes the result deterministic. Timestamps from this run are
+/// wall-clock times, so they are replaced with the virtual time at which the file system was
+/// created or the file was last touched. Timestamps of files bind-mounted into an image depend on
+/// the user's checkout, so those files appear a day old.
+pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
+    let call = *call;
+    let is_statx = call.number == libc::SYS_statx;
+    // The address of the struct, and the word offsets of the inode number, the owner, and the
+    // seconds of each timestamp (its nanoseconds follow).
+    let (place, inode_at, owner_at, times): (u64, usize, usize, &[usize]) = match call.number {
+        libc::SYS_newfstatat => (call.args[2], 1, 3, &[9, 11, 13]),
+        libc::SYS_statx => (call.args[4], 4, 2, &[8, 10, 12, 14]),
+        _ => (call.args[1], 1, 3, &[9, 11, 13]),
+    };
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        if result != 0 {
+            return None;
+        }
+        let tid = sandbox.threads[thread].tid;
+        let (mut about, system);
+        if is_statx {
+            about = tracee::read_words::<19>(tid, place).to_vec();
+            // statx splits the device number into major and minor. The mount ID follows.
+            system = libc::makedev(about[17] as u32, (about[17] >> 32) as u32);
+            let shown = sandbox.metadata.ids.device(system);
+            (about[17], about[18]) = (shown << 32, shown);
+        } else {
+            about = tracee::read_words::<15>(tid, place).to_vec();
+            system = about[0];
+            about[0] = sandbox.metadata.ids.device(system);
+        }
+        let touched_ns = sandbox.metadata.touched.get(&(system, about[inode_at])).copied();
+        about[inode_at] = sandbox.metadata.ids.inode(system, about[inode_at]);
+        if user::ids_are_emulated() && about[owner_at] >> 32 == 0 {
+            let GuestUser { uid, gid } = sandbox.process(thread).user;
+            about[owner_at] |= u64::from(uid) << 32;
+            about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(gid);
+        }
+        let (user, group) = ((about[owner_at] >> 32) as u32, about[owner_at + 1] as u32);
+        let volume = sandbox.metadata.volume_creation_times.get(&system);
+        let made = volume.copied().unwrap_or(sandbox.files.created);
+        let owners = [user, group].map(|it| sandbox.metadata.ids.owner(it));
+        // A file created or chowned in this run may really belong to the overflow uid. The third
+        // timestamp is the ctime.
+        let is_new = about[times[2]] as i64 >= made.real_s;
+        if owners != [user, group] && (!is_new || is_procfs(sandbox, thread, system)) {
+            about[owner_at] = about[owner_at] & LOW | u64::from(owners[0]) << 32;
+            about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(owners[1]);
+        }
+        let is_mounted = is_mounted(sandbox, thread, &call, system);
+        let shown = touched_ns.map_or((made.virtual_s, 0), |at_ns| (at_ns / S, at_ns % S));
+        for at in times {
+            if about[*at] as i64 >= made.real_s {
+                (about[*at], about[at + 1]) = shown;
+            } else if is_mounted {
+                (about[*at], about[at + 1]) = ((made.virtual_s / DAY_S - 1) * DAY_S, 0);
+            }
+        }
+        tracee::write_words(tid, place, &about);
+        None
+    }))
+}
+
+const DAY_S: u64 = 24 * 60 * 60;
+
+/// Returns true if the device is the guest's /proc, whose inodes the kernel creates on lookup.
+fn is_procfs(sandbox: &Sandbox, thread: ThreadId, system: u64) -> bool {
+    let pid = sandbox.process(thread).pid;
+    fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|about| about.dev() == system)
+}
+
+/// Returns true if the syscall's file is in a directory bind-mounted into the image. The result is
+/// cached per device.
+fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u64) -> bool {
+    if sandbox.metadata.mounted.is_empty() {
+        return false;
+    }
+    if let Some(known) = sandbox.metadata.is_bind_mount_by_device.get(&system) {
+        return *known;
+    }
+    let (directory, name) = match call.number {
+        libc::SYS_stat | libc::SYS_lstat => (libc::AT_FDCWD, Some(call.args[0])),
+        libc::SYS_fstat => (call.int(0), None),
+        _ => (call.int(0), Some(call.args[1])),
+    };
+    let pid = sandbox.process(thread).pid;
+    let path = match name {
+        Some(name) => resolve_path_arg(sandbox, thread, directory, name),
+        None => fd_path(sandbox, thread, directory),
+    };
+    let mount = |path: &Path, is_link| {
+        GuestRoot::new(format!("/proc/{pid}/root").as_ref()).ok()?.mount_ids(path, is_link)
+    };
+    let path: Option<PathBuf> = path.map(|path| path.components().collect()); // the name may be empty
+    let found = path.and_then(|path| {
+        let found = [false, true].into_iter().filter_map(|is_link| mount(&path, is_link));
+        found.into_iter().find(|(own, _)| *own == system)
+    });
+    let Some((_, found)) = found else { return false };
+    let mut mounts =
+        sandbox.metadata.mounted.iter().filter_map(|directory| mount(directory, false));
+    let is_mounted = mounts.any(|(_, own)| own == found);
+    sandbox.metadata.is_bind_mount_by_device.insert(system, is_mounted);
+    is_mounted
+}
+
+/// The data as returned by the simulated disk, or an errno.
+type DiskResult = Result<Bytes, i32>;
+
+/// Submits a file operation to the simulated disk, which determines its latency and whether it
+/// fails. `decide` then receives the possibly corrupted data.
+fn submit_to_disk(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    (access, path): (ExternalAccess, &Path),
+    data: Vec<u8>,
+    decide: impl FnOnce(&mut Sandbox, ThreadId, DiskResult) -> SyscallResult + Send + 'static,
+) -> ThreadWait {
+    let disk = sandbox.host.disk.clone();
+    let path = path.to_string_lossy().into_owned();
+    let job = async move {
+        let result = disk.simulate_access(access, &path, data.into()).await;
+        let result = result.map_err(|error| error.raw_os_error().unwrap_or(libc::EIO));
+        Box::new(move |sandbox: &mut Sandbox, thread| decide(sandbox, thread, result))
+            as CompletionHook
+    };
+    sandbox.jobs.push((thread, Box::pin(job)));
+    ThreadWait::default()
+}
+
+/// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys.
+fn on_disk(path: PathBuf) -> Option<PathBuf> {
+    let is_elsewhere =
+        ["/dev", "/proc", "/sys"].iter().any(|directory| path.starts_with(directory));
+    (path.is_absolute() && !is_elsewhere).then_some(path)
+}
+
+/// Returns the path of a guest fd, or `None` if it is not a file on the disk.
+fn fd_path(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> Option<PathBuf> {
+    let pid = sandbox.process(thread).pid;
+    on_disk(fs::read_link(format!("/proc/{pid}/fd/{descriptor}")).ok()?)
+}
+
+/// Resolves a path argument against a directory fd or the working directory.
+fn resolve_path_arg(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    directory: i32,
+    name: u64,
+) -> Option<PathBuf> {
+    let name = tracee::read_c_string(sandbox.threads[thread].tid, name);
+    let pid = sandbox.process(thread).pid;
+    let directory = match directory {
+        _ if name.starts_with('/') => PathBuf::new(),
+        libc::AT_FDCWD => fs::read_link(format!("/proc/{pid}/cwd")).ok()?,
+        directory => fs::read_link(format!("/proc/{pid}/fd/{directory}")).ok()?,
+    };
+    on_disk(directory.join(name))
+}
+
+/// Returns the disk files that a process has mapped with `MAP_SHARED`, as databases do.
+pub(crate) fn shared_file_mappings(pid: i32) -> BTreeSet<String> {
+    let shared = proc::mappings(pid).into_iter();
+    let shared = shared.filter(|mapping| mapping.permissions.ends_with('s'));
+    let files = shared.filter(|mapping| on_disk(mapping.path.as_str().into()).is_some());
+    files.map(|mapping| mapping.path).collect()
+}
+
+/// Handles `statfs` with fixed values, because real free space and tmpfs IDs vary between runs.
+pub(super) fn statfs(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
+    const SIZE_BYTES: u64 = 1 << 36;
+    const FILES: u64 = 1 << 22;
+    let place = call.args[1];
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        if result != 0 {
+            return None;
+        }
+        let tid = sandbox.threads[thread].tid;
+        // struct statfs: f_type, f_bsize, f_blocks, f_bfree, f_bavail, f_files, f_ffree, f_fsid.
+        let [_, block_bytes, blocks, _, available] = tracee::read_words(tid, place);
+        let all = if blocks == 0 { 0 } else { SIZE_BYTES / block_bytes.max(1) };
+        let free = if available == 0 { 0 } else { all / 2 };
+        let shown = [all, free, free, FILES, FILES / 2, 0];
+        tracee::write_words(tid, place + 2 * 8, &shown);
+        None
+    }))
+}
+
+/// Handles `flock` and the blocking lock commands of `fcntl`.
+pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let at_once = crate::sandbox::lock::nonblocking_command(call.number, call.int(1));
+    if at_once == call.int(1) {
+        return SyscallResult::PassThrough;
+    }
+    // There is no notification when another host releases a lock on a shared volume.
+    let path = fd_path(sandbox, thread, call.int(0)).unwrap_or_default();
+    let volumes = sandbox.host.disk.volumes(&|| Arc::new(GuestFiles::new()));
+    let is_shared = volumes.iter().any(|volume| path.starts_with(&volume.directory));
+    sandbox.modify_syscall(thread, |registers| registers.rsi = at_once as u64);
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        sandbox.wait_for_lock(thread, result, is_shared)
+    }))
+}
+
+pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let path = match call.number {
+        libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => {
+            return Err(SyscallResult::PassThrough);
+        }
+        // For `msync`, the file behind the mapping is not looked up.
+        libc::SYS_sync | libc::SYS_syncfs | libc::SYS_msync => PathBuf::from("/"),
+        _ => fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?,
+    };
+    let synced = path.clone();
+    let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| {
+        if let Err(errno) = result {
+            return fail(errno);
+        }
+        match synced.parent() {
+            _ if !sandbox.host.disk.may_lose_power() => {}
+            Some(_) => sandbox.files.sync(&synced),
+            None => sandbox.files.sync_all(),
+        }
+        SyscallResult::Return(0)
+    };
+    let sync = (ExternalAccess::Sync, path.as_path());
+    Ok(SyscallResult::Block(submit_to_disk(sandbox, thread, sync, Vec::new(), decide)))
+}
+
+/// Handles a write during a disk fault: the simulated disk sees it first, then the kernel executes
+/// it.
+pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let path = fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let tid = sandbox.threads[thread].tid;
+    let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
+    let data = buffers.read(tid, usize::MAX);
+    let own = data.clone();
+    let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| match result {
+        // The tmpfs has been resized, so the kernel determines what still fits.
+        Err(libc::ENOSPC) if sandbox.files.is_full() => SyscallResult::PassThrough,
+        Err(errno) => fail(errno),
+        Ok(data) if data == own => SyscallResult::PassThrough,
+        Ok(data) => {
+            buffers.write(tid, &data);
+            SyscallResult::PassThroughThen(Box::new(move |_, _, _| {
+                buffers.write(tid, &own);
+                None
+            }))
+        }
+    };
+    let append = (ExternalAccess::Append, path.as_path());
+    Ok(SyscallResult::Block(submit_to_disk(sandbox, thread, append, data, decide)))
+}
+
+/// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the
+/// data.
+pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let path = fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let call = *call;
+    Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        let Ok(length @ 1..) = usize::try_from(result) else {
+            return None;
+        };
+        let tid = sandbox.threads[thread].tid;
+        let buffers = SyscallBuffers::from_syscall(tid, &call)?;
+        let data = buffers.read(tid, length);
+        let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
+            Ok(data) => {
+                buffers.write(tid, &data);
+                SyscallResult::Return(length as i64)
+            }
+            Err(errno) => {
+                if moves_offset(&call) {
+                    // A failed read must not advance the file offset.
+                    let back = -(length as i64) as u64;
+                    let back = [call.args[0], back, libc::SEEK_CUR as u64];
+                    sandbox.inject_syscall(thread, libc::SYS_lseek, back);
+                }
+                fail(errno)
+            }
+        };
+        let read = (ExternalAccess::Read, path.as_path());
+        Some(submit_to_disk(sandbox, thread, read, data, decide))
+    })))
+}
+
+/// Handles `getdents64`: sorts entries by name and gives them the same virtual inode numbers as
+/// `stat`. The real order and numbers differ between machines, and programs such as `cp` depend on
+/// them.
+pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let disturbed = sandbox.has_disk_fault.then(|| fd_path(sandbox, thread, call.int(0)));
+    let call = *call;
+    let list = move |sandbox: &mut Sandbox, thread: ThreadId| {
+        let file = format!("/proc/{}/fd/{}", sandbox.process(thread).pid, call.int(0));
+        let system = fs::metadata(file).map_or(0, |about| about.dev());
+        SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+            let tid = sandbox.threads[thread].tid;
+            let length = usize::try_from(result).ok()?;
+            let listed = tracee::read(tid, call.args[1], length);
+            let listed = sort_dirents(&listed, |file| sandbox.metadata.ids.inode(system, file));
+            tracee::write(tid, call.args[1], &listed);
+            None
+        }))
+    };
+    let Some(directory) = disturbed.flatten() else {
+        return list(sandbox, thread);
+    };
+    let decide = move |sandbox: &mut Sandbox, thread, result: DiskResult| match result {
+        Ok(_) => list(sandbox, thread),
+        Err(errno) => fail(errno),
+    };
+    SyscallResult::Block(submit_to_disk(
+        sandbox,
+        thread,
+        (ExternalAccess::List, &directory),
+        Vec::new(),
+        decide,
+    ))
+}
+
+/// Sorts getdents64(2) entries by name and maps their inode numbers. Each position keeps its
+/// original `d_off`.
+fn sort_dirents(listed: &[u8], mut number: impl FnMut(u64) -> u64) -> Vec<u8> {
+    const LENGTH: usize = 16;
+    const NAME: usize = 19;
+    let (mut entries, mut rest) = (Vec::new(), listed);
+    while let Some(length) = rest.get(LENGTH..LENGTH + 2) {
+        let length = u16::from_ne_bytes([length[0], length[1]]).into();
+        let Some((entry, others)) = rest.split_at_checked(length).filter(|_| length > NAME) else {
+            break;
+        };
+        entries.push(entry);
+        rest = others;
+    }
+    let offsets: Vec<&[u8]> = entries.iter().map(|entry| &entry[8..LENGTH]).collect();
+    // Numeric names, such as pids in /proc, come last and in numeric order.
+    entries.sort_by_key(|entry| {
+        let name = entry[NAME..].split(|byte| *byte == 0).next().unwrap_or_default();
+        (name.iter().all(u8::is_ascii_digit).then_some(name.len()), name)
+    });
+    let mut ordered = Vec::with_capacity(listed.len());
+    for (entry, offset) in entries.into_iter().zip(offsets) {
+        let file = entry.first_chunk().map_or(0, |file| u64::from_ne_bytes(*file));
+        ordered.extend(number(file).to_ne_bytes());
+        ordered.extend(offset);
+        ordered.extend(&entry[LENGTH..]);
+    }
+    ordered.extend(rest);
+    ordered
+}
+
+/// Handles truncation, removal and renaming during a disk fault.
+pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let [first, second, _, fourth, ..] = call.args;
+    let here = libc::AT_FDCWD;
+    let (access, path) = match call.number {
+        libc::SYS_ftruncate => (ExternalAccess::Truncate, fd_path(sandbox, thread, call.int(0))),
+        libc::SYS_truncate => {
+            (ExternalAccess::Truncate, resolve_path_arg(sandbox, thread, here, first))
+        }
+        libc::SYS_unlinkat => {
+            (ExternalAccess::Remove, resolve_path_arg(sandbox, thread, call.int(0), second))
+        }
+        libc::SYS_unlink | libc::SYS_rmdir => {
+            (ExternalAccess::Remove, resolve_path_arg(sandbox, thread, here, first))
+        }
+        // Disk rules match the new name.
+        libc::SYS_rename => {
+            (ExternalAccess::Rename, resolve_path_arg(sandbox, thread, here, second))
+        }
+        _ => (ExternalAccess::Rename, resolve_path_arg(sandbox, thread, call.int(2), fourth)),
+    };
+    let path = path.ok_or(SyscallResult::PassThrough)?;
+    let decide = |_: &mut Sandbox, _, result: DiskResult| match result {
+        Ok(_) => SyscallResult::PassThrough,
+        Err(errno) => fail(errno),
+    };
+    let wait = submit_to_disk(sandbox, thread, (access, &path), Vec::new(), decide);
+    Ok(SyscallResult::Block(wait))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(file: u64, offset: u64, name: &str) -> Vec<u8> {
+        let length = (19 + name.len() + 1).next_multiple_of(8);
+        let numbers = [file.to_ne_bytes(), offset.to_ne_bytes()].concat();
+        let mut entry =
+            [&numbers, &(length as u16).to_ne_bytes()[..], &[8], name.as_bytes()].concat();
+        entry.resize(length, 0);
+        entry
+    }
+
+    #[test]
+    fn getdents_entries_are_sorted_by_name() {
+        let listed =
+            [entry(7, 1, "10"), entry(9, 2, "web"), entry(8, 3, "9"), entry(7, 4, "api.conf")];
+        let expected = [
+            entry(107, 1, "api.conf"),
+            entry(109, 2, "web"),
+            entry(108, 3, "9"),
+            entry(107, 4, "10"),
+        ];
+        assert_eq!(sort_dirents(&listed.concat(), |file| file + 100), expected.concat());
+        assert!(sort_dirents(&[], |file| file).is_empty());
+    }
+}

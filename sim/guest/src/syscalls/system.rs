@@ -1,0 +1,58 @@
+//! Syscalls for randomness, system and CPU information, and pipes.
+
+use crate::clock::S;
+use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::tracee::{self, Syscall};
+
+/// Pipe capacity in bytes. It is large so that writes rarely block in the kernel, which the
+/// simulator is slow to detect.
+const PIPE_CAPACITY: usize = 1 << 20;
+
+pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    /// Maximum number of bytes that one `getrandom` returns, as on Linux.
+    const MAX: u64 = 32 << 20;
+    let length = call.args[1].min(MAX);
+    let words = (0..length.div_ceil(8)).flat_map(|_| sandbox.random.next().to_le_bytes());
+    let bytes: Vec<u8> = words.take(length as usize).collect();
+    tracee::write(sandbox.threads[thread].tid, call.args[0], &bytes);
+    SyscallResult::Return(length as i64)
+}
+
+pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let mut words = [0_u64; 14];
+    // struct sysinfo: uptime, totalram, freeram; then procs and mem_unit.
+    let memory = sandbox.limits.memory_bytes;
+    (words[0], words[4], words[5]) = (sandbox.clock.now_ns / S, memory, memory / 4 * 3);
+    (words[10], words[13]) = (50, 1);
+    tracee::write_words(sandbox.threads[thread].tid, call.args[0], &words);
+    SyscallResult::Return(0)
+}
+
+/// Reports a single CPU, regardless of the local machine.
+pub(super) fn sched_getaffinity(
+    sandbox: &mut Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+) -> SyscallResult {
+    tracee::write_words(sandbox.threads[thread].tid, call.args[2], &[1]);
+    SyscallResult::Return(8)
+}
+
+pub(super) fn getcpu(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let tid = sandbox.threads[thread].tid;
+    tracee::write(tid, call.args[0], &[0; 4]);
+    tracee::write(tid, call.args[1], &[0; 4]);
+    SyscallResult::Return(0)
+}
+
+pub(super) fn pipe(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
+    let ends = call.args[0];
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        if result == 0 {
+            let end = tracee::read_u32(sandbox.threads[thread].tid, ends)?;
+            let end = sandbox.dup_guest_fd(thread, end as i32)?;
+            let _ = rustix::pipe::fcntl_setpipe_size(end, PIPE_CAPACITY); // a smaller pipe is slower but still correct
+        }
+        None
+    }))
+}

@@ -1,0 +1,122 @@
+//! The `futex` and `sched_yield` syscalls.
+
+use super::time::read_ns;
+use crate::proc;
+use crate::sandbox::{FutexKey, ProcessId, Sandbox, SyscallResult, ThreadId, ThreadWait, fail};
+use crate::tracee::{self, Syscall};
+
+/// Ends the thread's time slice. Repeated yields indicate busy-waiting, so they advance the clock
+/// by growing steps.
+pub(super) fn sched_yield(sandbox: &mut Sandbox, thread: ThreadId, _: &Syscall) -> SyscallResult {
+    let yields = &mut sandbox.threads[thread].idle_calls;
+    *yields += 1;
+    let ns = 1_000 << (*yields / 64).min(10);
+    sandbox.clock.advance(ns);
+    sandbox.run_queue.end_time_slice();
+    SyscallResult::Return(0)
+}
+
+/// Returns the key of a process-shared futex: its inode and offset, since each process may map it
+/// at a different address.
+fn shared_key(sandbox: &Sandbox, process: ProcessId, address: u64) -> FutexKey {
+    let mut mappings = proc::mappings(sandbox.processes[process].pid).into_iter();
+    let shared = mappings.find(|mapping| {
+        (mapping.start..mapping.end).contains(&address) && mapping.permissions.ends_with('s')
+    });
+    shared.map_or(FutexKey::Private(process, address), |mapping| {
+        FutexKey::Shared(mapping.inode, mapping.offset + address - mapping.start)
+    })
+}
+
+pub(super) fn futex(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let (tid, process) = (sandbox.threads[thread].tid, sandbox.threads[thread].process);
+    let [address, _, value, time, other, change] = call.args;
+    let is_private = call.int(1) & libc::FUTEX_PRIVATE_FLAG != 0;
+    let key = |sandbox: &Sandbox, address| {
+        if is_private {
+            FutexKey::Private(process, address)
+        } else {
+            shared_key(sandbox, process, address)
+        }
+    };
+    match call.int(1) & !(libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_CLOCK_REALTIME) {
+        operation @ (libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET) => {
+            if sandbox.threads[thread].is_woken {
+                return SyscallResult::Return(0);
+            }
+            let clock = if call.int(1) & libc::FUTEX_CLOCK_REALTIME != 0 {
+                libc::CLOCK_REALTIME
+            } else {
+                libc::CLOCK_MONOTONIC
+            };
+            let until_ns = read_ns(tid, time).map(|ns| match operation {
+                libc::FUTEX_WAIT => sandbox.until_ns(thread, ns),
+                _ => sandbox.until_clock_ns(thread, clock, ns),
+            });
+            if tracee::read_u32(tid, address) != Some(value as u32) {
+                return fail(libc::EAGAIN);
+            }
+            let wait = ThreadWait {
+                futex: Some(key(sandbox, address)),
+                until_ns,
+                ..ThreadWait::default()
+            };
+            sandbox.block_unless_expired(wait, fail(libc::ETIMEDOUT))
+        }
+        libc::FUTEX_WAKE => {
+            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), value as u32 as usize))
+        }
+        // Bitsets are not tracked, so wake all waiters (spurious wakeups are allowed) unless any
+        // waiter matches.
+        libc::FUTEX_WAKE_BITSET => {
+            let is_any_host = change as i32 == libc::FUTEX_BITSET_MATCH_ANY;
+            let count = if is_any_host { value as u32 as usize } else { usize::MAX };
+            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), count))
+        }
+        libc::FUTEX_CMP_REQUEUE if tracee::read_u32(tid, address) != Some(change as u32) => {
+            fail(libc::EAGAIN)
+        }
+        // Requeueing is only an optimization, so wake all waiters instead.
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
+            SyscallResult::Return(sandbox.wake_futex(key(sandbox, address), usize::MAX))
+        }
+        libc::FUTEX_WAKE_OP => {
+            let old = tracee::read_u32(tid, other).unwrap_or(0);
+            let operand = (change >> 12 & 0xfff) as u32;
+            let is_shift = change >> 31 & 1 == 1; // `FUTEX_OP_ARG_SHIFT`
+            let operand = if is_shift { 1 << (operand & 31) } else { operand };
+            let new = match change >> 28 & 7 {
+                0 => operand,
+                1 => old.wrapping_add(operand),
+                2 => old | operand,
+                3 => old & !operand,
+                _ => old ^ operand,
+            };
+            tracee::write(tid, other, &new.to_ne_bytes());
+            let against = (change & 0xfff) as u32;
+            let is_true = match change >> 24 & 0xf {
+                0 => old == against,
+                1 => old != against,
+                2 => (old as i32) < against as i32,
+                3 => old as i32 <= against as i32,
+                4 => old as i32 > against as i32,
+                _ => old as i32 >= against as i32,
+            };
+            let mut woken = sandbox.wake_futex(key(sandbox, address), value as u32 as usize);
+            if is_true {
+                woken += sandbox.wake_futex(key(sandbox, other), time as u32 as usize);
+            }
+            SyscallResult::Return(woken)
+        }
+        libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
+            let lock = (address, key(sandbox, address));
+            sandbox.lock_pi(thread, call, lock)
+        }
+        libc::FUTEX_UNLOCK_PI => {
+            let lock = (address, key(sandbox, address));
+            sandbox.unlock_pi(thread, lock)
+        }
+        // Obsolete operations that no libc uses.
+        _ => fail(libc::ENOSYS),
+    }
+}

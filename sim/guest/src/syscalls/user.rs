@@ -1,0 +1,55 @@
+//! Emulates uids and gids when Squall is not root and can map only its own user.
+//!
+//! Servers start as root and drop privileges, and some refuse to run as root. So `setuid` appears
+//! to succeed, and files appear to belong to the current user.
+
+use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::settings::GuestUser;
+use crate::tracee::{self, Syscall};
+
+/// Returns true if uids and gids are emulated rather than enforced by the kernel.
+pub(super) fn ids_are_emulated() -> bool {
+    !rustix::process::geteuid().is_root()
+}
+
+/// Handles the `setuid` and `setgid` families. Only the effective IDs are tracked.
+pub(super) fn set(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    if !ids_are_emulated() {
+        return SyscallResult::PassThrough;
+    }
+    let process = sandbox.threads[thread].process;
+    let user = &mut sandbox.processes[process].user;
+    let (own, wanted) = match call.number {
+        libc::SYS_setuid => (&mut user.uid, call.args[0]),
+        libc::SYS_setreuid | libc::SYS_setresuid => (&mut user.uid, call.args[1]),
+        libc::SYS_setgid => (&mut user.gid, call.args[0]),
+        libc::SYS_setregid | libc::SYS_setresgid => (&mut user.gid, call.args[1]),
+        _ => return SyscallResult::ReturnAsKernel(0), // supplementary groups
+    };
+    if wanted as u32 != u32::MAX {
+        *own = wanted as u32; // -1 leaves the ID unchanged
+    }
+    SyscallResult::ReturnAsKernel(0)
+}
+
+/// Handles the `getuid` and `getgid` families.
+pub(super) fn get(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    if !ids_are_emulated() {
+        return SyscallResult::PassThrough;
+    }
+    let GuestUser { uid, gid } = sandbox.process(thread).user;
+    let is_group =
+        [libc::SYS_getgid, libc::SYS_getegid, libc::SYS_getresgid].contains(&call.number);
+    let own = if is_group { gid } else { uid };
+    if [libc::SYS_getresuid, libc::SYS_getresgid].contains(&call.number) {
+        let tid = sandbox.threads[thread].tid;
+        call.args[..3].iter().for_each(|at| tracee::write(tid, *at, &own.to_ne_bytes()));
+        return SyscallResult::ReturnAsKernel(0);
+    }
+    SyscallResult::ReturnAsKernel(own.into())
+}
+
+/// Handles the `chown` family, which is a no-op when IDs are emulated.
+pub(super) fn chown(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
+    if ids_are_emulated() { SyscallResult::ReturnAsKernel(0) } else { SyscallResult::PassThrough }
+}

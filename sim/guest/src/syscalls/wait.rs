@@ -1,0 +1,277 @@
+//! Syscalls that block on file descriptors: reads, `accept`, `poll`, `select` and `epoll_wait`.
+
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+
+use rustix::event::epoll::EventFlags;
+use rustix::event::{PollFd, PollFlags, Timespec, poll as real_poll};
+use rustix::fs::FileType;
+use rustix::net::sockopt::{Timeout, socket_timeout};
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
+use super::time::{from_ms, ns, read_ns};
+use super::{files, net};
+use crate::proc;
+use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail, signal};
+use crate::tracee::{self, Syscall};
+
+/// Size of `struct epoll_event`, which is packed on x86-64.
+const EPOLL_EVENT_SIZE: usize = 12;
+
+impl Sandbox {
+    /// Duplicates a guest's fd into this process with pidfd_getfd(2).
+    pub(crate) fn dup_guest_fd(&self, thread: ThreadId, descriptor: i32) -> Option<OwnedFd> {
+        if descriptor < 0 {
+            return None;
+        }
+        let pidfd = self.process(thread).pidfd.as_ref()?;
+        pidfd_getfd(pidfd, descriptor, PidfdGetfdFlags::empty()).ok()
+    }
+
+    /// Returns a socket's `SO_RCVTIMEO` or `SO_SNDTIMEO`. For Unix sockets the value comes from the
+    /// kernel.
+    pub(crate) fn timeout_ns(&mut self, file: &OwnedFd, option: i32) -> Option<u64> {
+        if let Some(id) = self.sockets.find(file) {
+            return self.sockets.get(id)?.options.timeout_ns(option);
+        }
+        let which = match option {
+            libc::SO_RCVTIMEO => Timeout::Recv,
+            _ => Timeout::Send,
+        };
+        let timeout = socket_timeout(file, which).ok()?;
+        timeout.map(|time| time.as_nanos() as u64)
+    }
+
+    /// Returns the signal mask of a signalfd(2), or 0 for other fds. A signalfd polls as ready only
+    /// in the signalled process, not in ours.
+    fn signalfd_mask(&self, thread: ThreadId, descriptor: i32) -> u64 {
+        let process = self.process(thread);
+        if !process.has_signalfd {
+            return 0;
+        }
+        let about = proc::fdinfo(process.pid, descriptor);
+        let mask = proc::field(&about, "sigmask:");
+        mask.map_or(0, |mask| u64::from_str_radix(mask, 16).unwrap_or(0))
+    }
+
+    /// Returns the combined mask of the signalfds in an epoll set, and an event for each that is
+    /// ready. This is needed because the kernel reports signalfds only to the signalled process,
+    /// and drops them from the ready list when the simulator polls.
+    fn poll_signalfds(&self, thread: ThreadId, epoll: i32) -> (u64, Vec<[u8; EPOLL_EVENT_SIZE]>) {
+        let process = self.process(thread);
+        if !process.has_signalfd {
+            return (0, Vec::new());
+        }
+        let pending = signal::pending(self.threads[thread].tid);
+        if pending == 0 {
+            return (u64::MAX, Vec::new()); // look up the masks only once a signal is pending
+        }
+        let about = proc::fdinfo(process.pid, epoll);
+        let (mut all, mut events) = (0, Vec::new());
+        for line in about.lines().filter(|line| line.starts_with("tfd:")) {
+            // `tfd: 6 events: 19 data: 55e… pos:0 …` (proc_pid_fdinfo(5))
+            let words: Vec<&str> = line.split_whitespace().collect();
+            let [_, descriptor, _, _, _, data, ..] = words[..] else {
+                continue;
+            };
+            let reads = self.signalfd_mask(thread, descriptor.parse().unwrap_or(-1));
+            all |= reads;
+            if pending & reads != 0 {
+                let data = u64::from_str_radix(data, 16).unwrap_or(0);
+                let mut event = [0; EPOLL_EVENT_SIZE];
+                event[..4].copy_from_slice(&EventFlags::IN.bits().to_ne_bytes());
+                event[4..].copy_from_slice(&data.to_ne_bytes());
+                events.push(event);
+            }
+        }
+        (all, events)
+    }
+
+    /// Blocks until one of the fds is ready. Returns `None` if the timeout has expired.
+    fn wait_for_files(
+        &mut self,
+        thread: ThreadId,
+        files: Vec<(OwnedFd, EventFlags)>,
+        wait_ns: Option<u64>,
+        mask: Option<u64>,
+        reads_signals: u64,
+    ) -> Option<SyscallResult> {
+        let until_ns = wait_ns.map(|ns| self.until_ns(thread, ns));
+        // A signal is pending: the kernel delivers it under this mask, or reports the signalfd as
+        // ready.
+        let is_signalled = self.threads[thread].is_woken && (mask.is_some() || reads_signals != 0);
+        if is_signalled || files.iter().any(|(file, events)| has_events(file, *events)) {
+            return Some(SyscallResult::PassThrough);
+        }
+        if until_ns.is_some_and(|until_ns| until_ns <= self.clock.now_ns) {
+            return None;
+        }
+        Some(SyscallResult::Block(ThreadWait {
+            files,
+            until_ns,
+            mask,
+            signalfd_mask: reads_signals,
+            ..ThreadWait::default()
+        }))
+    }
+}
+
+fn has_events(file: &OwnedFd, events: EventFlags) -> bool {
+    // poll and epoll use the same event bits.
+    let events = PollFlags::from_bits_truncate(events.bits() as u16);
+    let mut polled = [PollFd::from_borrowed_fd(file.as_fd(), events)];
+    real_poll(&mut polled, Some(&Timespec::default())).is_ok_and(|count| count > 0)
+}
+
+/// Returns true if the fd is readable.
+pub(crate) fn is_ready(file: &OwnedFd) -> bool {
+    has_events(file, EventFlags::IN)
+}
+
+/// Returns true if the peer has shut down writing (`POLLRDHUP`).
+pub(crate) fn is_read_closed(file: &OwnedFd) -> bool {
+    has_events(file, EventFlags::RDHUP)
+}
+
+/// Returns true if the fd has `O_NONBLOCK` set.
+pub(super) fn is_nonblocking(file: BorrowedFd<'_>) -> bool {
+    let flags = rustix::fs::fcntl_getfl(file);
+    flags.is_ok_and(|flags| flags.contains(rustix::fs::OFlags::NONBLOCK))
+}
+
+/// Handles the read syscalls and `accept`, which blocks on a listener in the same way.
+pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    if call.number == libc::SYS_read && call.args[2] == 0 {
+        return Err(SyscallResult::PassThrough); // a zero-length read never blocks
+    }
+    let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let about = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
+    let socket = sandbox.sockets.find_by_stat(&about);
+    if socket.is_some_and(|id| net::is_unconnected(sandbox, id, call)) {
+        return Err(fail(libc::ENOTCONN));
+    }
+    let may_wait = !FileType::from_raw_mode(about.st_mode).is_file()
+        && net::receive_flags(call) & libc::MSG_DONTWAIT == 0
+        && !is_nonblocking(file.as_fd());
+    if may_wait && !is_ready(&file) {
+        let timeout_ns = sandbox.timeout_ns(&file, libc::SO_RCVTIMEO);
+        let reads_signals = sandbox.signalfd_mask(thread, call.int(0));
+        let files = vec![(file, EventFlags::IN)];
+        let step = sandbox.wait_for_files(thread, files, timeout_ns, None, reads_signals);
+        return step.ok_or(fail(libc::EAGAIN));
+    }
+    Ok(match socket {
+        Some(id)
+            if sandbox.request_ns > 0 && is_ready(&file) && sandbox.sockets.has_request(id) =>
+        {
+            sandbox.clock.advance(sandbox.request_ns);
+            SyscallResult::Retry
+        }
+        Some(id) => net::receive(sandbox, thread, call, id, &file)?,
+        None if sandbox.has_disk_fault => files::read(sandbox, thread, call)?,
+        None => SyscallResult::PassThrough,
+    })
+}
+
+pub(super) fn poll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let tid = sandbox.threads[thread].tid;
+    let [list, count, time, mask, ..] = call.args;
+    let entries = tracee::read(tid, list, count as usize * 8);
+    let (mut files, mut reads_signals) = (Vec::new(), 0);
+    for entry in entries.as_chunks::<8>().0 {
+        let [a, b, c, d, low, high, ..] = *entry;
+        let descriptor = i32::from_le_bytes([a, b, c, d]);
+        if descriptor < 0 {
+            continue;
+        }
+        // Let the kernel report an invalid fd.
+        let file = sandbox.dup_guest_fd(thread, descriptor).ok_or(SyscallResult::PassThrough)?;
+        let events = u16::from_le_bytes([low, high]);
+        files.push((file, EventFlags::from_bits_truncate(events.into())));
+        reads_signals |= sandbox.signalfd_mask(thread, descriptor);
+    }
+    let is_poll = call.number == libc::SYS_poll;
+    let wait_ns = if is_poll { from_ms(time) } else { read_ns(tid, time) };
+    let mask = (!is_poll && mask != 0).then(|| tracee::read_words::<1>(tid, mask)[0]);
+    let step = sandbox.wait_for_files(thread, files, wait_ns, mask, reads_signals);
+    step.ok_or_else(|| {
+        (0..count).for_each(|index| tracee::write(tid, list + index * 8 + 6, &[0, 0]));
+        SyscallResult::Return(0)
+    })
+}
+
+pub(super) fn select(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let tid = sandbox.threads[thread].tid;
+    let [count, reads, writes, others, time, mask] = call.args;
+    let length = (count as usize).div_ceil(64) * 8;
+    let (mut files, mut reads_signals) = (Vec::new(), 0);
+    for (set, events) in
+        [(reads, EventFlags::IN), (writes, EventFlags::OUT), (others, EventFlags::PRI)]
+    {
+        let bits = match set {
+            0 => Vec::new(),
+            set => tracee::read(tid, set, length),
+        };
+        let is_in = |descriptor: &i32| {
+            let byte = bits.get(*descriptor as usize / 8);
+            byte.is_some_and(|byte| byte >> (descriptor % 8) & 1 == 1)
+        };
+        for descriptor in (0..count as i32).filter(is_in) {
+            // Let the kernel report an invalid fd.
+            let file =
+                sandbox.dup_guest_fd(thread, descriptor).ok_or(SyscallResult::PassThrough)?;
+            files.push((file, events));
+            reads_signals |= sandbox.signalfd_mask(thread, descriptor);
+        }
+    }
+    let is_select = call.number == libc::SYS_select;
+    let wait_ns = if !is_select {
+        read_ns(tid, time)
+    } else if time != 0 {
+        Some(ns(tracee::read_words(tid, time), 1_000))
+    } else {
+        None
+    };
+    let mask = match mask {
+        mask if is_select || mask == 0 => None,
+        mask => Some(tracee::read_words::<1>(tid, mask)[0]).filter(|set| *set != 0),
+    };
+    let mask = mask.map(|set| tracee::read_words::<1>(tid, set)[0]);
+    let step = sandbox.wait_for_files(thread, files, wait_ns, mask, reads_signals);
+    if !matches!(step, Some(SyscallResult::Block(_))) {
+        sandbox.write_remaining_time(thread, call.number);
+    }
+    step.ok_or_else(|| {
+        for set in [reads, writes, others] {
+            tracee::write(tid, set, &vec![0; length]);
+        }
+        SyscallResult::Return(0)
+    })
+}
+
+pub(super) fn epoll(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    let tid = sandbox.threads[thread].tid;
+    let [_, _, _, time, mask, _] = call.args;
+    let wait_ns = match call.number {
+        libc::SYS_epoll_pwait2 => read_ns(tid, time),
+        _ => from_ms(time),
+    };
+    let has_mask = call.number != libc::SYS_epoll_wait && mask != 0;
+    let mask = has_mask.then(|| tracee::read_words::<1>(tid, mask)[0]);
+    let (reads_signals, events) = sandbox.poll_signalfds(thread, call.int(0));
+    if !events.is_empty() {
+        let events: Vec<u8> =
+            events.into_iter().flatten().take(EPOLL_EVENT_SIZE * call.args[2] as usize).collect();
+        tracee::write(tid, call.args[1], &events);
+        return Ok(SyscallResult::Return((events.len() / EPOLL_EVENT_SIZE) as i64));
+    }
+    if wait_ns == Some(0) {
+        return Err(SyscallResult::PassThrough);
+    }
+    let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    if mask.is_none() {
+        sandbox.threads[thread].is_woken = false; // the signal that woke the thread is no longer pending for this epoll set
+    }
+    let files = vec![(file, EventFlags::IN)];
+    let step = sandbox.wait_for_files(thread, files, wait_ns, mask, reads_signals);
+    step.ok_or(SyscallResult::Return(0))
+}

@@ -1,0 +1,216 @@
+//! Test harness: hosts that run commands as guests, and one client host.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, LazyLock, Mutex};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use squall_engine::{Config, Control, HostId, HostMount, HostSpec, SimulationOutcome, run};
+use squall_fault::cpu::CpuModel;
+use squall_guest::Config as Guest;
+use squall_guest::settings::{GuestLimits, GuestUser};
+use squall_host::preemption::PreemptionLedger;
+use squall_host::{Host, ProcessSpec};
+use squall_testing::{has_program, skip};
+
+/// The result of a simulation: the client's return value and all log lines.
+#[derive(Debug, PartialEq)]
+pub(crate) struct TestRun {
+    pub(crate) value: String,
+    pub(crate) lines: Vec<String>,
+    pub(crate) trace_hash: u64,
+    /// Number of events that the engine processed.
+    pub(crate) events: u64,
+}
+
+/// A host name and the command that it runs.
+pub(crate) struct GuestHost<'a>(pub(crate) &'a str, pub(crate) &'a [&'a str]);
+
+/// Returns the IP address of the host at this index.
+pub(crate) fn address(index: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 0, 0, index as u8 + 2)
+}
+
+/// The spawn error if the local machine cannot run guests, as is common inside containers.
+static FORBIDDEN: LazyLock<Option<String>> = LazyLock::new(|| {
+    let test_run =
+        simulate(0, &[GuestHost("one", &["true"])], |_| Box::pin(async { String::new() }));
+    let mut lines = test_run.lines.into_iter();
+    lines.find(|line| line.contains("(guests need"))
+});
+
+/// Returns true if the program is installed and guests can run. Otherwise marks the test as
+/// skipped.
+pub(crate) fn has(program: &str) -> bool {
+    if let Some(why) = &*FORBIDDEN {
+        skip(why);
+        return false;
+    }
+    has_program(program)
+}
+
+/// Runs the hosts twice, asserts that the runs are identical, and returns the last host's log
+/// lines.
+pub(crate) fn run_twice(programs: &[&str], machines: &[GuestHost<'_>]) -> Vec<String> {
+    if !programs.iter().all(|program| has(program)) {
+        return Vec::new();
+    }
+    let last = machines.last().map_or("", |machine| machine.0).to_owned();
+    let once = || {
+        simulate(7, machines, |_| {
+            Box::pin(async {
+                tokio::time::sleep(Duration::from_secs(28)).await;
+                String::new()
+            })
+        })
+    };
+    let first = once();
+    assert_eq!(first, once());
+    let own = first.lines.iter().filter(|line| line.contains(&format!(" {last}: ")));
+    let own: Vec<String> = own.cloned().collect();
+    assert!(!own.is_empty(), "{:#?}", first.lines);
+    own
+}
+
+pub(crate) fn assert_logged(lines: &[String], text: &str) {
+    assert!(lines.is_empty() || lines.iter().any(|line| line.contains(text)), "{lines:#?}");
+}
+
+/// Injects a fault into a host. Returns true if its guest must be restarted.
+pub(crate) type InjectFault = fn(&Control, HostId) -> bool;
+
+/// Options for a test simulation.
+#[derive(Default)]
+pub(crate) struct RunOptions {
+    pub(crate) seed: u64,
+    /// A fault to inject into the first host.
+    pub(crate) fault: Option<InjectFault>,
+    /// When to inject the fault. Default: 4.5s.
+    pub(crate) fault_after: Option<Duration>,
+    /// Simulated CPU time per request.
+    pub(crate) cpu_per_request: Duration,
+    pub(crate) cpu: Option<CpuModel>,
+    /// Mount point of a volume that all hosts share.
+    pub(crate) shared: Option<&'static str>,
+    /// The guests' working directory. Default: `tests/it`.
+    pub(crate) directory: Option<PathBuf>,
+    /// Resource limits for each guest, if not the defaults.
+    pub(crate) limits: Option<GuestLimits>,
+    pub(crate) user: Option<GuestUser>,
+    pub(crate) preemptions: PreemptionLedger,
+}
+
+/// Creates a new trace file in `directory`, so that two traces can be compared.
+fn trace(directory: String) -> Box<dyn std::io::Write + Send> {
+    let test = std::thread::current().name().unwrap_or("main").to_owned();
+    let mut paths = (0..).map(|number| format!("{directory}/{test}.{number}"));
+    let file = paths.find_map(|path| std::fs::File::create_new(path).ok());
+    Box::new(std::io::BufWriter::new(file.unwrap()))
+}
+
+/// Starts the hosts, runs the client `ask` after two seconds, and returns the result.
+pub(crate) fn simulate(
+    seed: u64,
+    machines: &[GuestHost<'_>],
+    ask: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
+) -> TestRun {
+    let course = RunOptions { seed, ..RunOptions::default() };
+    simulate_with(course, machines, ask)
+}
+
+/// Like [`simulate`], with options.
+pub(crate) fn simulate_with(
+    course: RunOptions,
+    machines: &[GuestHost<'_>],
+    ask: impl FnOnce(Host) -> BoxFuture<'static, String> + Send + 'static,
+) -> TestRun {
+    let usual = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
+    let directory = course.directory.clone().unwrap_or(usual);
+    let guests: Vec<(String, Guest)> = machines
+        .iter()
+        .map(|GuestHost(name, command)| {
+            let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
+            let guest = Guest::from_command(&command, &directory, &ProcessSpec::default());
+            let mut guest = guest.unwrap_or_else(|error| panic!("{error}"));
+            guest.cpu_per_request = course.cpu_per_request;
+            guest.limits = course.limits.unwrap_or_default();
+            guest.user = course.user.unwrap_or(GuestUser::ROOT);
+            ((*name).to_owned(), guest)
+        })
+        .collect();
+    let lines = Arc::new(Mutex::new(Vec::new()));
+    let seen = lines.clone();
+    let config = Config {
+        seed: course.seed,
+        preemptions: course.preemptions.clone(),
+        reader: Box::new(move |host, line| {
+            let line = format!(
+                "{}.{:03} {host}: {}",
+                line.at_ns / 1_000_000_000,
+                line.at_ns / 1_000_000 % 1_000,
+                line.text
+            );
+            seen.lock().unwrap().push(line);
+        }),
+        trace: std::env::var("GUEST_TRACES").ok().map(trace),
+        ..Config::default()
+    };
+    let outcome: SimulationOutcome<String> = run(config, async move |control| {
+        let spec = |name: &str, index| HostSpec {
+            name: name.to_owned(),
+            addresses: vec![IpAddr::V4(address(index))],
+            cpu: course.cpu,
+            ..HostSpec::default()
+        };
+        let count = guests.len();
+        let start = |host, guest: Guest| {
+            control.start(host, move |host, shutdown| {
+                Box::pin(async move {
+                    let out = host.out.clone();
+                    let result = squall_guest::run(guest, host, shutdown).await;
+                    if let Err(error) = &result {
+                        out.line(&format!("ended: {error}"));
+                    }
+                    Ok(result?)
+                })
+            });
+        };
+        let first = guests[0].1.clone();
+        let mut hosts = Vec::new();
+        for (index, (name, guest)) in guests.into_iter().enumerate() {
+            let host = control.add_host(spec(&name, index));
+            if let Some(directory) = course.shared {
+                let mount = HostMount {
+                    volume: "shared".to_owned(),
+                    directory: directory.to_owned(),
+                    inside: "/".to_owned(),
+                    speed: None,
+                };
+                control.mount(host, mount);
+            }
+            start(host, guest);
+            hosts.push(host);
+        }
+        let asker = control.add_host(spec("asker", count));
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        control.start(asker, move |host, _| {
+            Box::pin(async move {
+                tokio::time::sleep(Duration::from_secs(2)).await;
+                let _ = sender.send(ask(host).await);
+                Ok(())
+            })
+        });
+        if let Some(harm) = course.fault {
+            let after = course.fault_after.unwrap_or(Duration::from_millis(4_500));
+            tokio::time::sleep(after).await;
+            if harm(&control, hosts[0]) {
+                start(hosts[0], first);
+            }
+        }
+        receiver.await.unwrap_or_default()
+    })
+    .unwrap_or_else(|broken| panic!("{broken}\n{}", lines.lock().unwrap().join("\n")));
+    let lines = std::mem::take(&mut *lines.lock().unwrap());
+    TestRun { value: outcome.value, lines, trace_hash: outcome.trace_hash, events: outcome.events }
+}

@@ -1,0 +1,338 @@
+//! Runs a [`ComposePlan`], emulating `docker compose` and the Docker daemon.
+//!
+//! Covers start order and dependency conditions, healthchecks, restart policies with backoff, DNS
+//! names, published ports, and scenario commands (kill, stop, start, restart, recreate, pause,
+//! scale, exec). It is driven only by `tokio::time` and host events, so it is deterministic for a
+//! given event order.
+//!
+//! Out of scope: Compose's half-second polling of conditions, which only delays startup.
+
+mod command;
+mod container;
+mod health;
+mod states;
+mod up;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use itertools::Itertools;
+use squall_container::Machine;
+use squall_container::machine::{
+    NetworkAttachment, NodeId, NodeSpec, ResolverOptions, SharedDirectory,
+};
+use squall_host::Mutex;
+use squall_record::{Event, Pod};
+use tokio::sync::watch;
+
+use crate::plan::{ComposePlan, ContainerPlan};
+use container::SupervisedContainer;
+
+pub use states::status;
+
+/// The name of the Docker host, which is created only if a container uses the host network.
+const DOCKER_HOST: &str = "docker-host";
+
+/// A cloneable handle to a running Compose system.
+#[derive(Clone)]
+pub struct Compose {
+    inner: Arc<ComposeSupervisor>,
+}
+
+struct ComposeSupervisor {
+    machine: Arc<dyn Machine>,
+    daemon: DaemonTiming,
+    state: Mutex<ComposeState>,
+    /// Incremented whenever a container's state changes.
+    changed: watch::Sender<u64>,
+}
+
+struct ComposeState {
+    plan: ComposePlan,
+    /// The host whose network is shared by `network_mode: host` containers. Created on first use.
+    docker_host: Option<NodeId>,
+    /// Containers in start order, followed by those added by scaling.
+    members: Vec<SupervisedContainer>,
+    /// The last recorded state of each container, keyed by name.
+    recorded: BTreeMap<String, Pod>,
+}
+
+/// Timing parameters of the emulated Docker daemon.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DaemonTiming {
+    /// How long [`Compose::up`] waits for all containers to become ready.
+    pub startup_timeout: Duration,
+    /// Minimum and maximum delay between a container's network setup and its process start.
+    pub process_start: (Duration, Duration),
+    /// Seed for the start delays.
+    pub seed: u64,
+}
+
+impl DaemonTiming {
+    /// Uses timings measured with Docker 20.10 on two cores: six starts took 0.45 to 0.87 s,
+    /// including 0.1 s of network setup.
+    pub fn new(startup_timeout: Duration, seed: u64) -> Self {
+        Self {
+            startup_timeout,
+            process_start: (Duration::from_millis(350), Duration::from_millis(770)),
+            seed,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ContainerPhase {
+    Created,
+    /// The network is up, but the process has not started.
+    Starting,
+    Running,
+    Paused,
+    /// The process has exited and the network is being torn down.
+    Ending,
+    /// The process was killed, but the container keeps its network until it is started again.
+    NoProcess,
+    /// Waiting to restart, with the last exit status.
+    Restarting(i32),
+    /// Stopped with this exit status (137 after SIGKILL).
+    Exited(i32),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ContainerHealth {
+    Starting,
+    Healthy,
+    /// The healthcheck failed `retries` consecutive times.
+    Unhealthy,
+}
+
+/// One container's state, as `docker ps` shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContainerStatus {
+    pub name: String,
+    pub service: String,
+    pub address: Ipv4Addr,
+    pub phase: ContainerPhase,
+    /// The health status, or `None` if the container has no healthcheck or is not running.
+    pub health: Option<ContainerHealth>,
+    /// Restarts by the restart policy since the last manual start.
+    pub restarts: u32,
+}
+
+impl Compose {
+    /// Creates the hosts. No container starts until [`Compose::up`] is called.
+    pub fn new(plan: ComposePlan, machine: Arc<dyn Machine>, daemon: DaemonTiming) -> Self {
+        for (name, address) in &plan.hosts {
+            machine.set_name(name, vec![*address]);
+        }
+        let mut docker_host = None;
+        let members = plan.containers.iter().map(|container| {
+            let node = add_node(&*machine, container, &mut docker_host);
+            SupervisedContainer::new(container.clone(), node, &daemon)
+        });
+        let members = members.collect();
+        let (changed, _) = watch::channel(0);
+        Self {
+            inner: Arc::new(ComposeSupervisor {
+                machine,
+                daemon,
+                state: Mutex::new(ComposeState {
+                    plan,
+                    docker_host,
+                    members,
+                    recorded: BTreeMap::new(),
+                }),
+                changed,
+            }),
+        }
+    }
+
+    /// Returns the status of every container, in start order.
+    pub fn status(&self) -> Vec<ContainerStatus> {
+        let state = self.inner.lock();
+        state.members.iter().map(SupervisedContainer::status).collect()
+    }
+
+    /// Returns every container with its host, phase and project name, in start order.
+    pub fn containers(&self) -> Vec<(ContainerPlan, NodeId, ContainerPhase, String)> {
+        let state = self.inner.lock();
+        let members = state.members.iter();
+        members
+            .map(|member| {
+                let project = state.plan.project.clone();
+                (member.container.clone(), member.node, member.phase, project)
+            })
+            .collect()
+    }
+
+    /// Returns the hosts of a service or container.
+    pub fn nodes(&self, target: &str) -> Result<Vec<NodeId>, String> {
+        self.inner.lock().targets(target)
+    }
+}
+
+/// Adds a container's host, disconnected until it starts. A container on the host network shares
+/// the Docker host's link.
+fn add_node(
+    machine: &dyn Machine,
+    container: &ContainerPlan,
+    docker_host: &mut Option<NodeId>,
+) -> NodeId {
+    let service = &container.service;
+    let add = |name: &str, cpu_limit, place| {
+        machine.add_node(NodeSpec {
+            name: name.to_owned(),
+            address: container.address,
+            cpu_limit,
+            resolver: ResolverOptions::default(),
+            volumes: None,
+            place,
+        })
+    };
+    let node = if service.host_network {
+        let host = *docker_host.get_or_insert_with(|| {
+            let host = add(DOCKER_HOST, None, NetworkAttachment::Host);
+            machine.plug(host, true);
+            host
+        });
+        machine.join_node(host, &container.hostname, service.cpu_limit)
+    } else {
+        let place = NetworkAttachment::On(service.networks.clone());
+        let node = add(&container.hostname, service.cpu_limit, place);
+        machine.plug(node, false);
+        node
+    };
+    for (directory, volume) in &service.volumes {
+        let shared = SharedDirectory { volume: volume.clone(), inside: "/".to_owned() };
+        machine.mount(node, directory, &shared);
+    }
+    node
+}
+
+impl ComposeSupervisor {
+    fn lock(&self) -> MutexGuard<'_, ComposeState> {
+        // A panic aborts the run, so the state is never seen partially updated.
+        self.state.lock()
+    }
+
+    fn note(&self, node: NodeId, name: &str, event: Event) {
+        tracing::info!(container = name, "{event}");
+        self.machine.note(node, event);
+    }
+
+    fn notify_changed(&self) {
+        self.record_states();
+        self.changed.send_modify(|count| *count += 1);
+    }
+
+    /// Waits until `done` returns a value, calling it again after every container state change.
+    /// Returns `Err` on timeout.
+    async fn until<T>(
+        &self,
+        timeout: Duration,
+        mut done: impl FnMut(&ComposeState) -> Option<T>,
+    ) -> Result<T, ()> {
+        let mut changes = self.changed.subscribe();
+        let wait = async {
+            loop {
+                if let Some(value) = done(&self.lock()) {
+                    return value;
+                }
+                // `self` owns the sender, so the channel cannot close.
+                if changes.changed().await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        };
+        tokio::time::timeout(timeout, wait).await.map_err(|_| ())
+    }
+
+    /// Updates each of the container's DNS names to resolve to all running containers with that
+    /// name.
+    fn refresh_names(&self, state: &ComposeState, container: &ContainerPlan) {
+        let mut names: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
+        for name in &container.names {
+            let is_meant = |m: &&SupervisedContainer| m.is_up() && m.container.names.contains(name);
+            let members = state.members.iter().filter(is_meant);
+            let addresses: Vec<IpAddr> = members.map(|m| m.container.address.into()).collect();
+            for network in &container.service.networks {
+                let full = format!("{name}.{}_{network}", state.plan.project);
+                names.insert(full, addresses.clone());
+            }
+            names.insert(name.clone(), addresses);
+        }
+        for (name, mut addresses) in names {
+            if addresses.is_empty()
+                && let Some(fixed) = state.plan.hosts.get(&name)
+            {
+                addresses.push(*fixed);
+            }
+            self.machine.set_name(&name, addresses);
+        }
+    }
+
+    /// Connects or disconnects a container's network and its published ports.
+    fn plug(&self, state: &ComposeState, node: NodeId, container: &ContainerPlan, open: bool) {
+        let service = &container.service;
+        if open && !service.host_network {
+            self.machine.plug(node, true);
+        }
+        self.refresh_names(state, container);
+        for port in container.published.iter().filter(|port| !port.udp) {
+            let to = SocketAddr::new(container.address.into(), port.port);
+            if open {
+                self.machine.publish(port.host, vec![to])
+            } else {
+                self.machine.unpublish(port.host)
+            }
+            // Other containers reach the published port through the host's gateway address.
+            if let Some(host) = state.plan.host_address()
+                && port.host.ip().is_unspecified()
+                && !service.host_network
+            {
+                let from = SocketAddr::new(host.into(), port.host.port());
+                self.machine.balance(from, open.then(|| vec![to]));
+            }
+        }
+        if !open && !service.host_network {
+            self.machine.plug(node, false);
+        }
+    }
+}
+
+impl ComposeState {
+    fn member(&self, node: NodeId) -> Option<&SupervisedContainer> {
+        self.members.iter().find(|member| member.node == node)
+    }
+
+    fn member_mut(&mut self, node: NodeId) -> Option<&mut SupervisedContainer> {
+        self.members.iter_mut().find(|member| member.node == node)
+    }
+
+    fn service_members<'a>(
+        &'a self,
+        service: &'a str,
+    ) -> impl Iterator<Item = &'a SupervisedContainer> {
+        self.members.iter().filter(move |member| member.container.service.name == service)
+    }
+
+    /// Resolves a target to hosts. A target is a container name, a service name, or `SERVICE-N` for
+    /// the Nth replica.
+    fn targets(&self, target: &str) -> Result<Vec<NodeId>, String> {
+        let mut members = self.members.iter();
+        let one = members.find(|member| member.container.matches_target(target));
+        let all: Vec<NodeId> = self.service_members(target).map(|member| member.node).collect();
+        match (all.is_empty(), one) {
+            (false, _) => Ok(all),
+            (true, Some(member)) => Ok(vec![member.node]),
+            (true, None) => Err(self.unknown(target)),
+        }
+    }
+
+    fn unknown(&self, name: &str) -> String {
+        let mut known = self.plan.services.iter().map(|service| &*service.name);
+        let known = known.join(", ");
+        format!("no service or container `{name}`; there are {known}")
+    }
+}

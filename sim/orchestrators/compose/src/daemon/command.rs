@@ -1,0 +1,354 @@
+//! Scenario commands on a running system, with the semantics of the Docker CLI.
+//!
+//! A target is a service (all of its containers), a container name, or `service-number`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all, try_join_all};
+use squall_container::machine::{self, MachineExit, MachineSignal, NodeId};
+use squall_host::command::CommandOutput;
+use squall_record::Event;
+
+use super::container::SupervisedContainer;
+use super::{Compose, ComposeSupervisor, ContainerPhase, add_node};
+
+/// Time limit for a container to exit after SIGKILL.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum replicas per service. A larger count is assumed to be a typo.
+const SCALE_MAX: u32 = 1000;
+
+impl Compose {
+    /// `docker kill`: sends SIGKILL and suppresses the restart policy. Returns once the container's
+    /// network and DNS names are removed. Fails if the target has no running container.
+    pub async fn kill(&self, target: &str) -> Result<(), String> {
+        let nodes = self.running(target)?.into_iter();
+        let killed = join_all(nodes.map(|node| self.inner.kill(node))).await;
+        killed.into_iter().collect()
+    }
+
+    /// Kills the process as a crash or the OOM killer would, so the restart policy applies. Returns
+    /// immediately.
+    pub fn crash(&self, target: &str) -> Result<(), String> {
+        for node in self.running(target)? {
+            self.inner.machine.signal(node, MachineSignal::Kill);
+        }
+        Ok(())
+    }
+
+    /// `docker stop`: sends SIGTERM, then SIGKILL after the grace period. Skips containers that are
+    /// not running.
+    pub async fn stop(&self, target: &str) -> Result<(), String> {
+        self.each(target, |node| self.inner.stop(node)).await
+    }
+
+    /// `docker stop --time`: as [`Compose::stop`], with this grace period.
+    pub async fn stop_within(&self, target: &str, grace: Duration) -> Result<(), String> {
+        self.each(target, |node| self.inner.stop_in(node, grace)).await
+    }
+
+    /// `docker start`. Skips running containers. A container that is still stopping starts after it
+    /// exits, as if the caller had waited for `docker stop`.
+    pub async fn start(&self, target: &str) -> Result<(), String> {
+        self.each(target, |node| self.inner.start_manually(node)).await
+    }
+
+    /// `docker compose restart`: stops and starts the target, then restarts dependents that set
+    /// `restart: true` under `depends_on`.
+    pub async fn restart(&self, target: &str) -> Result<(), String> {
+        let restart = |node| async move {
+            self.inner.stop(node).await?;
+            self.inner.start_manually(node).await
+        };
+        self.each(target, restart).await?;
+        self.restart_dependents(target).await
+    }
+
+    /// `docker compose up --force-recreate`: replaces each container, keeping only its volumes,
+    /// then restarts dependents that set `restart: true` under `depends_on`.
+    pub async fn recreate(&self, target: &str) -> Result<(), String> {
+        self.stop(target).await?;
+        for node in self.nodes(target)? {
+            if let Some(member) = self.inner.lock().member(node) {
+                let kept = &member.container.service.kept_directories;
+                self.inner.machine.reset_disk(node, kept);
+            }
+            self.inner.start_manually(node).await?;
+        }
+        self.restart_dependents(target).await
+    }
+
+    fn restart_dependents(&self, target: &str) -> BoxFuture<'_, Result<(), String>> {
+        let followers = self.inner.lock().plan.restart_dependents(target);
+        Box::pin(async move {
+            for (service, dependency) in followers {
+                if let Err(reason) = self.inner.wait_for(&dependency).await {
+                    return Err(format!("{service} cannot start: {reason}"));
+                }
+                self.restart(&service).await?;
+            }
+            Ok(())
+        })
+    }
+
+    /// `docker pause`: freezes the process and suspends healthchecks. The kernel still responds to
+    /// packets.
+    pub fn pause(&self, target: &str) -> Result<(), String> {
+        for node in self.running(target)? {
+            self.inner.freeze(node, true)?;
+        }
+        Ok(())
+    }
+
+    pub fn unpause(&self, target: &str) -> Result<(), String> {
+        for node in self.running(target)? {
+            self.inner.freeze(node, false)?;
+        }
+        Ok(())
+    }
+
+    /// Kills the target's processes but keeps their addresses, DNS names and published ports, with
+    /// no listener. This models Chaos Mesh's pod-failure (which swaps in a pause image) and the gap
+    /// between a crash and the kubelet's restart. The processes stay down until [`Compose::start`].
+    /// Skips containers without a process.
+    pub async fn kill_process_only(&self, target: &str) -> Result<(), String> {
+        let nodes = self.nodes(target)?;
+        nodes.into_iter().for_each(|node| self.inner.kill_process_only(node));
+        Ok(())
+    }
+
+    /// `docker exec` in the target's first container. Returns the status and output; the status is
+    /// 124 if the command takes more than a minute.
+    pub async fn exec(&self, target: &str, command: Vec<String>) -> Result<CommandOutput, String> {
+        let node = self.running(target)?[0];
+        {
+            let state = self.inner.lock();
+            if let Some(member) = state.member(node).filter(|m| m.phase == ContainerPhase::Paused) {
+                let name = &member.container.name;
+                return Err(format!("container {name} is paused"));
+            }
+        }
+        Ok(machine::exec(&*self.inner.machine, node, command).await)
+    }
+
+    /// `docker compose up --scale`: adds containers with the next numbers and free addresses, or
+    /// stops and removes the highest-numbered ones.
+    pub async fn scale(&self, service: &str, replicas: u32) -> Result<(), String> {
+        let (added, removed) = {
+            let mut state = self.inner.lock();
+            let mut services = state.plan.services.iter();
+            let Some(plan) = services.find(|s| s.name == service).cloned() else {
+                return Err(state.unknown(service));
+            };
+            let members = state.service_members(service);
+            let numbers = members.map(|member| (member.container.number, member.node));
+            let numbers: BTreeMap<u32, NodeId> = numbers.collect();
+            let beyond = numbers.range(replicas.saturating_add(1)..);
+            let removed: Vec<NodeId> = beyond.map(|(_, node)| *node).collect();
+            let mut added = Vec::new();
+            for number in 1..=replicas.min(SCALE_MAX) {
+                if numbers.contains_key(&number) {
+                    continue;
+                }
+                let holds =
+                    |m: &&SupervisedContainer| m.is_up() || m.phase == ContainerPhase::Created;
+                let others = state.members.iter().filter(holds);
+                let others: Vec<_> = others.map(|m| m.container.clone()).collect();
+                let container = state.plan.additional_container(&plan, number, &others);
+                let container = container.map_err(|problems| problems.to_string())?;
+                let node = add_node(&*self.inner.machine, &container, &mut state.docker_host);
+                state.members.push(SupervisedContainer::new(container, node, &self.inner.daemon));
+                added.push(node);
+            }
+            (added, removed)
+        };
+        try_join_all(added.into_iter().map(|node| self.inner.start_manually(node))).await?;
+        try_join_all(removed.iter().map(|&node| self.inner.stop(node))).await?;
+        let is_left = |member: &SupervisedContainer| !removed.contains(&member.node);
+        self.inner.lock().members.retain(is_left);
+        self.inner.notify_changed();
+        Ok(())
+    }
+
+    /// Runs `act` concurrently on all containers of a target.
+    async fn each<F>(&self, target: &str, act: impl Fn(NodeId) -> F) -> Result<(), String>
+    where
+        F: Future<Output = Result<(), String>>,
+    {
+        let nodes = self.nodes(target)?.into_iter();
+        try_join_all(nodes.map(act)).await.map(drop)
+    }
+
+    /// Returns the target's containers that have a process. Fails if there are none.
+    fn running(&self, target: &str) -> Result<Vec<NodeId>, String> {
+        let state = self.inner.lock();
+        let mut nodes = state.targets(target)?;
+        nodes.retain(|&node| state.member(node).is_some_and(SupervisedContainer::has_process));
+        if nodes.is_empty() { Err(format!("container {target} is not running")) } else { Ok(nodes) }
+    }
+}
+
+impl ComposeSupervisor {
+    /// Marks a container as manually stopped and cancels a pending restart. Returns true if the
+    /// container is still up.
+    fn mark_manually_stopped(&self, node: NodeId) -> bool {
+        let mut state = self.lock();
+        let Some(member) = state.member_mut(node) else {
+            return false;
+        };
+        member.manually_stopped = true;
+        member.start_again = false;
+        if matches!(member.phase, ContainerPhase::Starting | ContainerPhase::NoProcess) {
+            member.generation += 1;
+            drop(state);
+            self.take_down(node, MachineExit::KILLED, false);
+            return false;
+        }
+        if let ContainerPhase::Restarting(status) = member.phase {
+            member.generation += 1;
+            member.phase = ContainerPhase::Exited(status);
+            drop(state);
+            self.notify_changed();
+            return false;
+        }
+        if !member.is_up() {
+            // Cancel any start in progress.
+            member.generation += 1;
+        }
+        member.is_up()
+    }
+
+    async fn kill(&self, node: NodeId) -> Result<(), String> {
+        if !self.mark_manually_stopped(node) {
+            return Ok(());
+        }
+        self.machine.signal(node, MachineSignal::Kill);
+        self.until_down(node, KILL_TIMEOUT).await
+    }
+
+    async fn stop(&self, node: NodeId) -> Result<(), String> {
+        let grace = self.lock().member(node).map(|member| {
+            let service = &member.container.service;
+            // A SIGKILL stop signal skips the grace period.
+            (service.stop_grace, service.stop_signal.as_deref() == Some("SIGKILL"))
+        });
+        match grace {
+            None => Ok(()),
+            Some((_, true)) => self.kill(node).await,
+            Some((grace, false)) => self.stop_in(node, grace).await,
+        }
+    }
+
+    async fn stop_in(&self, node: NodeId, grace: Duration) -> Result<(), String> {
+        if !self.mark_manually_stopped(node) {
+            return Ok(());
+        }
+        let (phase, signal) = match self.lock().member(node) {
+            Some(member) => {
+                (Some(member.phase), member.container.service.launch.stop_signal.clone())
+            }
+            None => (None, None),
+        };
+        let signal = signal.as_deref().unwrap_or("SIGTERM");
+        self.record_note(node, &format!("docker stop: {signal}"));
+        self.machine.signal(node, MachineSignal::Terminate);
+        if phase == Some(ContainerPhase::Paused) {
+            // A frozen process cannot handle the signal.
+            self.machine.signal(node, MachineSignal::Continue);
+        }
+        if self.until_down(node, grace).await.is_ok() {
+            return Ok(());
+        }
+        self.record_note(node, "docker stop: grace period expired, sending SIGKILL");
+        // Calling `kill` would discard a start requested in the meantime.
+        self.machine.signal(node, MachineSignal::Kill);
+        self.until_down(node, KILL_TIMEOUT).await
+    }
+
+    async fn start_manually(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
+        let ending = {
+            let mut state = self.lock();
+            match state.member_mut(node) {
+                Some(member) if member.has_process() => {
+                    member.start_again = member.manually_stopped;
+                    return Ok(());
+                }
+                Some(member) => {
+                    member.reset_restart_state();
+                    member.phase == ContainerPhase::Ending
+                }
+                None => return Ok(()),
+            }
+        };
+        if ending {
+            self.until_down(node, KILL_TIMEOUT).await?;
+        }
+        self.start(node).await;
+        Ok(())
+    }
+
+    fn kill_process_only(&self, node: NodeId) {
+        {
+            let mut state = self.lock();
+            let Some(member) = state.member_mut(node).filter(|member| member.has_process()) else {
+                return;
+            };
+            member.manually_stopped = true;
+            // Invalidate the task that waits for the process to exit.
+            member.generation += 1;
+            member.stop_monitor();
+            member.health = None;
+            member.phase = ContainerPhase::NoProcess;
+        }
+        self.machine.signal(node, MachineSignal::Kill);
+        self.notify_changed();
+    }
+
+    fn freeze(self: &Arc<Self>, node: NodeId, pause: bool) -> Result<(), String> {
+        let (phase, signal, command, not) = if pause {
+            (ContainerPhase::Paused, MachineSignal::Stop, "docker pause", "")
+        } else {
+            (ContainerPhase::Running, MachineSignal::Continue, "docker unpause", "not ")
+        };
+        {
+            let mut state = self.lock();
+            let Some(member) = state.member_mut(node) else {
+                return Ok(());
+            };
+            if member.phase == phase {
+                let name = &member.container.name;
+                return Err(format!("container {name} is {not}paused"));
+            }
+            member.phase = phase;
+            member.stop_monitor();
+        }
+        self.record_note(node, command);
+        self.machine.signal(node, signal);
+        if !pause {
+            self.start_monitor(node);
+        }
+        self.notify_changed();
+        Ok(())
+    }
+
+    fn record_note(&self, node: NodeId, message: &str) {
+        let name = self.lock().member(node).map(|m| m.container.name.clone());
+        self.note(node, &name.unwrap_or_default(), Event::Note(message.to_owned()));
+    }
+
+    async fn until_down(&self, node: NodeId, timeout: Duration) -> Result<(), String> {
+        let of = self.lock().member(node).map(|member| member.generation);
+        let down = self.until(timeout, |state| match state.member(node) {
+            // Another task may already have restarted the container.
+            Some(member) if member.is_up() && Some(member.generation) == of => None,
+            _ => Some(()),
+        });
+        down.await.map_err(|()| {
+            let state = self.lock();
+            let name = state.member(node).map_or("", |m| m.container.name.as_str());
+            format!("container {name} is still running after {timeout:?}")
+        })
+    }
+}

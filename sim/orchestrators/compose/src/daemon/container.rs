@@ -1,0 +1,334 @@
+//! Container lifecycle: start, exit and restart policy.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::machine::{MachineExit, NodeId};
+use squall_fault::SeededRandom;
+use squall_record::Event;
+use tokio::task::AbortHandle;
+use tokio::time::Instant;
+
+use super::{
+    ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase, ContainerStatus, DaemonTiming,
+};
+use crate::plan::ContainerPlan;
+use crate::project::ComposeRestartPolicy;
+
+/// Delay between process exit and network teardown. The kernel sends FIN or RST for open
+/// connections in this window; later packets are dropped. Docker takes tens of milliseconds.
+const NETWORK_TEARDOWN: Duration = Duration::from_millis(50);
+
+/// Time to set up a container's network. With Docker 20.10, `docker-compose up` of up to 20
+/// containers set up all networks before starting the first process.
+const NETWORK_SETUP: Duration = Duration::from_millis(100);
+
+/// Docker's restart backoff (moby, `restartmanager`): doubles from `BACKOFF_FIRST` to
+/// `BACKOFF_LAST`, and resets after a run of at least `BACKOFF_RESET_AFTER`.
+const BACKOFF_FIRST: Duration = Duration::from_millis(100);
+const BACKOFF_LAST: Duration = Duration::from_secs(60);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
+
+pub(super) struct SupervisedContainer {
+    pub(super) container: ContainerPlan,
+    pub(super) node: NodeId,
+    pub(super) phase: ContainerPhase,
+    pub(super) health: Option<ContainerHealth>,
+    pub(super) failures: u32,
+    pub(super) restarts: u32,
+    /// Whether a command stopped the container. Disables the restart policy until the next manual
+    /// start.
+    pub(super) manually_stopped: bool,
+    /// Whether a start was requested while the container was stopping. If so, the container starts
+    /// again once its process exits.
+    pub(super) start_again: bool,
+    pub(super) started_at: Option<Instant>,
+    pub(super) monitor: Option<AbortHandle>,
+    /// The process's last output before a nonzero exit.
+    pub(super) last_output: String,
+    /// Incremented on each start and command. Tasks from an older generation are ignored.
+    pub(super) generation: u64,
+    backoff: Duration,
+    random: SeededRandom,
+}
+
+impl SupervisedContainer {
+    pub(super) fn new(container: ContainerPlan, node: NodeId, daemon: &DaemonTiming) -> Self {
+        Self {
+            // Avoid the container name as a label: its project prefix may depend on the directory
+            // name.
+            random: SeededRandom::new(
+                daemon.seed,
+                &format!("{}-{}", container.service.name, container.number),
+            ),
+            container,
+            node,
+            phase: ContainerPhase::Created,
+            health: None,
+            failures: 0,
+            restarts: 0,
+            manually_stopped: false,
+            start_again: false,
+            started_at: None,
+            monitor: None,
+            last_output: String::new(),
+            generation: 0,
+            backoff: Duration::ZERO,
+        }
+    }
+
+    pub(super) fn status(&self) -> ContainerStatus {
+        ContainerStatus {
+            name: self.container.name.clone(),
+            service: self.container.service.name.clone(),
+            address: self.container.address,
+            phase: self.phase,
+            health: self.health,
+            restarts: self.restarts,
+        }
+    }
+
+    /// Describes the exit status and the last output.
+    pub(super) fn describe_exit(&self, status: i32) -> String {
+        match self.last_output.as_str() {
+            "" => format!("exited with status {status}"),
+            output => format!("exited with status {status}: {output}"),
+        }
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        matches!(
+            self.phase,
+            ContainerPhase::Starting
+                | ContainerPhase::Running
+                | ContainerPhase::Paused
+                | ContainerPhase::Ending
+                | ContainerPhase::NoProcess
+        )
+    }
+
+    pub(super) fn has_process(&self) -> bool {
+        matches!(self.phase, ContainerPhase::Running | ContainerPhase::Paused)
+    }
+
+    pub(super) fn stop_monitor(&mut self) {
+        if let Some(monitor) = self.monitor.take() {
+            monitor.abort();
+        }
+    }
+
+    /// Returns the backoff before the next restart, or `None` if the policy does not restart the
+    /// container.
+    fn restart_after(&mut self, status: i32, ran: Duration) -> Option<Duration> {
+        if self.manually_stopped {
+            return None;
+        }
+        if ran >= BACKOFF_RESET_AFTER {
+            self.backoff = Duration::ZERO;
+        }
+        self.backoff = (self.backoff * 2).clamp(BACKOFF_FIRST, BACKOFF_LAST);
+        let again = match self.container.service.restart {
+            ComposeRestartPolicy::No => false,
+            ComposeRestartPolicy::Always | ComposeRestartPolicy::UnlessStopped => true,
+            ComposeRestartPolicy::OnFailure { retries_max } => {
+                status != 0 && retries_max.is_none_or(|max| self.restarts < max)
+            }
+        };
+        again.then_some(self.backoff)
+    }
+
+    /// Resets the restart state for a manual start.
+    pub(super) fn reset_restart_state(&mut self) {
+        self.manually_stopped = false;
+        self.start_again = false;
+        self.restarts = 0;
+        self.backoff = Duration::ZERO;
+    }
+}
+
+impl ComposeSupervisor {
+    /// Starts a container that has no process, after a random delay like Docker's. Its address and
+    /// DNS names exist before the process does, so connections are refused in between. A stop
+    /// during the delay cancels the start.
+    pub(super) async fn start(self: &Arc<Self>, node: NodeId) {
+        let Some(begun) = self.generation(node) else {
+            return;
+        };
+        tokio::time::sleep(NETWORK_SETUP).await;
+        if self.generation(node) != Some(begun) || !self.connect(node) {
+            return;
+        }
+        let connected = self.generation(node);
+        tokio::time::sleep(self.process_start(node)).await;
+        if self.generation(node) == connected {
+            self.run(node);
+        }
+    }
+
+    fn process_start(&self, node: NodeId) -> Duration {
+        let (shortest, longest) = self.daemon.process_start;
+        let mut state = self.lock();
+        let drawn = state.member_mut(node).map(|member| member.random.unit());
+        shortest + (longest - shortest).mul_f64(drawn.unwrap_or_default())
+    }
+
+    fn generation(&self, node: NodeId) -> Option<u64> {
+        self.lock().member(node).map(|member| member.generation)
+    }
+
+    /// Sets up a container's network. Returns false if the container is already starting or has a
+    /// process.
+    fn connect(&self, node: NodeId) -> bool {
+        let mut state = self.lock();
+        let is_new = match state.member(node).map(|member| member.phase) {
+            Some(ContainerPhase::Created | ContainerPhase::NoProcess) => true,
+            Some(ContainerPhase::Restarting(_) | ContainerPhase::Exited(_)) => false,
+            Some(
+                ContainerPhase::Starting
+                | ContainerPhase::Running
+                | ContainerPhase::Paused
+                | ContainerPhase::Ending,
+            )
+            | None => {
+                return false;
+            }
+        };
+        if !is_new {
+            self.assign_address(&mut state, node);
+        }
+        let Some(member) = state.member_mut(node) else {
+            return false;
+        };
+        member.generation += 1;
+        member.phase = ContainerPhase::Starting;
+        let container = member.container.clone();
+        self.plug(&state, node, &container, true);
+        drop(state);
+        self.notify_changed();
+        true
+    }
+
+    /// Starts the process of a container whose network is up.
+    fn run(self: &Arc<Self>, node: NodeId) {
+        let mut state = self.lock();
+        let Some(member) = state.member_mut(node) else {
+            return;
+        };
+        member.generation += 1;
+        member.phase = ContainerPhase::Running;
+        member.failures = 0;
+        member.started_at = Some(Instant::now());
+        let has_check = member.container.service.healthcheck.is_some();
+        member.health = has_check.then_some(ContainerHealth::Starting);
+        let (container, generation) = (member.container.clone(), member.generation);
+        self.note(node, &container.name, Event::ContainerStarted);
+        for directory in &container.service.memory_directories {
+            // Use a new backing directory on each start, so that the tmpfs is empty.
+            let inside = format!("/tmpfs/{generation}{directory}");
+            self.machine.bind(node, directory, node, &inside);
+        }
+        self.machine.start(node, &container.loaded, &container.launch);
+        drop(state);
+        self.start_monitor(node);
+        let (inner, exit) = (self.clone(), self.machine.exit(node));
+        tokio::spawn(async move {
+            let exit = exit.await;
+            inner.handle_exit(node, generation, exit).await;
+        });
+        self.notify_changed();
+    }
+
+    /// Assigns the lowest free address, as Docker does on every start (moby, libnetwork's
+    /// `defaultipam`). It may be the former address of a stopped container.
+    fn assign_address(&self, state: &mut ComposeState, node: NodeId) {
+        let others = state.members.iter().filter(|other| other.node != node);
+        let held = others.filter(|other| other.is_up() || other.phase == ContainerPhase::Created);
+        let held: Vec<Ipv4Addr> = held.map(|other| other.container.address).collect();
+        let Some(container) = state.member(node).map(|member| &member.container) else {
+            return;
+        };
+        let address = state.plan.address(&container.service, &held);
+        let Some(address) = address.filter(|address| *address != container.address) else {
+            return;
+        };
+        self.machine.set_address(node, address);
+        for member in &mut state.members {
+            if member.node == node {
+                member.container.address = address;
+            } else if member.container.address == address {
+                // The previous owner is stopped and gets an address when it next starts.
+                member.container.address = Ipv4Addr::UNSPECIFIED;
+            }
+        }
+    }
+
+    async fn handle_exit(self: &Arc<Self>, node: NodeId, generation: u64, exit: MachineExit) {
+        let ended_at = Instant::now();
+        let status = exit.status();
+        let last_words = match exit {
+            MachineExit::Status(0) | MachineExit::Killed => String::new(),
+            MachineExit::Status(_) => self.machine.last_output(node),
+        };
+        let (name, again) = {
+            let mut state = self.lock();
+            let Some(member) = state.member_mut(node) else {
+                return;
+            };
+            if member.generation != generation {
+                return;
+            }
+            member.stop_monitor();
+            member.last_output = last_words;
+            member.health = None;
+            member.phase = ContainerPhase::Ending;
+            let ran = member.started_at.map_or(Duration::ZERO, |start| ended_at - start);
+            (member.container.name.clone(), member.restart_after(status, ran))
+        };
+        self.note(node, &name, Event::ContainerExited(status));
+        self.notify_changed();
+        tokio::time::sleep(NETWORK_TEARDOWN).await;
+        self.take_down(node, status, again.is_some());
+        let is_wanted = match self.lock().member_mut(node) {
+            Some(member) if member.generation == generation && member.start_again => {
+                member.reset_restart_state();
+                true
+            }
+            _ => false,
+        };
+        if is_wanted {
+            self.start(node).await;
+            return;
+        }
+        if let Some(wait) = again {
+            let event = Event::Note(format!("restart {} ms after the exit", wait.as_millis()));
+            self.note(node, &name, event);
+            tokio::time::sleep_until(ended_at + wait).await;
+            let still = self.lock().member(node).is_some_and(|member| {
+                member.generation == generation
+                    && matches!(member.phase, ContainerPhase::Restarting(_))
+            });
+            if still {
+                self.start(node).await;
+            }
+        }
+    }
+
+    pub(super) fn take_down(&self, node: NodeId, status: i32, again: bool) {
+        let mut state = self.lock();
+        let Some(member) = state.member_mut(node) else {
+            return;
+        };
+        // A command may have stopped the container in the meantime.
+        if again && !member.manually_stopped {
+            member.restarts += 1;
+            member.phase = ContainerPhase::Restarting(status);
+        } else {
+            member.phase = ContainerPhase::Exited(status);
+        }
+        let container = member.container.clone();
+        self.plug(&state, node, &container, false);
+        drop(state);
+        self.notify_changed();
+    }
+}

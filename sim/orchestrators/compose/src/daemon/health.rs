@@ -1,0 +1,89 @@
+//! Healthchecks, by Docker's rules (moby, `daemon/health.go`).
+
+use std::sync::Arc;
+
+use squall_container::Healthcheck;
+use squall_container::machine::NodeId;
+use squall_record::Event;
+use tokio::time::Instant;
+
+use super::{ComposeSupervisor, ContainerHealth, ContainerPhase};
+
+impl ComposeSupervisor {
+    /// Starts the healthcheck task of a running container, if it has a healthcheck.
+    pub(super) fn start_monitor(self: &Arc<Self>, node: NodeId) {
+        let mut state = self.lock();
+        let Some(member) = state.member_mut(node) else {
+            return;
+        };
+        let Some(check) = member.container.service.healthcheck.clone() else {
+            return;
+        };
+        member.stop_monitor();
+        let (inner, generation) = (self.clone(), member.generation);
+        let monitor = async move { inner.monitor(node, generation, &check.value).await };
+        member.monitor = Some(tokio::spawn(monitor).abort_handle());
+    }
+
+    async fn monitor(&self, node: NodeId, generation: u64, check: &Healthcheck) {
+        loop {
+            let (started, starting) = {
+                let state = self.lock();
+                let Some(member) = state.member(node) else {
+                    return;
+                };
+                let starting = member.health == Some(ContainerHealth::Starting);
+                (member.started_at.unwrap_or_else(Instant::now), starting)
+            };
+            let is_early = started.elapsed() < check.start_period && starting;
+            tokio::time::sleep(if is_early { check.start_interval } else { check.interval }).await;
+            let forgiven = started.elapsed() < check.start_period;
+            let run = self.machine.exec(node, check.test.clone());
+            let ran = tokio::time::timeout(check.timeout, run).await;
+            let passed = ran.is_ok_and(|output| output.status == 0);
+            if !self.record(node, generation, check, passed, forgiven) {
+                return;
+            }
+        }
+    }
+
+    /// Records one healthcheck result. Returns false if the container has since stopped, paused or
+    /// restarted.
+    fn record(
+        &self,
+        node: NodeId,
+        generation: u64,
+        check: &Healthcheck,
+        passed: bool,
+        forgiven: bool,
+    ) -> bool {
+        let mut state = self.lock();
+        let Some(member) = state.member_mut(node) else {
+            return false;
+        };
+        if member.generation != generation || member.phase != ContainerPhase::Running {
+            return false;
+        }
+        let before = member.health;
+        if passed {
+            member.failures = 0;
+            member.health = Some(ContainerHealth::Healthy);
+        } else if !(forgiven && before == Some(ContainerHealth::Starting)) {
+            member.failures = member.failures.saturating_add(1);
+            if member.failures >= check.retries {
+                member.health = Some(ContainerHealth::Unhealthy);
+            }
+        }
+        let (after, name) = (member.health, member.container.name.clone());
+        drop(state);
+        if before != after {
+            let word = match after {
+                Some(ContainerHealth::Healthy) => "healthy",
+                _ => "unhealthy",
+            };
+            self.note(node, &name, Event::Note(format!("container is {word}")));
+            self.notify_changed();
+        }
+        true
+    }
+}

@@ -1,0 +1,180 @@
+//! System startup: starts each service once its dependencies are satisfied.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::{join_all, try_join_all};
+use squall_container::machine::NodeId;
+use tokio::time::timeout;
+
+use super::{Compose, ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase, status};
+use crate::plan::ServicePlan;
+use crate::project::{DependencyCondition, ServiceDependency};
+
+/// How long the system must stay ready before startup succeeds, so that programs that exit
+/// immediately are reported.
+const SETTLE: Duration = Duration::from_millis(100);
+
+impl Compose {
+    /// Starts all services in `depends_on` order. Returns when all are running and any healthchecks
+    /// pass. Services that exit with status 0 count as done.
+    ///
+    /// # Errors
+    /// Fails if a dependency cannot be satisfied, a container exits with an error, or the startup
+    /// timeout expires. The message lists the affected containers.
+    pub async fn up(&self) -> Result<(), String> {
+        let inner = &self.inner;
+        let services = inner.lock().plan.services.clone();
+        let all = services.iter().map(|service| inner.bring_up(service));
+        let whole = async {
+            try_join_all(all).await?;
+            inner.until_ready().await
+        };
+        let done = timeout(inner.daemon.startup_timeout, whole).await;
+        done.unwrap_or_else(|_| {
+            let waiting = inner.lock().not_settled().join("; ");
+            Err(format!("not ready after {:?}: {waiting}", inner.daemon.startup_timeout))
+        })
+    }
+}
+
+impl ComposeSupervisor {
+    async fn bring_up(self: &Arc<Self>, service: &ServicePlan) -> Result<(), String> {
+        let waits = service.depends_on.iter().map(|dependency| {
+            let dependency = &dependency.value;
+            async move { (dependency, self.wait_for(dependency).await) }
+        });
+        for (dependency, result) in join_all(waits).await {
+            match result {
+                Ok(()) => {}
+                Err(reason) if !dependency.required => {
+                    tracing::warn!(
+                        service = service.name,
+                        "starting without optional dependency: {reason}"
+                    );
+                }
+                Err(reason) => return Err(format!("{} cannot start: {reason}", service.name)),
+            }
+        }
+        let nodes: Vec<NodeId> = {
+            let state = self.lock();
+            let members = state.service_members(&service.name);
+            members.map(|member| member.node).collect()
+        };
+        join_all(nodes.into_iter().map(|node| self.start(node))).await;
+        Ok(())
+    }
+
+    pub(super) async fn wait_for(&self, dependency: &ServiceDependency) -> Result<(), String> {
+        let (service, within) = (&dependency.service, self.daemon.startup_timeout);
+        let services = self.lock().plan.services.clone();
+        if !services.iter().any(|known| known.name == *service) {
+            return Err(format!("{service} is not active"));
+        }
+        let outlook = self.until(within, |state| state.dependency_status(dependency)).await;
+        outlook.unwrap_or_else(|()| Err(format!("{service} is not ready after {within:?}")))
+    }
+
+    /// Waits until all containers are ready and none has exited or started for [`SETTLE`].
+    async fn until_ready(&self) -> Result<(), String> {
+        loop {
+            let ready = self.until(self.daemon.startup_timeout, |state| match state.failed() {
+                Some(error) => Some(Err(error)),
+                None => state.not_ready().is_empty().then(|| Ok(state.starts())),
+            });
+            let before = match ready.await {
+                Ok(result) => result?,
+                // The caller has the same deadline and reports the containers that are not ready.
+                Err(()) => std::future::pending().await,
+            };
+            tokio::time::sleep(SETTLE).await;
+            let state = self.lock();
+            if state.not_ready().is_empty() && state.starts() == before {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl ComposeState {
+    /// Returns `Ok` if a dependency is satisfied, `Err` if it never can be, or `None` if it is
+    /// pending.
+    fn dependency_status(&self, dependency: &ServiceDependency) -> Option<Result<(), String>> {
+        for member in self.service_members(&dependency.service) {
+            let name = &member.container.name;
+            let hopeless = |how: &str| Some(Err(format!("container {name} {how}")));
+            match (dependency.condition, member.phase, member.health) {
+                (
+                    DependencyCondition::Started,
+                    ContainerPhase::Created | ContainerPhase::Starting,
+                    _,
+                ) => return None,
+                (DependencyCondition::Started, ..) => {}
+                // The real image may define a healthcheck that is unknown here.
+                (DependencyCondition::Healthy, ContainerPhase::Running, None) => {}
+                (DependencyCondition::Healthy, _, Some(ContainerHealth::Healthy)) => {}
+                (DependencyCondition::Healthy, _, Some(ContainerHealth::Unhealthy)) => {
+                    return hopeless("is unhealthy");
+                }
+                (DependencyCondition::CompletedSuccessfully, ContainerPhase::Exited(0), _) => {}
+                (_, ContainerPhase::Exited(status), _) => {
+                    return hopeless(&member.describe_exit(status));
+                }
+                _ => return None,
+            }
+        }
+        Some(Ok(()))
+    }
+
+    fn failed(&self) -> Option<String> {
+        self.members.iter().find_map(|member| match member.phase {
+            ContainerPhase::Exited(status) if status != 0 => {
+                let (name, how) = (&member.container.name, member.describe_exit(status));
+                Some(format!("container {name} {how} during startup"))
+            }
+            _ => None,
+        })
+    }
+
+    fn starts(&self) -> u64 {
+        self.members.iter().map(|member| member.generation).sum()
+    }
+
+    /// Describes the containers that are not ready. If all are ready, describes those that have
+    /// restarted.
+    fn not_settled(&self) -> Vec<String> {
+        let missing = self.not_ready();
+        if !missing.is_empty() {
+            return missing;
+        }
+        let restarted = self.members.iter().filter(|member| member.restarts > 0);
+        let restarted = restarted.map(|member| {
+            let (name, restarts) = (&member.container.name, member.restarts);
+            format!("{name} (restarted {restarts} times)")
+        });
+        restarted.collect()
+    }
+
+    /// Describes each container that is not ready, with its state.
+    fn not_ready(&self) -> Vec<String> {
+        let missing = self.members.iter().filter_map(|member| {
+            let how = match (member.phase, member.health) {
+                (ContainerPhase::Running, None | Some(ContainerHealth::Healthy))
+                | (ContainerPhase::Exited(0), _) => None,
+                (ContainerPhase::Running, Some(ContainerHealth::Starting)) => {
+                    Some("health: starting".to_owned())
+                }
+                (ContainerPhase::Created, _) => Some("waiting for dependencies".to_owned()),
+                (ContainerPhase::NoProcess, _) => Some("no process".to_owned()),
+                (ContainerPhase::Restarting(status), _) => {
+                    let (restarts, end) = (member.restarts, member.describe_exit(status));
+                    Some(format!("restarted {restarts} times so far; {end}"))
+                }
+                (ContainerPhase::Exited(status), _) => Some(member.describe_exit(status)),
+                (phase, health) => Some(status(phase, health)),
+            };
+            Some(format!("{} ({})", member.container.name, how?))
+        });
+        missing.collect()
+    }
+}

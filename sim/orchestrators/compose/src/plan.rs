@@ -1,0 +1,449 @@
+//! Converts a Compose project into a list of containers in start order.
+//!
+//! Planning determines programs, arguments, files, addresses, names and start order, and reports
+//! every error that can be found statically. It reads Dockerfiles and mounted files, so
+//! [`crate::daemon`] does no file I/O.
+//!
+//! Differences from Docker: a container has a single address, on its first network, which all peers
+//! use. Addresses follow the start order, which is nondeterministic in Docker.
+
+mod addresses;
+mod check;
+mod local_image;
+mod mounts;
+mod order;
+mod program;
+mod service;
+mod sockets;
+mod sql_files;
+mod topology;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::Deref;
+use std::sync::Arc;
+
+use itertools::Itertools;
+use squall_container::notes::{PlanningNotes, distinct, with_default_origin};
+use squall_container::resolve::{self, Fallbacks};
+use squall_container::{Healthcheck, PlanningContext, WithOrigin, images};
+use squall_host::launch::ProgramLoader;
+use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program};
+use squall_record::ContainerInfo;
+
+use crate::project::{ComposeProject, ComposeService, ServiceDependency};
+use addresses::AddressPools;
+
+/// A validated Compose system, ready to start.
+#[derive(Clone, Debug)]
+pub struct ComposePlan {
+    pub project: String,
+    pub services: Vec<Arc<ServicePlan>>,
+    /// All containers, in start order.
+    pub containers: Vec<ContainerPlan>,
+    /// `extra_hosts` of all services.
+    pub hosts: BTreeMap<String, IpAddr>,
+    /// Ignored keys and directives of the Compose file and of mounted files.
+    pub ignored: Vec<(String, Origin)>,
+    pub warnings: Vec<Diagnostic>,
+    /// The implementation of each service, in file order.
+    pub container_info: Vec<ContainerInfo>,
+    pools: AddressPools,
+}
+
+/// Settings shared by all containers of a service. Dereferences to the service's Compose
+/// definition.
+#[derive(Clone, Debug)]
+pub struct ServicePlan {
+    place: ServiceNetworking,
+    pub program: String,
+    /// Arguments, environment and files, excluding per-container values.
+    pub launch: ProcessSpec,
+    pub healthcheck: Option<WithOrigin<Healthcheck>>,
+    /// Named volumes shared with other containers, as (mount point, volume name).
+    pub volumes: Vec<(String, String)>,
+    /// Directories that persist when the container is recreated.
+    pub kept_directories: Vec<String>,
+    /// tmpfs directories, which are empty at each start.
+    pub memory_directories: Vec<String>,
+    /// The service's image, or its base image if it is built.
+    base: String,
+    /// The command line, with scripts inlined.
+    command: String,
+    /// Whether a substitute program, such as the stub, runs because the image's contents are
+    /// unknown.
+    is_substitute: bool,
+    /// The well-known image that the service uses or is built on.
+    image: Option<&'static images::KnownImage>,
+    load: ProgramLoader,
+}
+
+/// The networks, names and address of a service. Dereferences to the service's Compose definition.
+#[derive(Clone, Debug)]
+pub struct ServiceNetworking {
+    /// The Compose definition, without published ports if the service uses the host network.
+    file: ComposeService,
+    /// The names of the service's networks in the Compose file. The service's IP address is
+    /// allocated from the first.
+    pub networks: Vec<String>,
+    /// DNS names shared by all of the service's containers: its name and aliases.
+    pub names: Vec<String>,
+    address: Option<WithOrigin<Ipv4Addr>>,
+}
+
+impl Deref for ServicePlan {
+    type Target = ServiceNetworking;
+
+    fn deref(&self) -> &ServiceNetworking {
+        &self.place
+    }
+}
+
+impl Deref for ServiceNetworking {
+    type Target = ComposeService;
+
+    fn deref(&self) -> &ComposeService {
+        &self.file
+    }
+}
+
+impl ServicePlan {
+    /// Returns the service's Compose definition.
+    pub fn as_written(&self) -> &ComposeService {
+        self
+    }
+
+    /// Returns the network that provides the service's address.
+    fn network(&self) -> &str {
+        self.networks.first().map_or("default", String::as_str)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct ContainerPlan {
+    /// The container name: `project-service-1`, or `container_name` if set.
+    pub name: String,
+    /// The replica number, starting at 1.
+    pub number: u32,
+    pub service: Arc<ServicePlan>,
+    /// The result of `gethostname(2)` in the container.
+    pub hostname: String,
+    pub address: Ipv4Addr,
+    /// All DNS names that resolve to the container while it runs.
+    pub names: Vec<String>,
+    /// Host ports forwarded to the container.
+    pub published: Vec<PublishedPort>,
+    /// The specification of the container's process.
+    pub launch: ProcessSpec,
+    pub loaded: Program,
+}
+
+impl ContainerPlan {
+    /// Returns true if `target` is the container's name, its service's name, or `service-number`.
+    pub fn matches_target(&self, target: &str) -> bool {
+        let service = &self.service.name;
+        let numbered = format!("{service}-{}", self.number);
+        [service, &self.name, &numbered].iter().any(|name| *name == target)
+    }
+}
+
+/// A host port forwarded to a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PublishedPort {
+    /// The listen address on the host; `0.0.0.0` for all interfaces.
+    pub host: SocketAddr,
+    pub port: u16,
+    pub udp: bool,
+    pub origin: Origin,
+}
+
+/// The first host port that Docker assigns when none is specified (Linux `ip_local_port_range`).
+const PORT_EPHEMERAL_FIRST: u16 = 32768;
+
+/// Plans a Compose project. Errors for all services are reported together.
+pub fn plan(
+    project: &ComposeProject,
+    around: &PlanningContext<'_>,
+) -> Result<ComposePlan, Diagnostics> {
+    let planned =
+        resolve::with_real_programs(around, |around, handed| plan_once(project, around, handed));
+    let (mut plan, warnings) = planned?;
+    plan.warnings.splice(0..0, warnings);
+    Ok(plan)
+}
+
+fn plan_once(
+    project: &ComposeProject,
+    around: &PlanningContext<'_>,
+    handed: &Fallbacks,
+) -> Result<ComposePlan, Diagnostics> {
+    let notes = PlanningNotes::with_existing(&project.warnings, &project.without_effect);
+    let mut planner =
+        service::ServicePlanner { project, context: around, notes: &notes, bases: Vec::new() };
+    let services = project.services.iter();
+    let mut services: Vec<ServicePlan> = services.filter_map(|one| planner.plan(one)).collect();
+    topology::infer_topology(&mut services, around);
+    if sockets::redirect_to_ports(&mut services, &notes) {
+        topology::infer_topology(&mut services, around);
+    }
+    sql_files::assign_sql_files(&mut services);
+    note_unshared_volumes(&services, &notes);
+    check::programs(project, &planner.bases, around.programs, &services, &notes);
+    // Address and name checks would be misleading if a service failed to plan.
+    notes.check()?;
+    let services: Vec<Arc<ServicePlan>> = services.into_iter().map(Arc::new).collect();
+    let ordered = order::start_order(&services)?;
+    let pools = AddressPools::new(project, &ordered, &notes);
+    let mut plan = ComposePlan {
+        project: project.name.clone(),
+        hosts: hosts(project, &pools, &notes),
+        pools,
+        services,
+        containers: Vec::new(),
+        ignored: Vec::new(),
+        warnings: Vec::new(),
+        container_info: Vec::new(),
+    };
+    let mut failed = Vec::new();
+    for service in ordered {
+        for number in 1..=service.replicas.value {
+            match plan.container(&service, number, &plan.containers) {
+                Ok(container) => plan.containers.push(container),
+                Err(refused) => {
+                    let (name, program) = (&service.name, &service.program);
+                    let wanted = service::wanted_image(project, &service.place);
+                    let problems = handed.record_rejected(name, program, &wanted, refused, around);
+                    notes.problems.borrow_mut().extend(problems);
+                    failed.push(service.clone());
+                }
+            }
+        }
+    }
+    for container in &plan.containers {
+        let (facts, service) = (&container.loaded.info, &container.service);
+        let wanted = service::wanted_image(project, &service.place);
+        let launch = &container.launch;
+        handed.record_loaded(
+            &[&service.name],
+            &service.program,
+            launch,
+            &wanted,
+            &service.origin,
+            around,
+        );
+        let files = &container.launch.files;
+        let unsupported =
+            images::ignored_settings(facts, files, &service.origin, around.check_command);
+        notes.ignored.borrow_mut().extend(unsupported);
+        let warnings = facts.warnings.iter().cloned();
+        let warnings =
+            warnings.map(|one| with_default_origin(one, &service.origin, &service.path()));
+        notes.warnings.borrow_mut().extend(warnings);
+    }
+    check::ports(&plan.containers, &notes);
+    check::names(&plan.containers, &notes);
+    check::listens(&plan.containers, &notes);
+    check::databases(&plan.services, &notes);
+    check::names_required(&plan, &failed, &notes);
+    check::healthchecks(&plan, &failed, around.check_command, &notes);
+    notes.check()?;
+    plan.ignored = distinct(notes.ignored.take());
+    plan.warnings = distinct(notes.warnings.take());
+    let resolved = plan.services.iter().filter_map(|service| {
+        let mut containers = plan.containers.iter();
+        let container = containers.find(|one| one.service.name == service.name)?;
+        let image = service.place.file.image.as_ref().map(|image| image.value.clone());
+        let facts = &container.loaded.info;
+        let of = (service.name.clone(), image);
+        Some(resolve::container_info(of, &service.program, &container.launch, facts))
+    });
+    plan.container_info = resolved.collect();
+    Ok(plan)
+}
+
+/// Adds a note for each volume mounted by both a real program and an emulator, which store their
+/// files separately.
+fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
+    let (real, emulators): (Vec<_>, Vec<_>) =
+        services.iter().partition(|service| service.program == images::REAL);
+    let theirs: Vec<&(String, String)> = emulators.iter().flat_map(|one| &one.volumes).collect();
+    for service in real {
+        for (_, name) in &service.volumes {
+            if theirs.iter().any(|(_, other)| other == name) {
+                let why = "not shared between real programs and emulators";
+                let what = format!("{}.volumes: {name} ({why})", service.path());
+                notes.note_ignored(&service.origin, what);
+            }
+        }
+    }
+}
+
+impl ComposePlan {
+    /// Plans an additional container for a service that is scaled up. `others` are the existing
+    /// containers.
+    pub(crate) fn additional_container(
+        &self,
+        service: &Arc<ServicePlan>,
+        number: u32,
+        others: &[ContainerPlan],
+    ) -> Result<ContainerPlan, Diagnostics> {
+        let container = self.container(service, number, others)?;
+        let notes = PlanningNotes::default();
+        let all = [others, std::slice::from_ref(&container)].concat();
+        check::ports(&all, &notes);
+        check::names(&all, &notes);
+        notes.check()?;
+        Ok(container)
+    }
+
+    /// Returns the prefix of container names. The prefix may come from the project's directory
+    /// name, so it is not a stable identifier.
+    pub fn prefix(&self) -> String {
+        format!("{}-", self.project)
+    }
+
+    /// Returns the address for a service's next container. `held` lists the addresses in use.
+    pub(crate) fn address(&self, service: &ServicePlan, held: &[Ipv4Addr]) -> Option<Ipv4Addr> {
+        match &service.address {
+            _ if service.host_network => Some(self.pools.gateway),
+            Some(fixed) => Some(fixed.value),
+            None => self.pools.next(service.network(), held),
+        }
+    }
+
+    /// Returns the host's address as seen from containers, if any container references it or uses
+    /// the host network.
+    pub(crate) fn host_address(&self) -> Option<Ipv4Addr> {
+        let gateway = self.pools.gateway;
+        let is_asked = self.hosts.values().any(|address| *address == gateway);
+        let is_shared = self.services.iter().any(|service| service.host_network);
+        (is_asked || is_shared).then_some(gateway)
+    }
+
+    /// Returns the services to restart after `target`, each with the dependency it must wait for.
+    pub(crate) fn restart_dependents(&self, target: &str) -> Vec<(String, ServiceDependency)> {
+        let followers = self.services.iter().flat_map(|service| {
+            let dependencies = service.depends_on.iter().map(|on| &on.value);
+            let mut meant = dependencies.filter(|on| on.restart && on.service == target);
+            meant.next().map(|on| (service.name.clone(), on.clone()))
+        });
+        followers.collect()
+    }
+
+    fn container(
+        &self,
+        service: &Arc<ServicePlan>,
+        number: u32,
+        others: &[ContainerPlan],
+    ) -> Result<ContainerPlan, Diagnostics> {
+        let name = match &service.container_name {
+            Some(name) => name.value.clone(),
+            None => format!("{}-{}-{number}", self.project, service.name),
+        };
+        if let Some(fixed) = service.address.as_ref().filter(|_| number > 1) {
+            let message = format!("{name}: a second container cannot have the same address");
+            return Err(Diagnostic::at(fixed.origin.clone(), message).into());
+        }
+        let held: Vec<Ipv4Addr> = others.iter().map(|other| other.address).collect();
+        let address = self.address(service, &held).ok_or_else(|| {
+            let network = service.network();
+            let message =
+                format!("{name}: the subnet of the network `{network}` has no free address");
+            Diagnostic::at(service.origin.clone(), message)
+        })?;
+        // Docker defaults to the container id. The name is more readable.
+        let hostname = service.hostname.clone().unwrap_or_else(|| name.clone());
+        let mut launch = service.launch.clone();
+        let env = launch.env.entry("HOSTNAME".to_owned());
+        env.or_insert_with(|| hostname.clone());
+        let loaded = service.load.load(&launch).map_err(|Diagnostics(list)| {
+            let list = list.into_iter();
+            let list = list.map(|one| with_default_origin(one, &service.origin, &service.path()));
+            Diagnostics(list.collect())
+        })?;
+        let mut names = Vec::new();
+        if !service.host_network {
+            names.push(name.clone());
+            // Docker's DNS server also resolves `hostname:`.
+            let others = service.names.iter().chain(&service.hostname);
+            names.extend(others.cloned());
+            names = names.into_iter().unique().collect();
+        }
+        Ok(ContainerPlan {
+            name,
+            number,
+            service: service.clone(),
+            hostname,
+            address,
+            names,
+            published: self.published(service, &loaded),
+            launch,
+            loaded,
+        })
+    }
+
+    /// Returns the host ports forwarded to a container. On the host network, these are the ports it
+    /// listens on.
+    fn published(&self, service: &ServicePlan, loaded: &Program) -> Vec<PublishedPort> {
+        let every = Ipv4Addr::UNSPECIFIED.into();
+        let mut published = Vec::new();
+        for WithOrigin { value, origin } in &service.ports {
+            let host = value.published;
+            let host = host.unwrap_or_else(|| self.free_host_port(&published));
+            published.push(PublishedPort {
+                host: SocketAddr::new(value.host_ip.unwrap_or(every), host),
+                port: value.target,
+                udp: value.udp,
+                origin: origin.clone(),
+            });
+        }
+        let listens = loaded.info.listens.iter();
+        let own = listens.filter(|_| service.host_network);
+        published.extend(own.map(|(listen, origin)| PublishedPort {
+            host: SocketAddr::new(every, listen.port()),
+            port: listen.port(),
+            udp: false,
+            origin: origin.clone().unwrap_or_else(|| service.origin.clone()),
+        }));
+        published
+    }
+
+    fn free_host_port(&self, own: &[PublishedPort]) -> u16 {
+        let others = self.containers.iter().flat_map(|c| &c.published);
+        let taken: Vec<u16> = own.iter().chain(others).map(|p| p.host.port()).collect();
+        let mut ports = PORT_EPHEMERAL_FIRST..=u16::MAX;
+        let free = ports.find(|port| !taken.contains(port));
+        free.unwrap_or(PORT_EPHEMERAL_FIRST)
+    }
+}
+
+/// Merges the `extra_hosts` of all services, because the simulation has one name table for all
+/// containers.
+fn hosts(
+    project: &ComposeProject,
+    pools: &AddressPools,
+    notes: &PlanningNotes,
+) -> BTreeMap<String, IpAddr> {
+    let mut hosts = BTreeMap::new();
+    for WithOrigin { value, origin } in project.services.iter().flat_map(|one| &one.extra_hosts) {
+        let (name, address) = value;
+        if project.services.iter().any(|service| service.name == *name) {
+            let message =
+                format!("`extra_hosts` entry `{name}` shadows the service of the same name");
+            let help = "in simulation the name resolves to the service; rename one of them";
+            notes.warn(origin, message, help);
+        }
+        let address = address.unwrap_or(pools.gateway.into());
+        let (first, place) = *hosts.entry(name.clone()).or_insert((address, origin));
+        if first != address {
+            let message = format!(
+                "conflicting addresses for `{name}`: {address} here and {first} at {place}"
+            );
+            let help =
+                "in simulation, an `extra_hosts` name must have the same address in all services";
+            notes.report_error(origin, message, help);
+        }
+    }
+    let hosts = hosts.into_iter();
+    hosts.map(|(name, (address, _))| (name, address)).collect()
+}

@@ -1,0 +1,113 @@
+//! Container address allocation: each network has a subnet, and each container gets the lowest free
+//! address.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use ipnet::Ipv4Net;
+use squall_container::notes::PlanningNotes;
+
+use super::ServicePlan;
+use crate::project::ComposeProject;
+
+/// A project's subnets and the static addresses reserved in them.
+#[derive(Clone, Debug)]
+pub(super) struct AddressPools {
+    subnets: BTreeMap<String, Ipv4Net>,
+    fixed: BTreeSet<Ipv4Addr>,
+    pub(super) gateway: Ipv4Addr,
+}
+
+/// The first subnet for project networks. Docker's pools start at 172.17.0.0/16, which the default
+/// bridge uses.
+const POOL_FIRST: u32 = 0xAC12_0000;
+const POOL_PREFIX: u8 = 16;
+
+impl AddressPools {
+    /// Assigns a subnet to each service's first network and reserves static addresses.
+    pub(super) fn new(
+        project: &ComposeProject,
+        ordered: &[Arc<ServicePlan>],
+        notes: &PlanningNotes,
+    ) -> Self {
+        let mut subnets: BTreeMap<String, Ipv4Net> = BTreeMap::new();
+        let used: Vec<&str> = ordered.iter().map(|service| service.network()).collect();
+        for name in &used {
+            let Some(network) = project.networks.get(*name) else {
+                continue;
+            };
+            let Some(subnet) = network.value else {
+                continue;
+            };
+            let mut others = subnets.iter();
+            if let Some((other, _)) = others.find(|(at, s)| at != name && overlap(s, &subnet)) {
+                let message =
+                    format!("networks.{name}: its subnet overlaps with that of `{other}`");
+                notes.report_error(&network.origin, message, "");
+            }
+            subnets.insert((*name).to_owned(), subnet);
+        }
+        let pools = (POOL_FIRST..).step_by(1 << (32 - POOL_PREFIX));
+        let mut pools = pools.map(|base| Ipv4Net::new_assert(base.into(), POOL_PREFIX));
+        for name in &used {
+            if !subnets.contains_key(*name) {
+                let free = pools.find(|pool| !subnets.values().any(|other| overlap(other, pool)));
+                subnets.extend(free.map(|pool| ((*name).to_owned(), pool)));
+            }
+        }
+        let first = used.first().and_then(|name| subnets.get(*name));
+        Self {
+            fixed: fixed(&subnets, ordered, notes),
+            gateway: first.and_then(gateway).unwrap_or((POOL_FIRST + 1).into()),
+            subnets,
+        }
+    }
+
+    /// Returns the lowest address in a network that is not the gateway, static, or in `held`.
+    pub(super) fn next(&self, network: &str, held: &[Ipv4Addr]) -> Option<Ipv4Addr> {
+        let mut addresses = self.subnets.get(network)?.hosts().skip(1);
+        addresses.find(|address| !self.fixed.contains(address) && !held.contains(address))
+    }
+}
+
+fn overlap(one: &Ipv4Net, other: &Ipv4Net) -> bool {
+    one.contains(other) || other.contains(one)
+}
+
+fn gateway(subnet: &Ipv4Net) -> Option<Ipv4Addr> {
+    subnet.hosts().next()
+}
+
+/// Validates and returns the services' static addresses.
+fn fixed(
+    subnets: &BTreeMap<String, Ipv4Net>,
+    ordered: &[Arc<ServicePlan>],
+    notes: &PlanningNotes,
+) -> BTreeSet<Ipv4Addr> {
+    let mut owners = BTreeMap::new();
+    for service in ordered {
+        let Some(fixed) = &service.address else {
+            continue;
+        };
+        let (address, network) = (fixed.value, service.network());
+        let subnet = subnets.get(network);
+        if !subnet.is_some_and(|it| it.contains(&address) && gateway(it) != Some(address)) {
+            let path = service.path();
+            let message =
+                format!("{path}: {address} is not a free address of the network `{network}`");
+            let help = format!(
+                "give the network a subnet: `networks: {{{network}: {{ipam: {{config: [{{subnet: …}}]}}}}}}`"
+            );
+            notes.report_error(&fixed.origin, message, help);
+        }
+        if let Some((owner, place)) = owners.insert(address, (&service.name, &fixed.origin)) {
+            let message = format!(
+                "{}: the address {address} is already assigned to `{owner}` at {place}",
+                service.path()
+            );
+            notes.report_error(&fixed.origin, message, "");
+        }
+    }
+    owners.into_keys().collect()
+}

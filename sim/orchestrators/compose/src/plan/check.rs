@@ -1,0 +1,279 @@
+//! Validation across services.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+
+use itertools::Itertools;
+use squall_container::images::{REAL, STUB, file_name, known_executable};
+use squall_container::notes::PlanningNotes;
+use squall_container::{ChosenProgram, WithOrigin, program_names, scripts};
+use squall_host::Origin;
+
+use super::{ComposePlan, ContainerPlan, PublishedPort, ServicePlan};
+use crate::project::{
+    ComposeMount, ComposeProject, ComposeService, DependencyCondition, MountSource,
+};
+
+/// Reports host ports that are published twice.
+pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
+    let mut all: Vec<(&ContainerPlan, &PublishedPort)> = Vec::new();
+    for container in containers {
+        for port in &container.published {
+            let is_same =
+                |other: &PublishedPort| other.udp == port.udp && overlap(other.host, port.host);
+            if let Some((other, first)) = all.iter().find(|(_, other)| is_same(other)) {
+                let message = format!(
+                    "{}: host port {} is published twice; first for {} at {}",
+                    container.service.path(),
+                    port.host.port(),
+                    other.name,
+                    first.origin
+                );
+                // The port of a stub on the host network is only inferred, so the file may be
+                // correct.
+                let is_guess =
+                    |one: &ContainerPlan| one.service.host_network && one.service.program == STUB;
+                if is_guess(container) || is_guess(other) {
+                    let help = "set each port in the scenario file: `programs: {SERVICE: {stub: {port: 8081}}}`";
+                    notes.warn(&port.origin, message, help);
+                } else {
+                    let help = "use a different host port for each: `\"HOST:CONTAINER\"`";
+                    notes.report_error(&port.origin, message, help);
+                }
+            }
+            all.push((container, port));
+        }
+    }
+}
+
+fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
+    a.port() == b.port() && (a.ip() == b.ip() || a.ip().is_unspecified() || b.ip().is_unspecified())
+}
+
+/// Reports duplicate container names. Duplicate addresses are detected during allocation.
+pub(super) fn names(containers: &[ContainerPlan], notes: &PlanningNotes) {
+    let mut seen: BTreeMap<&str, (&str, &Origin)> = BTreeMap::new();
+    for container in containers {
+        let (name, service) = (&container.name, &container.service);
+        let named = service.container_name.as_ref();
+        let place = named.map_or(&service.origin, |name| &name.origin);
+        if let Some((other, first)) = seen.insert(name, (&service.name, place)) {
+            let path = service.path();
+            let message = format!(
+                "{path}: the container name `{name}` is already used by service {other} at {first}"
+            );
+            notes.report_error(place, message, "");
+        }
+    }
+}
+
+/// Database images that need exclusive access to their data directory. A second server corrupts it
+/// or fails to start.
+const EXCLUSIVE_DATA_IMAGES: [&str; 8] = [
+    "cassandra",
+    "clickhouse/clickhouse-server",
+    "elasticsearch",
+    "influxdb",
+    "mariadb",
+    "mongo",
+    "mssql/server",
+    "postgres",
+];
+
+/// Reports database servers that share a data directory.
+pub(super) fn databases(services: &[Arc<ServicePlan>], notes: &PlanningNotes) {
+    let mut known: Vec<(&MountSource, &str)> = Vec::new();
+    for service in services {
+        let Some(image) =
+            service.image.filter(|image| EXCLUSIVE_DATA_IMAGES.contains(&image.name()))
+        else {
+            continue;
+        };
+        let file: &ComposeService = &service.place;
+        let is_server = |command: &WithOrigin<Vec<String>>| {
+            let first = command.value.first();
+            first.is_none_or(|word| {
+                word.starts_with('-') || image.executables.contains(&file_name(word))
+            })
+        };
+        let has_own_place = service.launch.env.contains_key("PGDATA");
+        if file.entrypoint.is_some() || !file.command.iter().all(is_server) || has_own_place {
+            continue;
+        }
+        let of_server = |mount: &&WithOrigin<ComposeMount>| {
+            let mut directories = image.volumes.iter();
+            let is_lasting = match &mount.value.source {
+                MountSource::Path(_) => true,
+                MountSource::Volume(name) => !name.is_empty(),
+                MountSource::Content(_) | MountSource::Memory => false,
+            };
+            is_lasting
+                && directories
+                    .any(|directory| Path::new(&mount.value.target).starts_with(directory))
+        };
+        for mount in file.mounts.iter().filter(of_server) {
+            let source = &mount.value.source;
+            let other = known.iter().find(|(other, _)| *other == source).map(|(_, name)| *name);
+            let other = other.or((file.replicas.value > 1).then_some("another replica"));
+            if let Some(other) = other {
+                let message = format!(
+                    "{}: shares its data directory with {other}, but a database server needs exclusive access",
+                    file.path()
+                );
+                notes.report_error(&mount.origin, message, "use a separate volume for each server");
+            }
+            known.push((source, &service.name));
+        }
+    }
+}
+
+/// Reports duplicate listen addresses in a program, and published ports with no listener.
+pub(super) fn listens(containers: &[ContainerPlan], notes: &PlanningNotes) {
+    for container in containers.iter().filter(|c| c.number == 1) {
+        let service = &container.service;
+        let listens = &container.loaded.info.listens;
+        let mut seen: BTreeMap<SocketAddr, &Option<Origin>> = BTreeMap::new();
+        for (address, origin) in listens {
+            let Some(first) = seen.insert(*address, origin) else {
+                continue;
+            };
+            let first = first.as_ref().map(|first| format!("; first at {first}"));
+            let first = first.unwrap_or_default();
+            let message = format!("{}: listens on {address} twice{first}", service.name);
+            notes.report_error(origin.as_ref().unwrap_or(&service.origin), message, "");
+        }
+        let is_open = |port: u16| {
+            let mut ports = listens.iter().filter(|(a, _)| !a.ip().is_loopback());
+            // An empty list means that the listen addresses are unknown.
+            listens.is_empty() || ports.any(|(a, _)| a.port() == port)
+        };
+        let published = container.published.iter();
+        for published in published.filter(|p| !p.udp && !is_open(p.port)) {
+            let (path, port) = (service.path(), published.port);
+            let message = format!("{path}: port {port} is published, but nothing listens on it");
+            let listens = listens.iter().map(|(address, _)| address).join(", ");
+            let help = format!("{} listens on {listens}", service.program);
+            notes.warn(&published.origin, message, help);
+        }
+    }
+}
+
+/// Reports required host names that do not resolve. Skips the names of `failed` services, whose
+/// errors are already reported.
+pub(super) fn names_required(
+    plan: &ComposePlan,
+    failed: &[Arc<ServicePlan>],
+    notes: &PlanningNotes,
+) {
+    let would_be_there = |name: &str| {
+        let mut own = failed.iter().flat_map(|service| {
+            let container = service.container_name.as_ref().map(|name| &name.value);
+            service.names.iter().chain(container)
+        });
+        own.any(|own| own.eq_ignore_ascii_case(name))
+    };
+    for container in plan.containers.iter().filter(|c| c.number == 1) {
+        for (name, origin) in &container.loaded.info.names_required {
+            if let Some(help) = unresolved(plan, container, name)
+                && !would_be_there(name)
+            {
+                let place = origin.as_ref().unwrap_or(&container.service.origin);
+                notes.report_error(place, format!("host not found: `{name}`"), help);
+            }
+        }
+    }
+}
+
+/// Returns a help message if `name` does not resolve from the container.
+fn unresolved(plan: &ComposePlan, from: &ContainerPlan, name: &str) -> Option<String> {
+    let own = &from.service;
+    let name = name.trim_end_matches('.').to_ascii_lowercase();
+    let is_itself = name == "localhost" || name == from.hostname.to_ascii_lowercase();
+    if is_itself || name.parse::<IpAddr>().is_ok() || plan.hosts.contains_key(&name) {
+        return None;
+    }
+    let is_named = |other: &&ContainerPlan| {
+        // Docker also resolves `name.network`, with the network's full name.
+        let networks = other.service.networks.iter();
+        let networks = networks.map(|network| format!(".{}_{network}", plan.project));
+        let endings: Vec<String> = networks.chain([String::new()]).collect();
+        let mut names = other.names.iter().map(|name| name.to_ascii_lowercase());
+        names.any(|known| endings.iter().any(|end| format!("{known}{end}") == name))
+    };
+    let named: Vec<&ContainerPlan> = plan.containers.iter().filter(is_named).collect();
+    let is_near = |other: &&ContainerPlan| {
+        let mut networks = other.service.networks.iter();
+        networks.any(|network| own.networks.contains(network))
+    };
+    let known = plan.containers.iter().flat_map(|container| &container.names);
+    let known = known.chain(plan.hosts.keys()).sorted_unstable().dedup();
+    match named.last() {
+        _ if named.iter().any(is_near) => None,
+        Some(other) => Some(format!(
+            "service {} has this name but shares no network with {}",
+            other.service.name, own.name
+        )),
+        None => Some(format!(
+            "{} must resolve it to start; known names are {}",
+            own.name,
+            known.format(", ")
+        )),
+    }
+}
+
+/// Reports healthchecks that cannot be run, and dependencies on missing healthchecks.
+pub(super) fn healthchecks(
+    plan: &ComposePlan,
+    failed: &[Arc<ServicePlan>],
+    knows: &dyn Fn(&[String]) -> Result<(), String>,
+    notes: &PlanningNotes,
+) {
+    for service in &plan.services {
+        let path = service.path();
+        if let Some(check) = &service.healthcheck
+            && service.launch.image.is_none() // a real image runs its own tools
+            && !failed.iter().any(|other| other.name == service.name)
+            && let Err(reason) = knows(&check.value.test)
+        {
+            let line = scripts::display_command(&check.value.test);
+            let message = format!("{path}.healthcheck: unsupported command `{line}`");
+            notes.report_error(&check.origin, message, reason);
+        }
+        for dependency in &service.depends_on {
+            let wanted = &dependency.value.service;
+            let found = plan.services.iter().find(|s| s.name == *wanted);
+            if dependency.value.condition == DependencyCondition::Healthy
+                // An unknown image may define its own healthcheck.
+                && found.is_some_and(|s| s.healthcheck.is_none() && (!s.is_substitute || s.image.is_some()))
+            {
+                let message =
+                    format!("{path}.depends_on: `{wanted}` has no healthcheck to wait for");
+                let help = format!("give {wanted} a `healthcheck:`, or wait for service_started");
+                notes.report_error(&dependency.origin, message, help);
+            }
+        }
+    }
+}
+
+/// Reports `programs` keys that match no service or image. `bases` are the base images of built
+/// services.
+pub(super) fn programs(
+    project: &ComposeProject,
+    bases: &[String],
+    programs: &BTreeMap<String, ChosenProgram>,
+    planned: &[ServicePlan],
+    notes: &PlanningNotes,
+) {
+    let services = || project.services.iter().chain(&project.inactive);
+    let names: Vec<&str> = services().map(|service| service.name.as_str()).collect();
+    let images = services().filter_map(|service| Some(service.image.as_ref()?.value.as_str()));
+    // `real: [patroni]` refers to a service by the name of its emulator.
+    let real = planned.iter().filter(|service| service.program == REAL);
+    let real = real.filter_map(|service| known_executable(&service.launch.args));
+    let images = images.chain(bases.iter().map(String::as_str));
+    let images: Vec<&str> = images.chain(real.map(|known| known.program)).collect();
+    let unknown = program_names::unknown(programs, "service", &names, &images);
+    notes.problems.borrow_mut().extend(unknown);
+}

@@ -1,0 +1,373 @@
+//! The configuration files that a container can read.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use squall_container::dockerfile::{DockerfileImage, absolute};
+use squall_container::images::{KnownImage, SHELL_PROGRAM};
+use squall_container::notes::PlanningNotes;
+use squall_container::scripts::ScriptFile;
+use squall_container::{BaseDirectory, FileSource, WithOrigin};
+use squall_host::launch::MountedFile;
+use squall_host::{Origin, pattern};
+
+use crate::project::{ComposeMount, ComposeProject, ComposeService, MountSource};
+
+/// Maximum number of files read from a mounted directory. A larger directory is assumed not to hold
+/// configuration.
+const FILES_MAX: usize = 1000;
+const DEPTH_MAX: usize = 8;
+
+/// System paths of the local machine, such as the time zone, the Docker socket and kernel file
+/// systems. They are never read, because a run must not depend on the local machine.
+const SYSTEM_PATHS: &[&str] = &[
+    "/dev",
+    "/etc/localtime",
+    "/etc/machine-id",
+    "/etc/timezone",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/lib/docker",
+    "/var/run",
+];
+
+/// The files and mounts of a container.
+pub(super) struct ContainerMounts<'a> {
+    project: &'a ComposeProject,
+    notes: &'a PlanningNotes,
+    /// Configuration files, keyed by path.
+    pub(super) files: BTreeMap<String, MountedFile>,
+    /// See [`ServicePlan`](super::ServicePlan).
+    pub(super) volumes: Vec<(String, String)>,
+    pub(super) kept_directories: Vec<String>,
+    pub(super) memory_directories: Vec<String>,
+    /// Directories whose image contents are hidden by a mount.
+    pub(super) covered: Vec<String>,
+    /// Directories from which the image's program reads configuration by default.
+    configured: Vec<String>,
+    /// Whether the image is a well-known one whose program runs as a non-root user.
+    has_user: bool,
+}
+
+impl<'a> ContainerMounts<'a> {
+    /// Creates the mount set, initialized with the files and volumes of the well-known image, if
+    /// one is given.
+    pub(super) fn new(
+        project: &'a ComposeProject,
+        notes: &'a PlanningNotes,
+        image: Option<&KnownImage>,
+    ) -> Self {
+        let kept = image.iter().flat_map(|image| image.volumes);
+        let files: BTreeMap<_, _> = image.into_iter().flat_map(KnownImage::files).collect();
+        let configured = files.keys().filter_map(|path| Some(path.rsplit_once('/')?.0));
+        Self {
+            project,
+            notes,
+            configured: configured.map(str::to_owned).collect(),
+            files,
+            volumes: Vec::new(),
+            kept_directories: kept.map(|directory| (*directory).to_owned()).collect(),
+            memory_directories: Vec::new(),
+            covered: Vec::new(),
+            has_user: image.is_some_and(|image| image.program != SHELL_PROGRAM),
+        }
+    }
+
+    /// Mounts a `volumes:` entry, config or secret.
+    pub(super) fn mount(&mut self, mount: &WithOrigin<ComposeMount>) {
+        let WithOrigin { value, origin } = mount;
+        let (directory, target) = (&value.target, value.target.trim_end_matches('/'));
+        let path = match &value.source {
+            MountSource::Path(path) => path,
+            MountSource::Content(text) => {
+                let shown = format!("{} ({target})", self.project.file);
+                return self.put(target, &shown, text);
+            }
+            MountSource::Memory => {
+                self.cover(target, origin);
+                return self.memory_directories.push(directory.clone());
+            }
+            MountSource::Volume(name) if is_shared(self.project, &value.source) => {
+                return self.volumes.push((directory.clone(), name.clone()));
+            }
+            // An unshared volume is stored on the host's own disk.
+            MountSource::Volume(_) => return self.kept_directories.push(directory.clone()),
+        };
+        if is_system_path(path) {
+            let what = format!("volumes: system path {path} is not mounted at {target}");
+            return self.notes.note_ignored(origin, what);
+        }
+        if path.starts_with('~') && is_directory_name(target) {
+            let what = format!("volumes: home directory path {path} is mounted empty at {target}");
+            return self.notes.note_ignored(origin, what);
+        }
+        if path.starts_with('~') {
+            let message = format!("`{path}`: cannot mount from a home directory");
+            let help = "move the file next to the Compose file";
+            return self.notes.report_error(origin, message, help);
+        }
+        let path = BaseDirectory::from_file(&self.project.file).resolve(path);
+        let is_directory = self.project.source.is_dir(&path);
+        // Docker creates a directory for a missing source, even if it looks like a file name.
+        // Programs fail if they find a directory in place of a configuration file.
+        let is_there = self.project.source.exists(&path);
+        let is_configuration = || {
+            (self.configured.iter())
+                .any(|directory| target.rsplit_once('/').is_some_and(|it| it.0 == directory))
+        };
+        let is_made =
+            !is_there && value.create && (is_directory_name(target) || !is_configuration());
+        if is_directory || is_made {
+            self.cover(target, origin);
+        }
+        if is_directory {
+            self.tree(&path, target, origin);
+        } else if is_made && !is_directory_name(target) {
+            let message =
+                format!("{path}: no such file, so Docker mounts an empty directory at {target}");
+            let help = "put the file there, or correct the path";
+            self.notes.warn(origin, message, help);
+        } else if is_made {
+            let what = format!("{path}: an empty directory, mounted at {target}");
+            self.notes.note_ignored(origin, what);
+        } else {
+            let below = format!("{target}/");
+            match self.project.source.read_text(&path) {
+                Ok(_) if self.files.keys().any(|file| file.starts_with(&below)) => {
+                    let message = format!(
+                        "cannot mount the file {path} on the directory {target}, so the container fails to start"
+                    );
+                    let name = path.rsplit('/').next().unwrap_or_default();
+                    self.notes.report_error(origin, message, format!("mount it at {below}{name}"));
+                }
+                Ok(text) => self.put(target, &path, &text),
+                Err(message) => {
+                    let help =
+                        format!("it is mounted at {target}; put it there, or correct the path");
+                    self.notes.report_error(origin, format!("{path}: {message}"), help);
+                }
+            }
+        }
+        self.warn_unreadable(&path, target, origin);
+    }
+
+    /// Warns about files that the program lacks permission to read. nginx reads its configuration
+    /// before dropping privileges.
+    fn warn_unreadable(&self, source: &str, target: &str, origin: &Origin) {
+        let is_private = |(path, file): &(&String, &MountedFile)| {
+            Path::new(path).starts_with(target)
+                && !path.starts_with("/etc/nginx/")
+                && self.project.source.is_private(&file.shown_as)
+        };
+        let is_closed = self.project.source.is_private(source) && !target.starts_with("/etc/nginx");
+        let closed = is_closed.then(|| (source.to_owned(), target.to_owned()));
+        let closed = closed.or_else(|| {
+            let (path, file) = self.files.iter().find(is_private)?;
+            Some((file.shown_as.to_string(), path.clone()))
+        });
+        if let Some((name, path)) = closed.filter(|_| self.has_user) {
+            let message = format!(
+                "{name}: readable only by its owner; the image's program runs as another user and cannot read {path}"
+            );
+            self.notes.warn(origin, message, format!("`chmod a+rX {name}`"));
+        }
+    }
+
+    /// Hides the image's files in a directory that is mounted over.
+    fn cover(&mut self, directory: &str, origin: &Origin) {
+        if self.files.contains_key(directory) {
+            let message = format!(
+                "cannot mount a directory on the file {directory}, so the container fails to start"
+            );
+            let help = "mount a file there, or the directory on a directory";
+            return self.notes.report_error(origin, message, help);
+        }
+        let below = format!("{directory}/");
+        self.files.retain(|file, _| !file.starts_with(&below));
+        self.covered.push(directory.to_owned());
+    }
+
+    /// Applies a Dockerfile's `COPY` and `ADD` instructions. Missing source files are reported only
+    /// if `is_implemented` is true, meaning that no substitute replaces the image's program.
+    pub(super) fn copy(&mut self, image: &DockerfileImage, is_implemented: bool) {
+        let Some(context) = &image.context else {
+            return;
+        };
+        for copy in &image.copies {
+            // The target may be a directory in the base image: `COPY site.conf /etc/nginx/conf.d`.
+            let below = format!("{}/", copy.target);
+            let is_directory = self.files.keys().any(|path| path.starts_with(&below));
+            let mut copy = copy.clone();
+            if is_directory && !copy.target.ends_with('/') {
+                copy.target = below;
+            }
+            if let Some(text) = &copy.text {
+                let shown = format!("{} ({})", copy.origin.file, copy.source);
+                self.put(&copy.target_of(&copy.source), &shown, text);
+                continue;
+            }
+            for source in matches(context, &self.project.source, &copy.source) {
+                let path = context.resolve(&source);
+                if self.project.source.is_dir(&path) {
+                    self.tree(&path, copy.target.trim_end_matches('/'), &copy.origin);
+                } else if copy.unpacks && is_archive(&source) {
+                    let what = format!("ADD: {path} is not unpacked at {}", copy.target);
+                    self.notes.note_ignored(&copy.origin, what);
+                } else if let Ok(text) = self.project.source.read_text(&path) {
+                    self.put(&copy.target_of(&source), &path, &text);
+                } else if is_implemented && !self.project.source.exists(&path) {
+                    // Most sources are build artifacts, which a fresh clone lacks. A program
+                    // reports any missing file that it needs.
+                    let what = format!("COPY: {path} does not exist");
+                    self.notes.note_ignored(&copy.origin, what);
+                }
+            }
+        }
+    }
+
+    fn put(&mut self, target: &str, shown_as: &str, text: &str) {
+        let file = MountedFile { shown_as: shown_as.into(), content: text.into() };
+        self.files.insert(target.to_owned(), file);
+    }
+
+    /// Adds every text file in a directory, with one warning for all skipped entries.
+    fn tree(&mut self, path: &str, target: &str, origin: &Origin) {
+        let mut room = FILES_MAX;
+        let left_out = self.descend(path, target, DEPTH_MAX, &mut room);
+        if left_out > 0 {
+            let message = format!(
+                "{path}: {left_out} entries were skipped (hidden, binary, too large or too many) and are missing at {target}"
+            );
+            self.notes.warn(origin, message, "");
+        }
+    }
+
+    /// Recursively adds at most `room` files from a directory. Returns the number of skipped
+    /// entries.
+    fn descend(&mut self, path: &str, target: &str, depth: usize, room: &mut usize) -> usize {
+        let mut left_out = 0;
+        for name in self.project.source.list(path) {
+            let (inner, inside) = (format!("{path}/{name}"), format!("{target}/{name}"));
+            let is_directory = self.project.source.is_dir(&inner);
+            if (is_directory && (depth == 0 || name.starts_with('.'))) || *room == 0 {
+                left_out += 1;
+            } else if is_directory {
+                left_out += self.descend(&inner, &inside, depth - 1, room);
+            } else if let Ok(text) = self.project.source.read_text(&inner) {
+                *room -= 1;
+                self.put(&inside, &inner, &text);
+            } else {
+                left_out += 1;
+            }
+        }
+        left_out
+    }
+}
+
+/// Looks up a file that is mounted into a service's containers or added to its image by `COPY`.
+pub(super) fn file(
+    project: &ComposeProject,
+    service: &ComposeService,
+    image: &DockerfileImage,
+    path: &str,
+) -> Option<ScriptFile> {
+    let directory = service.working_dir.as_ref().unwrap_or(&image.workdir);
+    let path = &absolute(directory, path);
+    let (directory, source) = (BaseDirectory::from_file(&project.file), &project.source);
+    let read = |path: &str, has_mode: bool| {
+        let text = source.read_text(path).ok()?;
+        Some(ScriptFile { text, is_executable: has_mode || source.is_executable(path) })
+    };
+    let made = |text: &String| ScriptFile { text: text.clone(), is_executable: true };
+    let mut mounts = service.mounts.iter().rev();
+    let mounted = mounts.find_map(|mount| {
+        let below = path.strip_prefix(mount.value.target.trim_end_matches('/'))?;
+        match &mount.value.source {
+            MountSource::Content(text) if below.is_empty() => Some(made(text)),
+            MountSource::Path(own) if below.is_empty() || below.starts_with('/') => {
+                read(&format!("{}{below}", directory.resolve(own)), false)
+            }
+            _ => None,
+        }
+    });
+    let copied = || {
+        let context = image.context.as_ref()?;
+        image.copies.iter().rev().find_map(|copy| {
+            if let Some(text) = &copy.text {
+                return (copy.target_of(&copy.source) == *path).then(|| made(text));
+            }
+            let below = path.strip_prefix(copy.target.trim_end_matches('/'))?;
+            let below = below.trim_start_matches('/');
+            let mut sources = matches(context, source, &copy.source).into_iter();
+            sources.find_map(|one| {
+                let own = context.resolve(&one);
+                let inside = match (source.is_dir(&own), below) {
+                    (true, below) => format!("{own}/{below}"),
+                    (false, "") => own,
+                    (false, name) if Path::new(&own).ends_with(name) => own,
+                    _ => return None,
+                };
+                read(&inside, copy.has_mode || image.installed.contains("chmod"))
+            })
+        })
+    };
+    mounted.or_else(copied)
+}
+
+/// Returns true if more than one container mounts `source`.
+pub(super) fn is_shared(project: &ComposeProject, source: &MountSource) -> bool {
+    let containers = project.services.iter().map(|service| {
+        let has = |mount: &WithOrigin<ComposeMount>| mount.value.source == *source;
+        if service.mounts.iter().any(has) { service.replicas.value } else { 0 }
+    });
+    containers.sum::<u32>() > 1
+}
+
+/// Returns true if several containers mount `source` and at least one mount is writable.
+pub(super) fn is_shared_writable(project: &ComposeProject, source: &MountSource) -> bool {
+    let mut mounts = project.services.iter().flat_map(|service| &service.mounts);
+    is_shared(project, source)
+        && mounts.any(|mount| mount.value.source == *source && !mount.value.is_read_only)
+}
+
+/// Expands a glob pattern. A source without `*` or `?` is returned unchanged.
+fn matches(context: &BaseDirectory, from: &FileSource, source: &str) -> Vec<String> {
+    if !source.contains(['*', '?']) {
+        return vec![source.to_owned()];
+    }
+    source.split('/').fold(vec![String::new()], |above, part| {
+        let inside = above.iter().flat_map(|directory| {
+            let names = if part.contains(['*', '?']) {
+                from.list(&context.resolve(directory))
+            } else {
+                vec![part.to_owned()]
+            };
+            let names = names.into_iter().filter(|name| pattern::path(part, name));
+            names.map(move |name| match directory.as_str() {
+                "" => name,
+                directory => format!("{directory}/{name}"),
+            })
+        });
+        inside.collect()
+    })
+}
+
+/// Returns true if the file name has a tar archive extension.
+fn is_archive(path: &str) -> bool {
+    let endings = [".tar", ".tgz", ".tbz2", ".txz"];
+    path.contains(".tar.") || endings.iter().any(|ending| path.ends_with(ending))
+}
+
+pub(super) fn is_system_path(path: &str) -> bool {
+    let is_in = |own: &&str| {
+        let below = path.strip_prefix(*own);
+        below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    path == "/" || SYSTEM_PATHS.iter().any(is_in)
+}
+
+fn is_directory_name(path: &str) -> bool {
+    let name = path.trim_end_matches('/').rsplit('/').next().unwrap_or("");
+    name.ends_with(".d") || !name.trim_start_matches('.').contains('.')
+}

@@ -1,0 +1,241 @@
+//! Infers the topology around an unconfigured stub service: its callers, healthcheck ports,
+//! published ports and neighbours.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use squall_container::images::{self, KnownImage, REAL, SKIPPED, STUB};
+use squall_container::{PlanningContext, WithOrigin};
+use squall_host::launch::{LOOPBACK, NeighbourService, ProgramLoader, ServiceTopology};
+use squall_host::{Origin, ProcessSpec, ProgramInfo};
+
+use super::ServicePlan;
+use crate::project::DependencyCondition;
+
+/// Host names that refer to the local host. With `network_mode: host` they reach every service in
+/// that mode.
+const LOCAL_HOSTS: &[&str] = &["localhost", "127.0.0.1", "0.0.0.0", "host.docker.internal"];
+
+/// Infers each stub service's listen ports and reachable services, and stores them as its topology.
+pub(super) fn infer_topology(services: &mut [ServicePlan], surroundings: &PlanningContext<'_>) {
+    if !services.iter().any(|service| service.program == STUB) {
+        return;
+    }
+    let mut facts: Vec<ProgramInfo> =
+        services.iter().map(|one| program_info(one, surroundings)).collect();
+    assign_topology(services, &facts);
+    // A stub's listen ports depend on its topology, and its neighbours need them, so run a second
+    // pass.
+    for (service, facts) in services.iter().zip(&mut facts) {
+        if service.program == STUB {
+            *facts = outline(&service.load, service.launch.clone());
+        }
+    }
+    assign_topology(services, &facts);
+}
+
+fn assign_topology(services: &mut [ServicePlan], facts: &[ProgramInfo]) {
+    let reported: Vec<Option<ServiceTopology>> = (0..services.len())
+        .map(|at| (services[at].program == STUB).then(|| service_topology(at, services, facts)))
+        .collect();
+    for (service, reported) in services.iter_mut().zip(reported) {
+        if let Some(around) = reported {
+            service.launch.topology = Arc::new(around);
+        }
+    }
+}
+
+/// Returns the `ProgramInfo` (such as ports and peers) parsed from a service's configuration. For a
+/// real program, the matching emulator does the parsing. Errors are ignored here and reported when
+/// containers are planned.
+fn program_info(service: &ServicePlan, surroundings: &PlanningContext<'_>) -> ProgramInfo {
+    let mut launch = service.launch.clone();
+    if service.program != REAL {
+        return outline(&service.load, launch);
+    }
+    let known = images::known_executable(&launch.args).or(service.image);
+    let Some(emulator) = known.and_then(KnownImage::emulator) else {
+        return ProgramInfo::default();
+    };
+    launch.args = images::arguments(emulator, &launch.args).unwrap_or_default();
+    let load = (surroundings.load)(emulator);
+    load.map_or_else(ProgramInfo::default, |load| outline(&load, launch))
+}
+
+/// Parses a program's configuration files into a `ProgramInfo`, skipping settings that the emulator
+/// does not support.
+pub(super) fn outline(load: &ProgramLoader, mut launch: ProcessSpec) -> ProgramInfo {
+    launch.is_outline = true;
+    let loaded = load.load(&launch);
+    loaded.map_or_else(|_| ProgramInfo::default(), |loaded| loaded.info)
+}
+
+fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) -> ServiceTopology {
+    let service = &services[at];
+    let others = || {
+        let all = services.iter().zip(facts).enumerate();
+        let all = all.map(|(other, both)| (other != at, both));
+        all.filter(|(is_other, (one, _))| *is_other && one.program != SKIPPED).map(|(_, both)| both)
+    };
+    let connects = |other: &ServicePlan, facts: &ProgramInfo| -> Vec<(u16, Origin)> {
+        let connects = facts.connects.iter();
+        let to_it = connects.filter(|(host, ..)| is_named(service, host));
+        let placed = to_it.map(|(_, port, origin)| {
+            let origin = origin.as_ref().unwrap_or(&other.origin);
+            (*port, origin.clone())
+        });
+        placed.collect()
+    };
+    let mut called: Vec<(u16, Origin)> =
+        others().flat_map(|(other, facts)| connects(other, facts)).collect();
+    // Stubs on the host network that have no configured port must get distinct ports.
+    let mut last = None;
+    if service.host_network {
+        let is_such = |one: &&ServicePlan| one.host_network && one.program == STUB;
+        let number = services[..at].iter().filter(is_such).count();
+        // Ports of other programs are not the stub's: `localhost:5432` refers to the database.
+        let known = others().filter(|(other, _)| other.host_network && other.program != STUB);
+        let theirs: Vec<u16> = known.flat_map(|(other, facts)| ports(other, facts)).collect();
+        called.retain(|(port, _)| !theirs.contains(port));
+        called = nth_host_port(number, called).into_iter().collect();
+        let free = u16::try_from(number).ok().and_then(|number| number.checked_add(8080));
+        last = free.map(|port| (port, service.origin.clone()));
+    }
+    let waits_for = waits_for(service, services);
+    let needed = |other: &ServicePlan| {
+        if waits_for.contains(&&*other.name) {
+            return Some("`depends_on` names it".to_owned());
+        }
+        let connects = facts.iter().flat_map(|facts| &facts.connects);
+        let mut named = connects.map(|(host, ..)| host);
+        let mut waits = services.iter().flat_map(|one| &one.depends_on);
+        let is_used = named.any(|host| is_named(other, host))
+            || waits.any(|dependency| dependency.value.service == other.name);
+        (!is_used).then(|| "no service references it".to_owned())
+    };
+    let (reached, cut_off): (Vec<_>, Vec<_>) =
+        others().partition(|(other, _)| shares_a_network(service, other));
+    let of_others = cut_off.into_iter().flat_map(|(other, _)| names(other));
+    let own = LOOPBACK.into_iter().filter(|_| !service.host_network);
+    let unreached =
+        of_others.filter(|name| !reached.iter().any(|(other, _)| is_named(other, name)));
+    let unreached = unreached.chain(own).map(str::to_owned).collect();
+    let neighbours = reached.into_iter().map(|(other, facts)| NeighbourService {
+        names: names(other).map(str::to_owned).collect(),
+        program: other.program.clone(),
+        env: environment(other),
+        is_in_front: other.program != STUB && !connects(other, facts).is_empty(),
+        ports: ports(other, facts).collect(),
+        needed: needed(other),
+    });
+    let check = service.healthcheck.iter();
+    let checked = check.flat_map(|check| {
+        let ports = check.value.test.iter().flat_map(|word| local_ports(word));
+        ports.map(|port| (port, check.origin.clone()))
+    });
+    let published = service.ports.iter().filter(|port| !port.value.udp);
+    let placed = |port: &WithOrigin<u16>| (port.value, port.origin.clone());
+    ServiceTopology {
+        name: service.name.clone(),
+        base: service.base.clone(),
+        client_ports: called,
+        health_check_ports: checked.collect(),
+        published: published.map(|port| (port.value.target, port.origin.clone())).collect(),
+        exposed: service.exposed.iter().map(placed).chain(last).collect(),
+        neighbours: neighbours.collect(),
+        unreached,
+        commands: services.iter().map(|one| one.command.clone()).collect(),
+        sql_files: Vec::new(),
+    }
+}
+
+/// Returns the service's dependencies, including those of the jobs it depends on.
+fn waits_for<'a>(service: &'a ServicePlan, services: &'a [ServicePlan]) -> Vec<&'a str> {
+    let mut names: Vec<&str> = Vec::new();
+    let mut open = vec![service];
+    while let Some(one) = open.pop() {
+        for WithOrigin { value, .. } in &one.depends_on {
+            let is_job = value.condition == DependencyCondition::CompletedSuccessfully;
+            let mut services = services.iter();
+            let job = services.find(|job| is_job && job.name == value.service);
+            open.extend(job.filter(|job| !names.contains(&&*job.name)));
+            names.push(&value.service);
+        }
+    }
+    names
+}
+
+pub(super) fn shares_a_network(one: &ServicePlan, other: &ServicePlan) -> bool {
+    let mut networks = one.networks.iter();
+    one.host_network || other.host_network || networks.any(|it| other.networks.contains(it))
+}
+
+/// Returns the service's listen ports, according to its files and image.
+fn ports(service: &ServicePlan, facts: &ProgramInfo) -> impl Iterator<Item = u16> {
+    let listens = facts.listens.iter().map(|(address, _)| address.port());
+    let exposed = service.exposed.iter().map(|port| port.value);
+    let published = service.ports.iter().filter(|port| !port.value.udp);
+    let reported = exposed.chain(published.map(|port| port.value.target));
+    listens.chain(reported)
+}
+
+/// Returns the service's environment with `*_FILE` variables resolved, as official images do for
+/// `POSTGRES_PASSWORD_FILE`.
+fn environment(service: &ServicePlan) -> BTreeMap<String, String> {
+    let ProcessSpec { env, files, .. } = &service.launch;
+    let named = env.iter().filter_map(|(name, path)| {
+        let text = files.read(path).ok();
+        let name = name.strip_suffix("_FILE")?;
+        Some((name.to_owned(), text?.content.trim_end().to_owned()))
+    });
+    named.chain(env.clone()).collect()
+}
+
+/// Returns the DNS names of a service, excluding generated per-replica container names.
+pub(super) fn names(service: &ServicePlan) -> impl Iterator<Item = &str> {
+    let own = service.names.iter().map(String::as_str);
+    let container = service.container_name.as_ref();
+    let container = container.map(|name| name.value.as_str());
+    own.chain(container).chain(service.hostname.as_deref())
+}
+
+fn is_named(service: &ServicePlan, host: &str) -> bool {
+    let address = service.address.as_ref();
+    names(service).any(|name| name.eq_ignore_ascii_case(host))
+        || address.is_some_and(|address| address.value.to_string() == host)
+        || service.host_network && LOCAL_HOSTS.contains(&host)
+}
+
+/// Returns the listen port for the Nth stub on the host network: the Nth lowest of the ports in
+/// `called`, which other services connect to.
+fn nth_host_port(number: usize, mut called: Vec<(u16, Origin)>) -> Option<(u16, Origin)> {
+    called.sort_by_key(|(port, _)| *port);
+    called.dedup_by_key(|(port, _)| *port);
+    called.into_iter().nth(number)
+}
+
+/// Returns the local ports in a command argument such as `http://localhost:8080/health`.
+fn local_ports(word: &str) -> Vec<u16> {
+    let parts = word.split(|c: char| c.is_whitespace() || "'\"()".contains(c));
+    let ports = parts.filter_map(|part| {
+        let rest = part.split_once("://").map_or(part, |(_, rest)| rest);
+        let authority = rest.split(['/', '?']).next()?;
+        let (host, port) = authority.rsplit_once(':')?;
+        let is_own = LOCAL_HOSTS.contains(&host);
+        is_own.then(|| port.parse().ok())?
+    });
+    ports.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn local_ports_are_parsed_from_healthcheck() {
+        let line =
+            "curl -f 'http://localhost:8080/health' || wget -q http://127.0.0.1:81 || nc db:5432";
+        assert_eq!(local_ports(line), [8080, 81]);
+        assert_eq!(local_ports("http://localhost/health"), [0_u16; 0]);
+    }
+}

@@ -1,0 +1,174 @@
+//! Types for Compose values that have both a short and a long syntax.
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use squall_yaml::{Either, Located, OrderedMap};
+
+use super::file::{self, LongVolume, VolumeType};
+use super::model::{ComposeMount, MountSource, PortMapping};
+use super::ports;
+use super::scalars::{Address, Host, Line, Variable, VariableValue};
+
+/// A mapping keyed by name, or the equivalent list syntax.
+#[derive(Debug, Deserialize)]
+#[serde(
+    from = "Either<Vec<Located<V::Item>>, OrderedMap<Located<String>, V>>",
+    bound(deserialize = "V: Entry + Deserialize<'de>")
+)]
+pub(super) struct NamedEntries<V>(pub(super) Vec<(Located<String>, V)>);
+
+pub(super) trait Entry: Sized {
+    type Item: DeserializeOwned;
+
+    fn from_item(item: Self::Item) -> (String, Self);
+}
+
+impl<V> Default for NamedEntries<V> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<V: Entry> From<Either<Vec<Located<V::Item>>, OrderedMap<Located<String>, V>>>
+    for NamedEntries<V>
+{
+    fn from(form: Either<Vec<Located<V::Item>>, OrderedMap<Located<String>, V>>) -> Self {
+        let entry = |Located { line, value }| {
+            let (value, entry) = V::from_item(value);
+            (Located { line, value }, entry)
+        };
+        Self(match form {
+            Either::Left(items) => items.into_iter().map(entry).collect(),
+            Either::Right(OrderedMap(entries)) => entries,
+        })
+    }
+}
+
+macro_rules! entries {
+    ($($item:ident as $value:ty = $read:expr;)*) => {$(
+        impl Entry for $value {
+            type Item = $item;
+
+            fn from_item(item: $item) -> (String, Self) {
+                $read(item)
+            }
+        }
+    )*};
+}
+
+entries! {
+    String as file::Dependency = |name| (name, Self::default());
+    String as file::Attachment = |name| (name, Self::default());
+    String as Option<String> = |label: String| match label.split_once('=') {
+        Some((key, value)) => (key.to_owned(), Some(value.to_owned())),
+        None => (label, None),
+    };
+    Variable as VariableValue = |variable: Variable| variable.0;
+    Host as Address = |host: Host| host.0;
+}
+
+/// A command given as a list, or as a string that is split into arguments.
+#[derive(Debug, Deserialize)]
+#[serde(from = "Either<Line, Vec<String>>")]
+pub(super) struct CommandWords(pub(super) Vec<String>);
+
+impl From<Either<Line, Vec<String>>> for CommandWords {
+    fn from(form: Either<Line, Vec<String>>) -> Self {
+        match form {
+            Either::Left(Line(words)) | Either::Right(words) => Self(words),
+        }
+    }
+}
+
+/// The command of a health check, or `None` if the check is disabled.
+#[derive(Debug, Default, Deserialize)]
+#[serde(try_from = "Either<String, Vec<String>>")]
+pub(super) struct HealthcheckTest(pub(super) Option<Vec<String>>);
+
+impl TryFrom<Either<String, Vec<String>>> for HealthcheckTest {
+    type Error = &'static str;
+
+    fn try_from(form: Either<String, Vec<String>>) -> Result<Self, Self::Error> {
+        let words = match form {
+            Either::Left(line) => vec!["CMD-SHELL".to_owned(), line],
+            Either::Right(words) => words,
+        };
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let command = match &words[..] {
+            ["NONE", ..] => return Ok(Self(None)),
+            ["CMD", command @ ..] if !command.is_empty() => command.to_vec(),
+            // As in Docker, further elements are arguments to the shell.
+            ["CMD-SHELL", line @ ..] if !line.is_empty() => [&["sh", "-c"], line].concat(),
+            _ => {
+                return Err("expected a string, or a list that starts with CMD, CMD-SHELL or NONE");
+            }
+        };
+        let command = command.into_iter().map(str::to_owned);
+        Ok(Self(Some(command.collect())))
+    }
+}
+
+/// One `ports:` entry, with ranges expanded.
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "Either<String, file::Port>")]
+pub(super) struct PortEntries(pub(super) Vec<PortMapping>);
+
+impl TryFrom<Either<String, file::Port>> for PortEntries {
+    type Error = String;
+
+    fn try_from(form: Either<String, file::Port>) -> Result<Self, String> {
+        match form {
+            Either::Left(text) => ports::parse_short(&text),
+            Either::Right(port) => ports::parse_long(&port),
+        }
+        .map(Self)
+    }
+}
+
+impl TryFrom<Either<String, LongVolume>> for ComposeMount {
+    type Error = String;
+
+    fn try_from(form: Either<String, LongVolume>) -> Result<Self, String> {
+        let long = match form {
+            Either::Left(text) => return short_volume(&text),
+            Either::Right(long) => long,
+        };
+        let create = |bind: file::Bind| bind.create_host_path.is_none_or(|create| create.0);
+        let source = match (long.r#type, long.source) {
+            (VolumeType::Bind, Some(path)) => MountSource::Path(path),
+            (VolumeType::Bind, None) => return Err("a bind mount requires `source:`".to_owned()),
+            (VolumeType::Volume, name) => MountSource::Volume(name.unwrap_or_default()),
+            (VolumeType::Tmpfs, _) => MountSource::Memory,
+        };
+        Ok(Self {
+            source,
+            target: long.target,
+            create: long.bind.is_some_and(create),
+            is_read_only: long.read_only.is_some_and(|it| it.0),
+        })
+    }
+}
+
+/// Parses the short volume syntax: `SOURCE:TARGET[:MODE]`, `NAME:TARGET` or `TARGET`.
+fn short_volume(text: &str) -> Result<ComposeMount, String> {
+    let parts: Vec<&str> = text.split(':').collect();
+    let (source, target) = match parts[..] {
+        [target] => ("", target),
+        [source, target] | [source, target, _] if !source.is_empty() => (source, target),
+        _ => ("", ""),
+    };
+    if !target.starts_with('/') {
+        return Err(format!(
+            "invalid volume `{text}`: expected a form such as `./FILE:/PATH/IN/CONTAINER:ro`"
+        ));
+    }
+    let is_read_only = parts.get(2).is_some_and(|mode| mode.split(',').any(|word| word == "ro"));
+    let create = source.starts_with(['.', '/', '~']);
+    let source = source.to_owned();
+    Ok(ComposeMount {
+        source: if create { MountSource::Path(source) } else { MountSource::Volume(source) },
+        target: target.to_owned(),
+        create,
+        is_read_only,
+    })
+}

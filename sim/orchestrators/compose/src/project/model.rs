@@ -1,0 +1,207 @@
+//! The typed model of a Compose project, after interpolation and before images and files are
+//! resolved.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ipnet::Ipv4Net;
+use serde::Deserialize;
+use squall_container::{FileSource, Healthcheck, ImageBuild, WithOrigin, images};
+use squall_host::{Diagnostic, Origin};
+
+/// A parsed `docker-compose.yml`.
+#[derive(Clone, Debug)]
+pub struct ComposeProject {
+    /// The project name, from `name:`, `COMPOSE_PROJECT_NAME` in `.env`, or the directory name.
+    pub name: String,
+    /// The path of the Compose file, as displayed to the user.
+    pub file: Arc<str>,
+    /// The file reader used for files that the Compose file references.
+    pub source: FileSource,
+    /// The active services, in file order.
+    pub services: Vec<ComposeService>,
+    /// Services that do not run because their profile is inactive or they are excluded.
+    pub inactive: Vec<ComposeService>,
+    /// The top-level networks with their `ipam.config[0].subnet`, and Docker's default bridge.
+    pub networks: BTreeMap<String, WithOrigin<Option<Ipv4Net>>>,
+    /// Keys that are accepted but ignored.
+    pub without_effect: Vec<(String, Origin)>,
+    /// Warnings about likely errors, such as an unset variable.
+    pub warnings: Vec<Diagnostic>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ComposeService {
+    /// The service's key under `services:`.
+    pub name: String,
+    pub origin: Origin,
+    pub image: Option<WithOrigin<String>>,
+    pub build: Option<WithOrigin<ImageBuild>>,
+    /// `command:`. An empty list clears the image's command.
+    pub command: Option<WithOrigin<Vec<String>>>,
+    /// `entrypoint:`. An empty list clears the image's entrypoint.
+    pub entrypoint: Option<WithOrigin<Vec<String>>>,
+    /// Variables from `env_file:`, overridden by `environment:`.
+    pub environment: BTreeMap<String, String>,
+    /// `labels:`, used only to distinguish services.
+    pub labels: BTreeMap<String, String>,
+    pub ports: Vec<WithOrigin<PortMapping>>,
+    /// Ports from `expose:`, which is only documentation.
+    pub exposed: Vec<WithOrigin<u16>>,
+    pub depends_on: Vec<WithOrigin<ServiceDependency>>,
+    pub healthcheck: HealthcheckSetting,
+    /// The restart policy, from `deploy.restart_policy` or else `restart:`.
+    pub restart: ComposeRestartPolicy,
+    /// The attached networks: `default` if none is listed, the bridge with `network_mode: bridge`,
+    /// and none with `network_mode: host`.
+    pub networks: Vec<WithOrigin<ServiceNetwork>>,
+    /// Whether `network_mode: host` is set.
+    pub host_network: bool,
+    /// Mounts from `volumes:`, `configs:` and `secrets:`.
+    pub mounts: Vec<WithOrigin<ComposeMount>>,
+    pub cpu_limit: Option<f64>,
+    pub memory_limit_bytes: Option<u64>,
+    /// The number of containers, from `deploy.replicas` or `scale`.
+    pub replicas: WithOrigin<u32>,
+    pub container_name: Option<WithOrigin<String>>,
+    pub hostname: Option<String>,
+    /// `stop_grace_period:`. Default: 10s, as in Docker.
+    pub stop_grace: Duration,
+    /// `stop_signal:`, as a full name such as `SIGTERM`.
+    pub stop_signal: Option<String>,
+    /// `extra_hosts:`. An address of `None` means `host-gateway`.
+    pub extra_hosts: Vec<WithOrigin<(String, Option<IpAddr>)>>,
+    pub user: Option<WithOrigin<String>>,
+    /// The location of `read_only: true`, if set.
+    pub read_only: Option<Origin>,
+    /// Whether `tty:` or `stdin_open:` is set. If neither is, an interactive shell exits
+    /// immediately.
+    pub is_interactive: bool,
+    /// Capabilities from `cap_add:`.
+    pub cap_add: Vec<String>,
+    pub cap_drop: Vec<String>,
+    pub working_dir: Option<String>,
+}
+
+impl ComposeService {
+    /// Returns true if this service is a job: one of `services` waits for it to complete
+    /// successfully.
+    pub fn is_job_among<'a>(&self, services: impl IntoIterator<Item = &'a Self>) -> bool {
+        let mut dependencies = services.into_iter().flat_map(|service| &service.depends_on);
+        dependencies.any(|WithOrigin { value, .. }| {
+            value.service == self.name
+                && value.condition == DependencyCondition::CompletedSuccessfully
+        })
+    }
+
+    /// Returns the program that implements the service's image if it is well known, or `None` for
+    /// the user's own services.
+    pub fn known_program(&self) -> Option<&'static str> {
+        let image = self.image.as_ref().filter(|_| self.build.is_none())?;
+        Some(images::known(&image.value)?.program)
+    }
+
+    /// Returns the service's key path, for diagnostics.
+    pub(crate) fn path(&self) -> String {
+        format!("services.{}", self.name)
+    }
+}
+
+/// A single port mapping from `ports:`, after range expansion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PortMapping {
+    /// The host address, or `None` for all addresses.
+    pub host_ip: Option<IpAddr>,
+    /// The host port, or `None` for any free port.
+    pub published: Option<u16>,
+    pub target: u16,
+    pub udp: bool,
+}
+
+/// One entry of `depends_on:`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceDependency {
+    /// The service that must start first.
+    pub service: String,
+    pub condition: DependencyCondition,
+    /// Whether it is an error if the dependency is not defined.
+    pub required: bool,
+    /// Whether the dependent service restarts when Compose restarts the dependency.
+    pub restart: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum DependencyCondition {
+    #[serde(rename = "service_started")]
+    Started,
+    #[serde(rename = "service_healthy")]
+    Healthy,
+    /// The dependency exited with status 0.
+    #[serde(rename = "service_completed_successfully")]
+    CompletedSuccessfully,
+}
+
+/// A service's `healthcheck:` setting.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HealthcheckSetting {
+    /// Not set. The Dockerfile's health check is used, if any.
+    Image,
+    /// `disable: true` or `test: NONE`.
+    Disabled,
+    /// Set explicitly. Empty and zero fields are inherited from the image.
+    Given(WithOrigin<Healthcheck>),
+}
+
+/// The restart policy applied when a container's process exits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ComposeRestartPolicy {
+    No,
+    Always,
+    /// Restarts the container if its exit status is nonzero.
+    OnFailure {
+        /// Maximum number of restarts, or `None` for no limit.
+        retries_max: Option<u32>,
+    },
+    /// Like `Always`, except when the Docker daemon itself restarts.
+    UnlessStopped,
+}
+
+impl ComposeRestartPolicy {
+    pub(super) fn on_failure(retries_max: u32) -> Self {
+        Self::OnFailure { retries_max: Some(retries_max).filter(|&retries| retries > 0) }
+    }
+}
+
+/// One entry of a service's `networks:`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceNetwork {
+    pub network: String,
+    pub aliases: Vec<String>,
+    pub address: Option<Ipv4Addr>,
+}
+
+/// A file or directory mounted into a container.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "squall_yaml::Either<String, super::file::LongVolume>")]
+pub struct ComposeMount {
+    pub source: MountSource,
+    pub target: String,
+    /// Whether Docker creates a missing source as a directory, as with the short syntax.
+    pub create: bool,
+    pub is_read_only: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MountSource {
+    /// An absolute path, or a path relative to the Compose file.
+    Path(String),
+    /// Inline text from the Compose file (`configs: {a: {content: …}}`).
+    Content(String),
+    /// A named volume from the top-level `volumes:`, or a new anonymous volume if the name is
+    /// empty.
+    Volume(String),
+    /// A tmpfs, which is empty at each start.
+    Memory,
+}

@@ -1,0 +1,96 @@
+//! Parses a service's mounts: `volumes:`, `configs:` and `secrets:`.
+
+use squall_container::WithOrigin;
+use squall_yaml::{Either, InvalidValue, Located as InFile, OrderedMap};
+
+use super::file::{Content, ContentMount};
+use super::model::*;
+use super::service::ServiceReader;
+
+impl ServiceReader<'_> {
+    /// Registers the top-level `configs:` or `secrets:`.
+    pub(super) fn declare(
+        &mut self,
+        key: &'static str,
+        OrderedMap(all): OrderedMap<InFile<String>, Content>,
+    ) {
+        for (name, own) in all {
+            let source = match (own.file, own.content, own.environment) {
+                (Some(file), None, None) => Ok(MountSource::Path(file)),
+                (None, Some(content), None) => Ok(MountSource::Content(content)),
+                (None, None, Some(variable)) => match self.variables.get(&variable) {
+                    Some(value) => Ok(MountSource::Content(value.clone())),
+                    None => Err(format!("the variable {variable} has no value")),
+                },
+                _ => Err("needs exactly one of `file`, `content`, `environment`".to_owned()),
+            };
+            let source = source.map_err(|message| format!("{key}.{}: {message}", name.value));
+            if let Some(source) = self.problems.check(name.line, source) {
+                self.contents.insert((key, name.value), source);
+            }
+        }
+    }
+
+    pub(super) fn volumes(
+        &mut self,
+        path: &str,
+        volumes: Vec<InFile<ComposeMount>>,
+    ) -> Vec<WithOrigin<ComposeMount>> {
+        let mut mounts = Vec::new();
+        for InFile { line, value: mount } in volumes {
+            match &mount.source {
+                MountSource::Volume(name) if name.is_empty() => {
+                    let directory = &mount.target;
+                    let what = format!(
+                        "volumes: {directory} is a plain directory on the container's own disk"
+                    );
+                    self.note_ignored(line, what);
+                }
+                MountSource::Volume(name) if !self.volumes.contains(name) => {
+                    let message = format!("{path}.volumes: undefined volume `{name}`");
+                    let help = format!(
+                        "declare it under the top-level `volumes:`, or write a path as `./{name}`"
+                    );
+                    self.problems.add(line, InvalidValue::new(message, help));
+                }
+                _ => mounts.push(self.at(line, mount)),
+            }
+        }
+        mounts
+    }
+
+    /// Converts a service's configs or secrets to file mounts. Relative targets go under
+    /// `directory`.
+    pub(super) fn contents(
+        &mut self,
+        path: &str,
+        key: &'static str,
+        directory: &str,
+        all: Vec<InFile<Either<String, ContentMount>>>,
+    ) -> Vec<WithOrigin<ComposeMount>> {
+        let mut mounts = Vec::new();
+        for InFile { line, value } in all {
+            let (name, target) = match value {
+                Either::Left(name) => (name, None),
+                Either::Right(own) => (own.source, own.target),
+            };
+            let target = match target.unwrap_or_else(|| name.clone()) {
+                target if target.starts_with('/') => target,
+                target => format!("{directory}{target}"),
+            };
+            match self.contents.get(&(key, name.clone())).cloned() {
+                Some(source) => {
+                    let mount = ComposeMount { source, target, create: false, is_read_only: false };
+                    mounts.push(self.at(line, mount));
+                }
+                None => {
+                    let message = format!(
+                        "{path}.{key}: `{name}` is not declared under the top-level `{key}:`"
+                    );
+                    self.problems.add(line, message);
+                }
+            }
+        }
+        mounts
+    }
+}

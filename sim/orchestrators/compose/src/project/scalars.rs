@@ -1,0 +1,155 @@
+//! Scalar Compose values such as durations, sizes and CPU counts.
+
+use std::net::IpAddr;
+use std::str::FromStr;
+use std::time::Duration;
+
+use ipnet::Ipv4Net;
+use serde::Deserialize;
+use squall_container::values;
+use squall_yaml::InvalidValue;
+
+use super::model::ComposeRestartPolicy;
+
+/// Declares scalar types, each with a parse function, and a description and an example for error
+/// messages.
+macro_rules! scalars {
+    ($($(#[$about:meta])* $name:ident($value:ty) = $read:expr, $what:literal, $example:literal;)*) => {$(
+        $(#[$about])*
+        #[derive(Clone, Debug, PartialEq)]
+        pub(super) struct $name(pub(super) $value);
+
+        impl FromStr for $name {
+            type Err = InvalidValue;
+
+            fn from_str(text: &str) -> Result<Self, InvalidValue> {
+                $read(text).map(Self).map_err(InvalidValue::from)
+            }
+        }
+
+        squall_yaml::scalar!(read $name, $what, [$example]);
+    )*};
+}
+
+scalars! {
+    Time(Duration) = values::duration, "a duration", "10s";
+    /// A health check duration.
+    #[derive(Default)]
+    Pause(Duration) = parse_check_duration, "a duration", "10s";
+    Size(u64) = values::size_bytes, "a size", "512m";
+    /// A CPU limit in cores, or `None` for no limit.
+    Cores(Option<f64>) = cores, "a number of cores", "0.5";
+    /// A boolean. Accepts Compose's string spellings, because a quoted value may come from a
+    /// variable.
+    Truth(bool) = parse_bool, "a boolean", "true";
+    StopSignal(&'static str) = stop_signal, "a signal", "SIGTERM";
+    Subnet(Ipv4Net) = subnet, "a subnet", "172.18.0.0/16";
+    /// A command line, split into arguments with shell quoting rules.
+    Line(Vec<String>) = values::split_args, "a command", "nginx -c /nginx.conf";
+    Variable((String, VariableValue)) = variable, "a variable", "PORT=80";
+    /// An IP address, or `None` for `host-gateway`.
+    Address(Option<IpAddr>) = address, "an address", "10.0.0.1";
+    Host((String, Address)) = host, "a host", "db:10.0.0.1";
+}
+
+/// The value of an environment variable. `None` inherits it from the project's variables.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+pub(super) struct VariableValue(pub(super) Option<String>);
+
+squall_yaml::scalar!(read ComposeRestartPolicy, "a policy", ["no", "always", "on-failure:3", "unless-stopped"]);
+
+impl FromStr for ComposeRestartPolicy {
+    type Err = InvalidValue;
+
+    fn from_str(text: &str) -> Result<Self, InvalidValue> {
+        match text {
+            "no" | "false" => Ok(Self::No),
+            "always" => Ok(Self::Always),
+            "unless-stopped" => Ok(Self::UnlessStopped),
+            "on-failure" => Ok(Self::on_failure(0)),
+            _ => {
+                let retries = text.strip_prefix("on-failure:").map(str::parse);
+                retries.and_then(Result::ok).map(Self::on_failure).ok_or_else(InvalidValue::default)
+            }
+        }
+    }
+}
+
+fn parse_check_duration(text: &str) -> Result<Duration, String> {
+    match values::duration(text)? {
+        // Zero selects the default. Docker rejects other values below 1 ms.
+        pause if pause.is_zero() || pause >= Duration::from_millis(1) => Ok(pause),
+        _ => Err(format!("invalid duration `{text}`: must be at least 1 ms")),
+    }
+}
+
+fn cores(text: &str) -> Result<Option<f64>, String> {
+    match text.trim().parse::<f64>() {
+        // In Docker, 0 means no limit.
+        Ok(0.0) => Ok(None),
+        Ok(cores) if cores.is_finite() && cores > 0.0 => Ok(Some(cores)),
+        _ => Err(format!("invalid CPU count `{text}`")),
+    }
+}
+
+fn parse_bool(text: &str) -> Result<bool, String> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "y" | "yes" | "on" | "1" => Ok(true),
+        "false" | "n" | "no" | "off" | "0" => Ok(false),
+        _ => Err(format!("invalid boolean `{text}`: expected true or false")),
+    }
+}
+
+fn stop_signal(text: &str) -> Result<&'static str, String> {
+    let upper = text.to_ascii_uppercase();
+    match upper.strip_prefix("SIG").unwrap_or(&upper) {
+        // Emulators treat all of these as the same shutdown request.
+        "TERM" | "15" => Ok("SIGTERM"),
+        "QUIT" | "3" => Ok("SIGQUIT"),
+        "INT" | "2" => Ok("SIGINT"),
+        "KILL" | "9" => Ok("SIGKILL"),
+        _ => Err(format!(
+            "unsupported signal `{text}`: expected SIGTERM, SIGQUIT, SIGINT or SIGKILL"
+        )),
+    }
+}
+
+fn subnet(text: &str) -> Result<Ipv4Net, String> {
+    let subnet = text.parse().ok();
+    let subnet = subnet.filter(|subnet: &Ipv4Net| (8..=30).contains(&subnet.prefix_len()));
+    subnet.ok_or_else(|| {
+        format!("`{text}` is not an IPv4 subnet: expected a value such as `172.18.0.0/16`")
+    })
+}
+
+fn variable(text: &str) -> Result<(String, VariableValue), InvalidValue> {
+    let (name, value) = match text.split_once('=') {
+        Some((name, value)) => (name, Some(value.to_owned())),
+        None => (text, None),
+    };
+    if name.is_empty() {
+        return Err("missing variable name".into());
+    }
+    if name.ends_with(char::is_whitespace) {
+        let message = format!("whitespace after the variable name in `{text}`");
+        return Err(InvalidValue::new(message, "write `NAME=value`"));
+    }
+    Ok((name.to_owned(), VariableValue(value)))
+}
+
+fn address(text: &str) -> Result<Option<IpAddr>, String> {
+    match text.trim_matches(['[', ']']).parse() {
+        Ok(address) => Ok(Some(address)),
+        Err(_) if text == "host-gateway" => Ok(None),
+        Err(_) => {
+            Err(format!("invalid address `{text}`: expected an IP address or `host-gateway`"))
+        }
+    }
+}
+
+fn host(text: &str) -> Result<(String, Address), InvalidValue> {
+    match text.split_once('=').or_else(|| text.split_once(':')) {
+        Some((name, address)) => Ok((name.to_owned(), address.parse()?)),
+        None => Err(format!("invalid host entry `{text}`: expected NAME:ADDRESS").into()),
+    }
+}

@@ -1,0 +1,42 @@
+//! Plans Compose projects using the fake programs.
+
+#[path = "../../../../container/tests/it/common/machine.rs"]
+pub(crate) mod machine;
+#[path = "../../../../container/tests/it/common/programs.rs"]
+mod programs;
+
+use std::collections::BTreeMap;
+
+use squall_compose::plan::{self, ComposePlan};
+use squall_compose::{self as compose, ComposeOptions};
+use squall_container::PlanningContext;
+use squall_host::Diagnostics;
+
+pub(crate) use programs::check_command;
+use programs::find;
+
+/// Plans the Compose file in `text`. `programs` corresponds to the scenario key of that name.
+pub(crate) fn plan_text(text: &str, programs: &[(&str, &str)]) -> Result<ComposePlan, Diagnostics> {
+    let project = compose::read_text(
+        "demo/docker-compose.yml",
+        text,
+        &BTreeMap::new(),
+        &ComposeOptions::default(),
+    )?;
+    plan_project(&project, programs)
+}
+
+pub(crate) fn plan_project(
+    project: &compose::ComposeProject,
+    programs: &[(&str, &str)],
+) -> Result<ComposePlan, Diagnostics> {
+    let programs = programs.iter().map(|(k, v)| ((*k).to_owned(), (*v).into())).collect();
+    let around = PlanningContext {
+        default_program: None,
+        programs: &programs,
+        load: &find,
+        check_command: &check_command,
+        images: None,
+    };
+    plan::plan(project, &around)
+}

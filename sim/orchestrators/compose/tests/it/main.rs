@@ -1,0 +1,10 @@
+//! Integration tests for Compose orchestration on a fake machine.
+#![allow(clippy::unwrap_used)]
+
+mod common;
+mod daemon;
+mod errors;
+mod features;
+mod fixture;
+mod layers;
+mod topology;

@@ -1,0 +1,58 @@
+//! DNS fault injection per client address.
+//!
+//! Responses match those of Chaos Mesh's DNS server (k8s_dns_chaos, `chaos.go`): SERVFAIL, or a new
+//! random address for each query. It also selects by client address.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use squall_fault::dns::{DnsEffect, DnsRule};
+use squall_host::Mutex;
+use squall_host::pattern;
+
+/// The TTL, in seconds, of a random address returned by a DNS fault (as in Chaos Mesh's
+/// `chaos.go`).
+pub(super) const TTL_S: u32 = 10;
+
+/// A generator for random addresses that returns 64 bits per call.
+pub type RandomSource = Box<dyn FnMut() -> u64 + Send>;
+
+#[derive(Default)]
+pub(super) struct QueryFaults(Mutex<BTreeMap<IpAddr, (Vec<DnsRule>, RandomSource)>>);
+
+pub(super) enum QueryFault {
+    Error,
+    /// One IPv4 and one IPv6 address. The query type selects which is returned.
+    Addresses(Vec<IpAddr>),
+}
+
+impl QueryFaults {
+    pub(super) fn set(&self, asker: IpAddr, rules: Vec<DnsRule>, draw: RandomSource) {
+        let mut faults = self.0.lock();
+        if rules.is_empty() {
+            drop(faults.remove(&asker))
+        } else {
+            drop(faults.insert(asker, (rules, draw)))
+        }
+    }
+
+    /// Returns the fault for a query, from the first matching rule. `name` must be lowercase.
+    pub(super) fn fault_for(&self, asker: IpAddr, name: &str) -> Option<QueryFault> {
+        let mut faults = self.0.lock();
+        let (rules, draw) = faults.get_mut(&asker)?;
+        let is_meant = |wanted: &String| pattern::text(&wanted.to_ascii_lowercase(), name);
+        let is_concerned =
+            |rule: &&DnsRule| rule.patterns.is_empty() || rule.patterns.iter().any(is_meant);
+        let rule = rules.iter().find(is_concerned)?;
+        rule.hit.set();
+        match rule.effect {
+            DnsEffect::Error => Some(QueryFault::Error),
+            DnsEffect::Random => {
+                let [high, low] = [draw(), draw()];
+                let v4 = (high as u32).to_be_bytes();
+                let v6 = (u128::from(high) << 64 | u128::from(low)).to_be_bytes();
+                Some(QueryFault::Addresses(vec![v4.into(), v6.into()]))
+            }
+        }
+    }
+}

@@ -1,0 +1,522 @@
+//! Extracts the run-time properties of an image from its Dockerfile: copied files, environment and
+//! command.
+//!
+//! Reads the final stage and the stages in the same file that it is based on. `RUN` is not
+//! executed, so its output does not exist.
+//!
+//! Out of scope: `COPY --from`, and everything about the base image except its name.
+
+pub mod ignored;
+mod lines;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use itertools::Itertools;
+use squall_host::{Diagnostic, Origin};
+
+use self::lines::{DockerfileInstruction, Heredoc};
+use crate::{
+    BaseDirectory, HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin, interpolate, values,
+};
+
+#[derive(Clone, Debug, Default)]
+pub struct DockerfileImage {
+    /// The build context directory, or `None` if the image is pulled.
+    pub context: Option<BaseDirectory>,
+    /// The external base image named in `FROM`.
+    pub base: String,
+    /// The `COPY` and `ADD` sources, relative to the build context, with their targets. Later
+    /// entries override earlier ones.
+    pub copies: Vec<CopySource>,
+    pub env: BTreeMap<String, String>,
+    pub entrypoint: Option<Vec<String>>,
+    pub cmd: Option<Vec<String>>,
+    /// The `HEALTHCHECK` instruction. `Some(None)` means `NONE`.
+    pub healthcheck: Option<Option<WithOrigin<Healthcheck>>>,
+    /// Ports from `EXPOSE`, which is only documentation.
+    pub exposed: Vec<WithOrigin<u16>>,
+    /// The location of the last `CMD` or `ENTRYPOINT`, for diagnostics.
+    pub origin: Option<Origin>,
+    pub workdir: String,
+    pub directories: Vec<String>,
+    pub user: Option<WithOrigin<String>>,
+    pub stop_signal: Option<String>,
+    /// Directories that persist after the container is removed.
+    pub volumes: Vec<String>,
+    /// The text of all `RUN` instructions, searched for installed packages.
+    pub installed: String,
+    /// Whether the image has files that planning cannot inspect, because they come from a `RUN` or
+    /// another build stage.
+    pub has_unseen_files: bool,
+}
+
+/// One source of a `COPY` or `ADD`.
+#[derive(Clone, Debug)]
+pub struct CopySource {
+    pub source: String,
+    /// The absolute target path. Ends with `/` for a directory.
+    pub target: String,
+    /// The content, if the source is a heredoc. `source` is then the heredoc's name.
+    pub text: Option<String>,
+    /// Whether archives are extracted, as with `ADD`.
+    pub unpacks: bool,
+    /// Whether `--chmod` overrides the source's permissions.
+    pub has_mode: bool,
+    pub origin: Origin,
+}
+
+impl CopySource {
+    /// Returns the path in the image of the file `source`.
+    pub fn target_of(&self, source: &str) -> String {
+        match self.target.strip_suffix('/') {
+            Some(directory) => {
+                format!("{directory}/{}", source.rsplit('/').next().unwrap_or(source))
+            }
+            None => self.target.clone(),
+        }
+    }
+}
+
+/// Parses a Dockerfile. `file` is the path used in diagnostics.
+pub fn parse(file: &str, text: &str, build: &ImageBuild) -> Result<DockerfileImage, Diagnostic> {
+    let mut reader = Reader {
+        outer_args: BTreeMap::new(),
+        args: BTreeMap::new(),
+        given: &build.args,
+        has_cmd: false,
+        stages: Vec::new(),
+    };
+    for instruction in lines::instructions(text) {
+        let origin = Origin::new(file, instruction.line);
+        let read = reader.read(&instruction, &origin);
+        read.map_err(|message| Diagnostic::at(origin, message))?;
+    }
+    let mut stages = reader.stages.into_iter();
+    let (stage, missing) = match &build.target {
+        Some(target) => {
+            let stage = stages.find(|(name, _)| name.as_ref() == Some(target));
+            (stage, format!("no stage `{target}`"))
+        }
+        None => (stages.next_back(), "no FROM in this file".to_owned()),
+    };
+    match stage {
+        Some((_, image)) => Ok(image),
+        None => Err(Diagnostic::at(Origin::new(file, 0), missing)),
+    }
+}
+
+struct Reader<'a> {
+    /// `ARG` values declared before the first `FROM`.
+    outer_args: BTreeMap<String, String>,
+    /// `ARG` values of the current stage.
+    args: BTreeMap<String, String>,
+    given: &'a BTreeMap<String, String>,
+    /// Whether the current stage has a `CMD` of its own.
+    has_cmd: bool,
+    stages: Vec<(Option<String>, DockerfileImage)>,
+}
+
+impl Reader<'_> {
+    fn read(&mut self, instruction: &DockerfileInstruction, origin: &Origin) -> Result<(), String> {
+        let text = instruction.text.trim();
+        let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+        let rest = rest.trim();
+        let word = word.to_ascii_uppercase();
+        match word.as_str() {
+            "FROM" => return self.from(rest),
+            "ARG" => return self.arg(rest),
+            _ => {}
+        }
+        let scope = self.scope();
+        let Some((_, image)) = self.stages.last_mut() else {
+            return Err(format!("{word} is not allowed before the first FROM"));
+        };
+        match word.as_str() {
+            "COPY" | "ADD" => {
+                copy(image, (word.as_str(), rest), &instruction.documents, &scope, origin)?
+            }
+            "ENV" => env(image, rest, &scope)?,
+            "WORKDIR" => {
+                let path = replace(rest, &scope);
+                image.workdir = absolute(&image.workdir, &path);
+                let directory = image.workdir.trim_end_matches('/');
+                image.directories.push(directory.to_owned());
+            }
+            "CMD" => {
+                image.cmd = Some(command(rest)?);
+                image.origin = Some(origin.clone());
+                self.has_cmd = true;
+            }
+            "ENTRYPOINT" => {
+                image.entrypoint = Some(command(rest)?);
+                // `ENTRYPOINT` resets a `CMD` inherited from the base.
+                image.cmd = image.cmd.take().filter(|_| self.has_cmd);
+                image.origin = Some(origin.clone());
+            }
+            "HEALTHCHECK" => {
+                let check = healthcheck(rest)?;
+                image.healthcheck = Some(check.map(|check| located(check, origin)));
+            }
+            "EXPOSE" => {
+                let ports = replace(rest, &scope);
+                let ports = ports.split_whitespace().map(|port| port.split('/').next());
+                let ports = ports.filter_map(|port| port?.parse().ok());
+                let ports = ports.map(|port| located(port, origin));
+                image.exposed.extend(ports);
+            }
+            "USER" => image.user = Some(located(replace(rest, &scope), origin)),
+            "STOPSIGNAL" => image.stop_signal = Some(replace(rest, &scope)),
+            "RUN" => {
+                image.has_unseen_files = true;
+                let documents = instruction.documents.iter().map(|document| &*document.text);
+                let all = std::iter::once(rest).chain(documents);
+                image.installed.extend(all.flat_map(|text| [text, "\n"]));
+            }
+            "LABEL" | "MAINTAINER" | "VOLUME" | "SHELL" | "ONBUILD" => {}
+            _ => return Err(format!("unknown instruction {word}")),
+        }
+        Ok(())
+    }
+
+    fn from(&mut self, rest: &str) -> Result<(), String> {
+        let words: Vec<&str> =
+            rest.split_whitespace().filter(|word| !word.starts_with("--")).collect();
+        let (base, name) = match words[..] {
+            [base] => (base, None),
+            [base, as_, name] if as_.eq_ignore_ascii_case("as") => (base, Some(name)),
+            _ => return Err("FROM takes an image and an optional `AS NAME`".to_owned()),
+        };
+        let base = replace(base, &self.outer_args);
+        let earlier = self.stages.iter().find(|(n, _)| n.as_ref() == Some(&base));
+        let image = match earlier {
+            Some((_, image)) => image.clone(),
+            None => DockerfileImage { base, workdir: "/".to_owned(), ..DockerfileImage::default() },
+        };
+        self.stages.push((name.map(str::to_owned), image));
+        self.args.clear();
+        self.has_cmd = false;
+        Ok(())
+    }
+
+    fn arg(&mut self, rest: &str) -> Result<(), String> {
+        for word in values::split_args(rest)? {
+            let (name, default) = match word.split_once('=') {
+                Some((name, default)) => (name.to_owned(), Some(replace(default, &self.scope()))),
+                None => (word.clone(), self.outer_args.get(&word).cloned()),
+            };
+            let Some(value) = self.given.get(&name).cloned().or(default) else {
+                continue;
+            };
+            if self.stages.is_empty() {
+                self.outer_args.insert(name, value);
+            } else {
+                self.args.insert(name, value);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the variables visible to `${}`: build arguments, overridden by the environment.
+    fn scope(&self) -> BTreeMap<String, String> {
+        match self.stages.last() {
+            None => self.outer_args.clone(),
+            Some((_, image)) => {
+                let mut scope = self.args.clone();
+                scope.extend(image.env.clone());
+                scope
+            }
+        }
+    }
+}
+
+fn located<T>(value: T, origin: &Origin) -> WithOrigin<T> {
+    let origin = origin.clone();
+    WithOrigin { value, origin }
+}
+
+/// Expands variables. As in Docker, text with invalid variable syntax is left unchanged.
+fn replace(text: &str, scope: &BTreeMap<String, String>) -> String {
+    match interpolate(text, scope) {
+        Ok(replaced) => replaced.text,
+        Err(_) => text.to_owned(),
+    }
+}
+
+/// Resolves a container path against `workdir`. Directory paths keep a trailing `/`.
+pub fn absolute(workdir: &str, path: &str) -> String {
+    let joined = if path.starts_with('/') {
+        path.to_owned()
+    } else {
+        format!("{}/{path}", workdir.trim_end_matches('/'))
+    };
+    let is_directory = joined.ends_with('/') || joined.ends_with("/.") || joined.is_empty();
+    let mut parts = joined.split('/').filter(|part| !["", "."].contains(part));
+    let path = format!("/{}", parts.join("/"));
+    if is_directory && path != "/" { path + "/" } else { path }
+}
+
+fn copy(
+    image: &mut DockerfileImage,
+    (word, rest): (&str, &str),
+    documents: &[Heredoc],
+    scope: &BTreeMap<String, String>,
+    origin: &Origin,
+) -> Result<(), String> {
+    let bad = || format!("{word} takes sources and a target");
+    let (options, rest) = options(rest).ok_or_else(bad)?;
+    if options.iter().any(|option| option.starts_with("from=")) {
+        // Files from another stage or image are not available.
+        image.has_unseen_files = true;
+        return Ok(());
+    }
+    let words = match json_list(rest) {
+        Some(list) => list,
+        None => values::split_args(rest)?,
+    };
+    let parts = words.split_last();
+    let (target, sources) = parts.filter(|(_, s)| !s.is_empty()).ok_or_else(bad)?;
+    let mut target = absolute(&image.workdir, &replace(target, scope));
+    let below = format!("{target}/");
+    let mut directories = image.directories.iter();
+    let is_there =
+        directories.any(|directory| *directory == target || directory.starts_with(&below));
+    if (sources.len() > 1 || is_there) && !target.ends_with('/') {
+        target = below;
+    }
+    for source in sources {
+        let document = documents.iter().find(|document| document.word == *source);
+        let (source, text) = match document {
+            Some(document) => (document.name.clone(), Some(document.read(scope))),
+            None => (replace(source, scope), None),
+        };
+        let source = match &text {
+            Some(_) => source,
+            // Like `RUN` output, downloads exist only after a real build.
+            None if word == "ADD" && is_remote(&source) => continue,
+            None => in_context(&source),
+        };
+        image.copies.push(CopySource {
+            source,
+            target: target.clone(),
+            text,
+            unpacks: word == "ADD",
+            has_mode: options.iter().any(|option| option.starts_with("chmod=")),
+            origin: origin.clone(),
+        });
+    }
+    Ok(())
+}
+
+/// Returns true for a URL or a Git source such as `git@github.com:…`.
+fn is_remote(source: &str) -> bool {
+    source.contains("://") || source.starts_with("git@")
+}
+
+/// Normalizes a source path as Docker does: relative to the build context, which `..` cannot
+/// escape.
+fn in_context(source: &str) -> String {
+    let mut parts = Vec::new();
+    for part in source.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => drop(parts.pop()),
+            part => parts.push(part),
+        }
+    }
+    if parts.is_empty() { ".".to_owned() } else { parts.join("/") }
+}
+
+impl Heredoc {
+    /// Returns the heredoc's text, with variables expanded unless the delimiter is quoted.
+    fn read(&self, scope: &BTreeMap<String, String>) -> String {
+        if self.is_literal { self.text.clone() } else { replace(&self.text, scope) }
+    }
+}
+
+/// Splits an instruction's leading `--options` (without dashes) from the rest. Returns `None` if
+/// nothing follows them.
+fn options(mut rest: &str) -> Option<(Vec<&str>, &str)> {
+    let mut options = Vec::new();
+    while let Some(option) = rest.strip_prefix("--") {
+        let (option, after) = option.split_once(char::is_whitespace)?;
+        options.push(option);
+        rest = after.trim_start();
+    }
+    Some((options, rest))
+}
+
+fn env(
+    image: &mut DockerfileImage,
+    rest: &str,
+    scope: &BTreeMap<String, String>,
+) -> Result<(), String> {
+    let first = rest.split_whitespace().next();
+    if first.is_some_and(|word| !word.contains('=')) {
+        // Legacy syntax: ENV KEY VALUE.
+        let parts = rest.split_once(char::is_whitespace);
+        let (key, value) = parts.ok_or_else(|| format!("ENV {rest} has no value"))?;
+        let value = replace(value.trim(), scope);
+        image.env.insert(key.to_owned(), value);
+        return Ok(());
+    }
+    for word in values::split_args(rest)? {
+        let (key, value) =
+            word.split_once('=').ok_or_else(|| format!("ENV: `{word}` is not KEY=VALUE"))?;
+        image.env.insert(key.to_owned(), replace(value, scope));
+    }
+    Ok(())
+}
+
+/// Parses a command in exec form (`["a", "b"]`) or shell form.
+fn command(rest: &str) -> Result<Vec<String>, String> {
+    match json_list(rest) {
+        Some(list) => Ok(list),
+        None if rest.is_empty() => Err("missing command".to_owned()),
+        None => Ok(["sh", "-c", rest].map(str::to_owned).into()),
+    }
+}
+
+fn json_list(text: &str) -> Option<Vec<String>> {
+    // Anything other than a JSON list of strings is shell form.
+    serde_json::from_str(text).ok()
+}
+
+fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
+    if rest.eq_ignore_ascii_case("NONE") {
+        return Ok(None);
+    }
+    let mut check = HEALTHCHECK_DEFAULT;
+    let (options, rest) = options(rest).ok_or("HEALTHCHECK takes options and CMD")?;
+    for option in options {
+        let parts = option.split_once('=');
+        let (key, value) = parts.ok_or_else(|| format!("HEALTHCHECK: --{option} has no value"))?;
+        let duration = || values::duration(value).map(|d| d.max(Duration::from_millis(1)));
+        match key {
+            "interval" => check.interval = duration()?,
+            "timeout" => check.timeout = duration()?,
+            "start-period" => check.start_period = duration()?,
+            "start-interval" => check.start_interval = duration()?,
+            "retries" => {
+                let bad = |_| format!("HEALTHCHECK: `{value}` is not a number");
+                check.retries = value.parse::<u32>().map_err(bad)?.max(1);
+            }
+            _ => return Err(format!("HEALTHCHECK: unknown option --{key}")),
+        }
+    }
+    let line = match rest.split_once(char::is_whitespace) {
+        Some((word, line)) if word.eq_ignore_ascii_case("CMD") => line.trim(),
+        _ => return Err("HEALTHCHECK takes NONE or CMD".to_owned()),
+    };
+    check.test = command(line)?;
+    Ok(Some(check))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn build() -> ImageBuild {
+        ImageBuild {
+            context: ".".into(),
+            dockerfile: "Dockerfile".into(),
+            args: BTreeMap::from([("VERSION".into(), "1.27".into())]),
+            target: None,
+        }
+    }
+
+    #[test]
+    fn final_stage_defines_the_image() {
+        let text = "# syntax\nARG VERSION=1.0\nFROM rust:1 AS build\nRUN cargo build \\\n  # why\n  --release\nFROM nginx:${VERSION}-alpine\nWORKDIR /etc\nENV A=1 B=\"two words\"\nENV OLD some value\nCOPY --chown=root nginx.conf nginx/nginx.conf\nCOPY a.conf b.conf /etc/nginx/conf.d/\nCOPY --from=build /x /y\nADD https://example.com/x /z\nHEALTHCHECK --interval=2s --retries=5 CMD curl -f http://localhost/ || exit 1\nEXPOSE 80\nCMD [\"nginx\", \"-g\", \"daemon off;\"]\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        assert_eq!(image.base, "nginx:1.27-alpine");
+        assert_eq!(image.env["B"], "two words");
+        assert_eq!(image.env["OLD"], "some value");
+        let copies: Vec<(&str, &str, u32)> = image
+            .copies
+            .iter()
+            .map(|c| (c.source.as_str(), c.target.as_str(), c.origin.line))
+            .collect();
+        assert_eq!(
+            copies,
+            [
+                ("nginx.conf", "/etc/nginx/nginx.conf", 11),
+                ("a.conf", "/etc/nginx/conf.d/", 12),
+                ("b.conf", "/etc/nginx/conf.d/", 12),
+            ]
+        );
+        assert_eq!(image.cmd.unwrap(), ["nginx", "-g", "daemon off;"]);
+        let check = image.healthcheck.unwrap().unwrap().value;
+        assert_eq!(check.interval, Duration::from_secs(2));
+        assert_eq!(check.retries, 5);
+        assert_eq!(check.test, ["sh", "-c", "curl -f http://localhost/ || exit 1"]);
+    }
+
+    #[test]
+    fn heredocs_are_parsed_and_can_be_copied() {
+        let text = "FROM nginx\nRUN <<EOF\napt-get update\nEOF\nARG VERSION\nCOPY <<a.conf <<-'EOF' /etc/\nv $VERSION\na.conf\n\t$x\n\tEOF\nCMD nginx\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        let copies = image.copies.iter();
+        let copies = copies.map(|copy| (copy.source.as_str(), copy.text.as_deref()));
+        let expected = [("a.conf", Some("v 1.27\n")), ("EOF", Some("$x\n"))];
+        assert_eq!(copies.collect::<Vec<_>>(), expected);
+        assert_eq!(image.cmd.unwrap(), ["sh", "-c", "nginx"]);
+    }
+
+    #[test]
+    fn copy_to_existing_directory_goes_inside_it() {
+        let text = "FROM a\nCOPY a /x\nWORKDIR /code/src\nCOPY a /code\nCOPY a /code/src\nCOPY a .\nCOPY a /code/other\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        let targets = image.copies.iter().map(|copy| copy.target.as_str());
+        let expected = ["/x", "/code/", "/code/src/", "/code/src/", "/code/other"];
+        assert_eq!(targets.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn copy_sources_cannot_escape_the_context() {
+        let text = "FROM nginx\nARG URL=https://a\nADD $URL/b git@github.com:a/b.git /c\nCOPY /etc/a.conf ../b.conf ./c/../d.conf / /etc/\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        let sources = image.copies.iter().map(|copy| copy.source.as_str());
+        assert!(sources.eq(["etc/a.conf", "b.conf", "d.conf", "."]));
+    }
+
+    #[test]
+    fn stage_inherits_from_earlier_stage() {
+        let text = "FROM haproxy:2 AS base\nCOPY h.cfg /h.cfg\nCMD haproxy -f /h.cfg\nFROM base\nENTRYPOINT [\"x\"]\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        assert_eq!(image.base, "haproxy:2");
+        assert_eq!(image.copies.len(), 1);
+        assert_eq!((image.cmd, image.entrypoint.unwrap()), (None, vec!["x".to_owned()]));
+    }
+
+    #[test]
+    fn entrypoint_keeps_cmd_from_the_same_stage() {
+        let text = "FROM a\nCMD [\"-f\", \"x\"]\nENTRYPOINT [\"haproxy\"]\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        assert_eq!(image.cmd.unwrap(), ["-f", "x"]);
+    }
+
+    #[test]
+    fn line_continuation_skips_blank_lines() {
+        let text = "FROM a\nENV A=1\\\n  B=2 \\\n\n  C=3\n";
+        let image = parse("Dockerfile", text, &build()).unwrap();
+        let env = image.env.iter().map(|(name, value)| format!("{name}={value}"));
+        assert!(env.eq(["A=1", "B=2", "C=3"]));
+    }
+
+    #[test]
+    fn dockerfile_errors_report_the_line() {
+        for (text, line, part) in [
+            ("RUN x\n", 1, "before the first FROM"),
+            ("FROM a\nFOO x\n", 2, "unknown instruction FOO"),
+            ("FROM a\n\nCOPY x\n", 3, "sources and a target"),
+            ("FROM a b\n", 1, "FROM takes"),
+            ("FROM a\nHEALTHCHECK --interval=x CMD y\n", 2, "not a duration"),
+            ("", 0, "no FROM"),
+        ] {
+            let error = parse("Dockerfile", text, &build()).unwrap_err();
+            assert_eq!(error.origin.as_ref().unwrap().line, line, "{text}");
+            assert!(error.message.contains(part), "{error}");
+        }
+    }
+}

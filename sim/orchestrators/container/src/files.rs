@@ -1,0 +1,238 @@
+//! Reads the files that a manifest refers to during planning, and formats their paths for display.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use squall_host::{Mutex, launch};
+
+/// Maximum file size in bytes. Large enough for configuration files, but not for database files.
+pub(crate) const FILE_BYTES_MAX: u64 = 4 << 20;
+
+/// The source of a system's files: the local disk, optionally with one file or directory
+/// substituted.
+#[derive(Clone, Debug, Default)]
+pub struct FileSource(Arc<Reading>);
+
+#[derive(Debug, Default)]
+struct Reading {
+    /// The path substitution, if any, as (original file or directory, path to read instead).
+    instead: Option<(PathBuf, PathBuf)>,
+    read: Mutex<BTreeMap<String, String>>,
+}
+
+impl FileSource {
+    /// Returns a source that reads `other` instead of the file or directory `place`. No files are
+    /// modified.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `place` does not exist.
+    pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
+        let instead = Some((place.canonicalize()?, other.to_owned()));
+        let read = Mutex::default();
+        Ok(Self(Arc::new(Reading { instead, read })))
+    }
+
+    /// Returns the text of every file read so far, keyed by its path before substitution.
+    pub fn files_read(&self) -> BTreeMap<String, String> {
+        self.0.read.lock().clone()
+    }
+
+    /// Returns the path that is actually read for `path`, after substitution.
+    pub fn find(&self, path: &str) -> PathBuf {
+        let path = PathBuf::from(path);
+        let Some((place, other)) = &self.0.instead else {
+            return path;
+        };
+        // The path may exist only in the substitute, so canonicalize its nearest existing ancestor.
+        let real = path.ancestors().find_map(|known| {
+            let rest = path.strip_prefix(known).ok()?;
+            // The last ancestor of a relative path is empty, which means the current directory.
+            Some(Path::new(".").join(known).canonicalize().ok()?.join(rest))
+        });
+        match real.as_deref().map(|real| real.strip_prefix(place)) {
+            // Joining an empty path would add a trailing slash, which fails for a file.
+            Some(Ok(rest)) if rest.as_os_str().is_empty() => other.clone(),
+            Some(Ok(rest)) => other.join(rest),
+            _ => path,
+        }
+    }
+
+    pub fn exists(&self, path: &str) -> bool {
+        self.find(path).exists()
+    }
+
+    pub fn is_dir(&self, path: &str) -> bool {
+        self.find(path).is_dir()
+    }
+
+    /// Reads a file as text. The error message does not include the path.
+    pub fn read_text(&self, path: &str) -> Result<String, String> {
+        let text = read_text(&self.find(path))?;
+        self.0.read.lock().insert(path.to_owned(), text.clone());
+        Ok(text)
+    }
+
+    /// Returns true if the file has an execute bit set.
+    pub fn is_executable(&self, path: &str) -> bool {
+        let about = std::fs::metadata(self.find(path));
+        about.is_ok_and(|about| about.permissions().mode() & 0o111 != 0)
+    }
+
+    /// Returns true if only the file's owner can read it, and the owner is root or a regular user.
+    pub fn is_private(&self, path: &str) -> bool {
+        let about = std::fs::metadata(self.find(path));
+        about.is_ok_and(|about| {
+            about.mode() & 0o044 == 0 && (about.uid() == 0 || about.uid() >= 1000)
+        })
+    }
+
+    /// Returns the sorted entry names of a directory.
+    pub fn list(&self, path: &str) -> Vec<String> {
+        let entries = std::fs::read_dir(self.find(path)).into_iter().flatten();
+        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        let mut names: Vec<String> = names.collect();
+        names.sort();
+        names
+    }
+}
+
+/// The base directory for relative paths, as the user wrote it. Empty for the current directory.
+#[derive(Clone, Debug)]
+pub struct BaseDirectory(String);
+
+impl BaseDirectory {
+    pub fn from_file(path: &str) -> Self {
+        let directory = match path.rsplit_once('/') {
+            Some(("", _)) => "/",
+            Some((directory, _)) => directory,
+            None => "",
+        };
+        Self(directory.to_owned())
+    }
+
+    pub fn inner(&self, path: &str) -> Self {
+        Self(self.resolve(path))
+    }
+
+    pub fn name(&self) -> String {
+        let path = match self.0.as_str() {
+            "" => ".",
+            path => path,
+        };
+        // The names of `.` and `..` require canonicalization.
+        let absolute = std::fs::canonicalize(path).unwrap_or_else(|_| path.into());
+        let name = absolute.file_name().and_then(|name| name.to_str());
+        name.unwrap_or_default().to_owned()
+    }
+
+    /// Joins `path` to this directory and normalizes it, for display and for opening.
+    pub fn resolve(&self, path: &str) -> String {
+        if path.starts_with('/') {
+            return path.to_owned();
+        }
+        let mut parts: Vec<&str> = Vec::new();
+        let absolute = self.0.starts_with('/');
+        for part in self.0.split('/').chain(path.split('/')) {
+            match part {
+                "" | "." => {}
+                ".." if parts.last().is_some_and(|last| *last != "..") => {
+                    parts.pop();
+                }
+                part => parts.push(part),
+            }
+        }
+        let joined = parts.join("/");
+        match (absolute, joined.as_str()) {
+            (true, _) => format!("/{joined}"),
+            (false, "") => ".".to_owned(),
+            (false, _) => joined,
+        }
+    }
+}
+
+fn read_text(path: &Path) -> Result<String, String> {
+    let cannot = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => "no such file".to_owned(),
+        _ => format!("cannot read: {error}"),
+    };
+    let metadata = std::fs::metadata(path).map_err(cannot)?;
+    if metadata.is_dir() {
+        return Err("is a directory, not a file".to_owned());
+    }
+    if !metadata.is_file() {
+        // Opening a pipe or device could block indefinitely.
+        return Err("not a regular file".to_owned());
+    }
+    let too_big = || Err(format!("larger than {FILE_BYTES_MAX} bytes"));
+    if metadata.len() > FILE_BYTES_MAX {
+        return too_big();
+    }
+    let file = std::fs::File::open(path).map_err(cannot)?;
+    let mut bytes = Vec::new();
+    let read = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
+    if read.map_err(cannot)? as u64 > FILE_BYTES_MAX {
+        return too_big();
+    }
+    launch::text(bytes).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn path_substitution_replaces_file_or_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
+        let path = |name: &str| format!("{}/{name}", root.display());
+        for (name, text) in [
+            ("now/conf.d/a.conf", "a"),
+            ("now/conf.d/gone.conf", "gone"),
+            ("now/main.conf", "main"),
+            ("new/conf.d/a.conf", "new a"),
+            ("new/conf.d/more/b.conf", "new b"),
+            ("new/main.conf", "new main"),
+        ] {
+            let file = root.join(name);
+            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+            std::fs::write(file, text).unwrap();
+        }
+        let with = |name: &str| {
+            let (place, other) = (format!("now/{name}"), format!("new/{name}"));
+            FileSource::with_substitute(&root.join(place), &root.join(other)).unwrap()
+        };
+        let (file, directory) = (with("main.conf"), with("conf.d"));
+        let read = |source: &FileSource, name: &str| source.read_text(&path(name));
+        // Substitution applies to any spelling of the path.
+        assert_eq!(read(&file, "now/conf.d/../main.conf").unwrap(), "new main");
+        assert_eq!(read(&file, "now/conf.d/a.conf").unwrap(), "a");
+        assert_eq!(read(&directory, "now/main.conf").unwrap(), "main");
+        assert_eq!(directory.list(&path("now/conf.d")), ["a.conf", "more"]);
+        assert!(directory.is_dir(&path("now/conf.d/more")));
+        assert_eq!(read(&directory, "now/conf.d/more/b.conf").unwrap(), "new b");
+        assert!(read(&directory, "now/conf.d/gone.conf").is_err());
+        let was_read: Vec<String> = directory.files_read().into_keys().collect();
+        let expected = ["now/conf.d/more/b.conf", "now/main.conf"].map(path);
+        assert_eq!(was_read, expected);
+    }
+
+    #[test]
+    fn paths_resolve_against_the_base_directory() {
+        for (file, path, shown) in [
+            ("docker-compose.yml", "./nginx.conf", "nginx.conf"),
+            ("a/b/docker-compose.yml", "./nginx.conf", "a/b/nginx.conf"),
+            ("a/b/c.yml", "../x", "a/x"),
+            ("c.yml", "../x", "../x"),
+            ("../c.yml", "../x", "../../x"),
+            ("/etc/c.yml", "x/", "/etc/x"),
+            ("a/c.yml", "/abs", "/abs"),
+            ("c.yml", ".", "."),
+        ] {
+            assert_eq!(BaseDirectory::from_file(file).resolve(path), shown, "{file} {path}");
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Determines whether an official image's entrypoint script runs its initialization, such as
+//! creating a database or rendering templates.
+//!
+//! The script initializes only if its first argument is the image's own program. `sh -c 'exec
+//! postgres'` bypasses it, as does a manifest that overrides the entrypoint.
+
+use super::permissions::is_root;
+use super::{NGINX, file_name, is_script, is_wrapper, known, shell};
+
+/// Options with which PostgreSQL only prints information and exits.
+const INFO_OPTIONS: [&str; 5] = ["-?", "-V", "--describe-config", "--help", "--version"];
+
+/// Words that indicate that the command creates the database without the entrypoint script.
+const INIT_WORDS: [&str; 4] = ["initdb", "pg_basebackup", "pg_ctl", "PGDATA"];
+
+/// Returns whether the image's entrypoint script runs its setup steps before `executable` starts,
+/// or `None` if `argv` does not start `executable`. `is_first` is true if `argv` is passed to that
+/// script.
+pub(super) fn initializes(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
+    let mut argv = argv;
+    while let [word, inner @ ..] = argv
+        && is_wrapper(word)
+    {
+        is_first |= word.contains("entrypoint");
+        argv = inner;
+    }
+    if is_script(argv) {
+        let line = argv[1..].iter().find(|word| !word.starts_with('-'))?;
+        let mut commands = line.split(['\n', ';', '&', '|', '(', ')']);
+        return commands.find_map(|command| {
+            let words = command.split_whitespace();
+            let words = words.map(|word| word.trim_matches(['"', '\'']).to_owned());
+            let is_before =
+                |word: &String| shell::COMMAND_PREFIXES.contains(&&**word) || word.contains('=');
+            let words: Vec<String> = words.skip_while(is_before).collect();
+            initializes(executable, false, &words)
+        });
+    }
+    match argv.first() {
+        Some(word) if !word.starts_with('-') => {
+            let reports = argv.get(1).is_some_and(|word| INFO_OPTIONS.contains(&&**word));
+            (file_name(word) == executable && !reports).then_some(is_first)
+        }
+        // The script prepends the program to bare options.
+        _ => is_first.then_some(true),
+    }
+}
+
+/// Returns true if nginx configuration templates are rendered.
+pub fn renders_templates(program: &str, is_first: bool, argv: &[String]) -> bool {
+    let prepared = initializes(NGINX, is_first, argv);
+    prepared.unwrap_or(is_first && program == NGINX)
+}
+
+/// Returns an error message and a help line if the official PostgreSQL image would fail to start
+/// with this command line.
+pub fn startup_error(
+    image: &str,
+    is_first: bool,
+    argv: &[String],
+    user: Option<&str>,
+) -> Option<(&'static str, &'static str)> {
+    let is_official = known(image).is_some_and(|known| known.program == "postgres");
+    if !is_official || initializes("postgres", is_first, argv) != Some(false) {
+        return None;
+    }
+    let is_made = || INIT_WORDS.iter().any(|one| argv.iter().any(|word| word.contains(one)));
+    let why = if is_root(user) {
+        "this command bypasses the image's entrypoint script and runs PostgreSQL as root, which it refuses"
+    } else if is_made() {
+        return None;
+    } else {
+        "this command bypasses the image's entrypoint script, so no database is initialized"
+    };
+    Some((why, "put `docker-entrypoint.sh` before `postgres`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn postgres_entrypoint_runs_initdb_only_if_first_argument_is_postgres() {
+        for (is_first, line, expected) in [
+            (true, "", Some(true)),
+            (true, "-c a=b", Some(true)),
+            (true, "postgres -c a=b", Some(true)),
+            (false, "postgres", Some(false)),
+            (false, "docker-entrypoint.sh postgres", Some(true)),
+            (false, "tini -- docker-entrypoint.sh -c a=b", Some(true)),
+            (true, "sh -c 'exec postgres'", Some(false)),
+            (true, "bash -ec 'sleep 1; A=1 exec postgres -c a=b'", Some(false)),
+            (true, "sh -c 'if true; then postgres; fi'", Some(false)),
+            (true, "sh -c 'sleep 1 && exec docker-entrypoint.sh postgres'", Some(true)),
+            (true, "sh -c 'postgres --version; sleep 5'", None),
+            (true, "sh -c 'gosu postgres postgres'", None),
+            (true, "sh -c 'psql -U postgres'", None),
+            (true, "sh /start.sh", None),
+            (false, "", None),
+            (true, "pg_isready", None),
+        ] {
+            let argv = crate::values::split_args(line).unwrap();
+            assert_eq!(initializes("postgres", is_first, &argv), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn postgres_without_entrypoint_needs_non_root_user_and_database() {
+        let why = |image: &str, line: &str, user| {
+            let argv = ["sh", "-c", line].map(str::to_owned);
+            startup_error(image, true, &argv, user).map(|(why, _)| why.contains("as root"))
+        };
+        assert_eq!(why("postgres:16", "exec postgres", None), Some(true));
+        assert_eq!(why("postgres:16", "postgres", Some("0:0")), Some(true));
+        assert_eq!(why("postgres:16", "postgres", Some("postgres")), Some(false));
+        let copy = "pg_basebackup -D /data && postgres -D /data";
+        assert_eq!(why("postgres:16", copy, Some("999")), None);
+        assert_eq!(why("postgres:16", copy, None), Some(true));
+        assert_eq!(why("mine/postgres", "exec postgres", None), None);
+    }
+}

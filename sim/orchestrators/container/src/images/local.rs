@@ -1,0 +1,165 @@
+//! Images that are unpacked on the local machine, so that a container runs exactly the deployed
+//! program.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Deserialize;
+use squall_host::Origin;
+
+use crate::dockerfile::DockerfileImage;
+use crate::{HEALTHCHECK_DEFAULT, Healthcheck, WithOrigin};
+
+/// An image as referenced by a manifest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WantedImage {
+    /// The image reference, such as `redis:7`, or `PROJECT-SERVICE` for an image that Compose
+    /// builds.
+    pub reference: String,
+    /// The build settings, if a Compose file builds the image.
+    pub build: Option<ComposeBuild>,
+}
+
+impl WantedImage {
+    /// Returns the name that the legacy `docker-compose` gives to the built image.
+    pub fn older_reference(&self) -> Option<String> {
+        let build = self.build.as_ref()?;
+        let own = format!("{}-{}", build.project, build.service);
+        (self.reference == own).then(|| format!("{}_{}", build.project, build.service))
+    }
+}
+
+/// The arguments for `docker compose build`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComposeBuild {
+    pub file: PathBuf,
+    pub project: String,
+    pub service: String,
+}
+
+/// An image that is unpacked on the local machine.
+#[derive(Clone, Debug)]
+pub struct LocalImage {
+    /// The directory that holds the image's root file system.
+    pub root: PathBuf,
+    /// The `config` object of the OCI image specification (config.md), as JSON.
+    pub config: String,
+}
+
+/// Looks up an image on the local machine. The error is a hint on how to obtain it.
+pub type ImageSource<'a> = dyn Fn(&WantedImage) -> Result<LocalImage, String> + 'a;
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct ImageConfig {
+    entrypoint: Option<Vec<String>>,
+    cmd: Option<Vec<String>>,
+    env: Option<Vec<String>>,
+    user: String,
+    working_dir: String,
+    stop_signal: Option<String>,
+    exposed_ports: Option<BTreeMap<String, serde::de::IgnoredAny>>,
+    volumes: Option<BTreeMap<String, serde::de::IgnoredAny>>,
+    healthcheck: Option<ImageHealthcheck>,
+}
+
+/// An image's health check. Durations are in nanoseconds, and zero selects Docker's default.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct ImageHealthcheck {
+    test: Vec<String>,
+    interval: u64,
+    timeout: u64,
+    start_period: u64,
+    start_interval: u64,
+    retries: u32,
+}
+
+impl LocalImage {
+    /// Converts the image's configuration to the equivalent Dockerfile settings. `origin` is where
+    /// the manifest references the image.
+    pub fn read(&self, origin: &Origin) -> Result<DockerfileImage, String> {
+        let config: ImageConfig = serde_json::from_str(&self.config)
+            .map_err(|error| format!("cannot parse the image configuration: {error}"))?;
+        let env = config.env.unwrap_or_default();
+        let env = env.iter().filter_map(|pair| pair.split_once('='));
+        let ports = config.exposed_ports.unwrap_or_default().into_keys();
+        let ports: BTreeSet<u16> =
+            ports.filter_map(|port| port.split('/').next()?.parse().ok()).collect();
+        let located = |value| WithOrigin { value, origin: origin.clone() };
+        let user = Some(config.user).filter(|user| !user.is_empty());
+        Ok(DockerfileImage {
+            env: env.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            entrypoint: config.entrypoint,
+            cmd: config.cmd,
+            healthcheck: config.healthcheck.map(|check| {
+                check.read().map(|value| WithOrigin { value, origin: origin.clone() })
+            }),
+            exposed: ports
+                .into_iter()
+                .map(|value| WithOrigin { value, origin: origin.clone() })
+                .collect(),
+            workdir: Some(config.working_dir)
+                .filter(|directory| !directory.is_empty())
+                .unwrap_or_else(|| "/".to_owned()),
+            user: user.map(located),
+            stop_signal: config.stop_signal,
+            volumes: config.volumes.unwrap_or_default().into_keys().collect(),
+            ..DockerfileImage::default()
+        })
+    }
+}
+
+impl ImageHealthcheck {
+    /// Converts the health check, or returns `None` for `NONE`.
+    fn read(self) -> Option<Healthcheck> {
+        let test = match &self.test[..] {
+            [kind, line] if kind == "CMD-SHELL" => {
+                ["/bin/sh", "-c", line].map(str::to_owned).to_vec()
+            }
+            [kind, words @ ..] if kind == "CMD" => words.to_vec(),
+            _ => return None,
+        };
+        let own = Healthcheck {
+            test,
+            interval: Duration::from_nanos(self.interval),
+            timeout: Duration::from_nanos(self.timeout),
+            retries: self.retries,
+            start_period: Duration::from_nanos(self.start_period),
+            start_interval: Duration::from_nanos(self.start_interval),
+        };
+        Some(own.with_defaults_from(&HEALTHCHECK_DEFAULT))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn image_config_maps_to_dockerfile_settings() {
+        let config = r#"{
+            "User": "app", "WorkingDir": "/srv", "Env": ["PATH=/bin", "A=b=c"], "Cmd": ["serve"],
+            "Entrypoint": ["tini", "--"], "ExposedPorts": {"80/tcp": {}, "53/udp": {}}, "Volumes": {"/data": {}},
+            "Healthcheck": {"Test": ["CMD-SHELL", "true"], "Interval": 2000000000}, "Labels": null
+        }"#;
+        let image = LocalImage { root: PathBuf::new(), config: config.to_owned() };
+        let image = image.read(&Origin::new("a.yml", 3)).unwrap();
+        assert_eq!(image.env["A"], "b=c");
+        assert_eq!((image.user.unwrap().value.as_str(), image.workdir.as_str()), ("app", "/srv"));
+        let check = image.healthcheck.flatten().unwrap().value;
+        assert_eq!(check.test, ["/bin/sh", "-c", "true"]);
+        assert_eq!((check.interval, check.retries), (Duration::from_secs(2), 3));
+        assert_eq!(image.volumes, ["/data"]);
+        let ports: Vec<u16> = image.exposed.iter().map(|port| port.value).collect();
+        assert_eq!(ports, [53, 80]);
+    }
+
+    #[test]
+    fn empty_image_config_defaults_to_root_workdir() {
+        let image = LocalImage { root: PathBuf::new(), config: "{}".to_owned() };
+        let image = image.read(&Origin::new("a.yml", 3)).unwrap();
+        assert_eq!((image.workdir.as_str(), image.user), ("/", None));
+    }
+}

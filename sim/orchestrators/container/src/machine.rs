@@ -1,0 +1,194 @@
+//! The interface through which a control plane manages hosts.
+//!
+//! The simulated platform implements it; a platform based on Linux network namespaces could too.
+//! Calls return immediately and take effect in order, at the current instant.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use squall_host::command::CommandOutput;
+use squall_host::{ProcessSpec, Program};
+use squall_record::{Event, State};
+
+/// Identifies a host (a container with its own network namespace).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct NodeId(pub u32);
+
+#[derive(Clone, Debug)]
+pub struct NodeSpec {
+    /// The host name, also used in traces and reports.
+    pub name: String,
+    pub address: Ipv4Addr,
+    /// CPU limit in cores, or `None` for no limit.
+    pub cpu_limit: Option<f64>,
+    pub resolver: ResolverOptions,
+    pub volumes: Option<InheritedDirectories>,
+    pub place: NetworkAttachment,
+}
+
+/// A host's network attachment, which determines the hosts it can reach.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum NetworkAttachment {
+    /// Can reach, and be reached by, every host.
+    #[default]
+    Anywhere,
+    /// Attached to these networks. Can reach hosts on any of them by name and by address.
+    On(Vec<String>),
+    /// The Docker host. It reaches all containers by address but not by name, and owns their
+    /// published ports.
+    Host,
+}
+
+impl NetworkAttachment {
+    /// Returns true if packets from this attachment can reach `other`.
+    pub fn reaches(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::On(own), Self::On(others)) => own.iter().any(|name| others.contains(name)),
+            _ => true,
+        }
+    }
+
+    /// Returns true if a host with this attachment can resolve the name of a host at `other`.
+    pub fn can_resolve(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Host, Self::On(_)) => false,
+            _ => self.reaches(other),
+        }
+    }
+}
+
+/// A host's `/etc/resolv.conf` settings other than the name server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResolverOptions {
+    /// Search domains, in order.
+    pub search: Vec<String>,
+    /// A name with at least this many dots is first tried as an absolute name. 0 means the
+    /// resolv.conf(5) default of 1.
+    pub ndots: u8,
+}
+
+/// Directories that a new host inherits from a removed one, to model a reattached volume.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InheritedDirectories {
+    pub from: NodeId,
+    /// Absolute paths of the inherited directories. Nothing else is carried over.
+    pub directories: Vec<String>,
+}
+
+/// A directory in a volume that several hosts can mount concurrently, as with NFS.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedDirectory {
+    /// The volume's name. The volume is created on first mount and outlives all hosts.
+    pub volume: String,
+    /// The directory's absolute path within the volume.
+    pub inside: String,
+}
+
+/// A signal sent to a host's process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MachineSignal {
+    /// SIGTERM: stop gracefully.
+    Terminate,
+    Kill,
+    /// SIGSTOP: suspends the process. The host's kernel still responds to packets.
+    Stop,
+    Continue,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MachineExit {
+    /// The process exited with this status; 0 is success.
+    Status(i32),
+    /// The process was killed by SIGKILL.
+    Killed,
+}
+
+impl MachineExit {
+    /// The exit status that a shell reports after SIGKILL.
+    pub const KILLED: i32 = 137;
+
+    pub fn status(self) -> i32 {
+        match self {
+            Self::Status(status) => status,
+            Self::Killed => Self::KILLED,
+        }
+    }
+}
+
+/// Manages hosts, their processes, network links and DNS names.
+pub trait Machine: Send + Sync + 'static {
+    /// Adds a host that is powered on and connected but has no process.
+    fn add_node(&self, spec: NodeSpec) -> NodeId;
+    /// Assigns an unused address to a host. The caller must reconnect the host's network
+    /// afterwards.
+    fn set_address(&self, node: NodeId, address: Ipv4Addr);
+    /// Starts a process on a host that has none. The files in `launch` also appear on the host's
+    /// disk.
+    fn start(&self, node: NodeId, program: &Program, launch: &ProcessSpec);
+    /// Signals the host's process. Does nothing if there is none.
+    fn signal(&self, node: NodeId, signal: MachineSignal);
+    /// Resolves to the exit status of the host's current or most recent process. After a power
+    /// loss, the future stays pending until power is restored.
+    fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit>;
+    /// Returns the process's last output and fatal error, for diagnosing its exit.
+    fn last_output(&self, node: NodeId) -> String;
+    /// Runs a command in the container, like `docker exec` or an exec probe, and returns its status
+    /// and output.
+    fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput>;
+    /// Runs a built-in command on the host's network, like a kubelet network probe. Needs no files
+    /// from the image.
+    fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        self.exec(node, command)
+    }
+    /// Connects or disconnects the host's network link. While disconnected, packets are dropped
+    /// silently.
+    fn plug(&self, node: NodeId, plugged: bool);
+    /// Adds a host that shares the address, ports and links of `node` but has its own disk, like
+    /// another container in a pod.
+    fn join_node(&self, node: NodeId, name: &str, cpu_limit: Option<f64>) -> NodeId;
+    /// Erases a host's disk except for the directories in `keep`, as when a container is recreated.
+    fn reset_disk(&self, node: NodeId, keep: &[String]);
+    /// Mounts a shared volume at `directory`. The mount lasts until the host is removed and
+    /// survives [`Machine::reset_disk`].
+    fn mount(&self, node: NodeId, directory: &str, shared: &SharedDirectory);
+    /// Bind-mounts a directory of the same or another host at `directory`, as for a volume shared
+    /// within a pod. The mount lasts until the host is removed.
+    fn bind(&self, node: NodeId, directory: &str, of: NodeId, inside: &str);
+    /// Load-balances a virtual address for all hosts and clients, picking a random backend per
+    /// connection like kube-proxy. With no backends, connections are refused. `None` removes the
+    /// address. Open connections are unaffected.
+    fn balance(&self, address: SocketAddr, to: Option<Vec<SocketAddr>>);
+    /// Publishes the external address `from`, forwarding each connection to a random address in
+    /// `to`. If `to` is empty, connections are refused.
+    fn publish(&self, from: SocketAddr, to: Vec<SocketAddr>);
+    /// Closes a published port so that connections are refused. The default implementation does
+    /// nothing.
+    fn unpublish(&self, from: SocketAddr) {
+        let _ = from;
+    }
+    /// Sets the addresses that a name resolves to. An empty list removes the name.
+    fn set_name(&self, name: &str, addresses: Vec<IpAddr>);
+    /// Adds a component's new state to the run record.
+    fn record_state(&self, state: State);
+    /// Adds a control plane event for a host to the run record.
+    fn note(&self, node: NodeId, event: Event);
+    /// Records a message about a component that has no host. The default implementation does
+    /// nothing.
+    fn record_message(&self, who: &str, message: String) {
+        let _ = (who, message);
+    }
+}
+
+/// Time limit for a command, so that a hung command does not block the scenario.
+const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
+/// The exit status of `timeout(1)` when the command times out.
+const STATUS_TIMEOUT: i32 = 124;
+
+/// Runs a command on a host and returns its status and output. The status is 124 if it takes more
+/// than a minute.
+pub async fn exec(machine: &dyn Machine, node: NodeId, command: Vec<String>) -> CommandOutput {
+    let run = machine.exec(node, command);
+    let ran = tokio::time::timeout(EXEC_TIMEOUT, run).await;
+    ran.unwrap_or_else(|_| CommandOutput::status(STATUS_TIMEOUT))
+}

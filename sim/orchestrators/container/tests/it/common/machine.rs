@@ -1,0 +1,352 @@
+//! A fake `Machine` that records calls and lets tests control when processes exit. Where a test
+//! passes a host name, `NAME*` matches all hosts with that prefix.
+
+// The Compose and Kubernetes tests include this module, and each uses only some of its helpers.
+#![allow(dead_code)]
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use squall_container::Machine;
+use squall_container::machine::{
+    MachineExit, MachineSignal, NodeId, NodeSpec, ResolverOptions, SharedDirectory,
+};
+use squall_host::command::CommandOutput;
+use squall_host::{ProcessSpec, Program};
+use squall_record::{Event, Pod, State as Seen};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+#[derive(Default)]
+struct State {
+    names: Vec<String>,
+    exits: Vec<watch::Sender<Option<MachineExit>>>,
+    log: Vec<(Duration, String)>,
+    notes: Vec<String>,
+    zone: BTreeMap<String, Vec<IpAddr>>,
+    plugged: BTreeMap<u32, bool>,
+    /// Exit delay and status after SIGTERM, by host. Processes without an entry ignore SIGTERM.
+    sigterm_exits: BTreeMap<String, (Duration, i32)>,
+    /// Whether health checks fail, by host. Default: they pass.
+    unhealthy: BTreeMap<String, bool>,
+    /// Run time and exit status of processes that exit on their own, by host.
+    scheduled_exits: BTreeMap<String, (Duration, i32)>,
+    last_words: BTreeMap<String, String>,
+    /// Powered-off hosts. Their process exits are not reported until power returns.
+    powered_off: BTreeMap<String, watch::Sender<bool>>,
+    /// The backends of each virtual address.
+    balanced: BTreeMap<SocketAddr, Vec<SocketAddr>>,
+    /// The last reported state of each pod, by name.
+    pods: BTreeMap<String, Pod>,
+}
+
+/// Looks up a host's setting by exact name, then by `PREFIX*` pattern.
+fn lookup_by_host<T: Clone>(of: &BTreeMap<String, T>, name: &str) -> Option<T> {
+    let begins = |(key, _): &(&String, &T)| {
+        let start = key.strip_suffix('*');
+        start.is_some_and(|start| name.starts_with(start))
+    };
+    let exact = of.get(name);
+    exact.or_else(|| of.iter().find(begins).map(|(_, value)| value)).cloned()
+}
+
+pub(crate) struct Fake {
+    state: Arc<Mutex<State>>,
+    begin: Instant,
+}
+
+impl Fake {
+    pub(crate) fn new() -> Arc<Self> {
+        Arc::new(Self { state: Arc::default(), begin: Instant::now() })
+    }
+
+    fn log(&self, line: String) {
+        let at = self.begin.elapsed();
+        self.state.lock().unwrap().log.push((at, line));
+    }
+
+    /// Drains the call log. Each line is `MILLISECONDS event`.
+    pub(crate) fn history(&self) -> Vec<String> {
+        let mut state = self.state.lock().unwrap();
+        let log = std::mem::take(&mut state.log);
+        log.iter().map(|(at, what)| format!("{} {what}", at.as_millis())).collect()
+    }
+
+    /// Drains the call log and returns the lines that contain any of `words`.
+    pub(crate) fn history_matching(&self, words: &[&str]) -> Vec<String> {
+        let all = self.history();
+        let with = |line: &String| words.iter().any(|word| line.contains(word));
+        all.into_iter().filter(with).collect()
+    }
+
+    /// Drains the control plane's notes and returns those that contain any of `words`, as
+    /// `MILLISECONDS host message`.
+    pub(crate) fn notes_matching(&self, words: &[&str]) -> Vec<String> {
+        let all = std::mem::take(&mut self.state.lock().unwrap().notes);
+        let with = |line: &String| words.iter().any(|word| line.contains(word));
+        all.into_iter().filter(with).collect()
+    }
+
+    pub(crate) fn exit_on_sigterm(&self, name: &str, after_ms: u64, status: i32) {
+        let after = Duration::from_millis(after_ms);
+        self.state.lock().unwrap().sigterm_exits.insert(name.into(), (after, status));
+    }
+
+    pub(crate) fn exit_after(&self, name: &str, after_ms: u64, status: i32) {
+        let after = Duration::from_millis(after_ms);
+        self.state.lock().unwrap().scheduled_exits.insert(name.into(), (after, status));
+    }
+
+    pub(crate) fn set_last_output(&self, name: &str, last_words: &str) {
+        let words = &mut self.state.lock().unwrap().last_words;
+        words.insert(name.into(), last_words.into());
+    }
+
+    pub(crate) fn clear_exit(&self, name: &str) {
+        self.state.lock().unwrap().scheduled_exits.remove(name);
+    }
+
+    pub(crate) fn set_unhealthy(&self, name: &str, sick: bool) {
+        self.state.lock().unwrap().unhealthy.insert(name.into(), sick);
+    }
+
+    /// Powers a host on or off. Powering off kills its process, but the exit is reported only once
+    /// power returns.
+    pub(crate) fn power(&self, node: NodeId, on: bool) {
+        let name = self.name(node);
+        if on {
+            let dark = self.state.lock().unwrap().powered_off.remove(&name);
+            dark.unwrap().send_replace(false);
+            return;
+        }
+        let dark = watch::channel(true).0;
+        self.state.lock().unwrap().powered_off.insert(name, dark);
+        self.end_after(node, Duration::ZERO, MachineExit::Killed);
+    }
+
+    /// Returns the current backends of a virtual address.
+    pub(crate) fn backends(&self, address: &str) -> Vec<String> {
+        let state = self.state.lock().unwrap();
+        let led = state.balanced.get(&address.parse().unwrap());
+        led.into_iter().flatten().map(ToString::to_string).collect()
+    }
+
+    /// Returns the pods currently in the run record.
+    pub(crate) fn recorded_pods(&self) -> Vec<Pod> {
+        self.state.lock().unwrap().pods.values().cloned().collect()
+    }
+
+    pub(crate) fn resolves(&self, name: &str) -> Vec<String> {
+        let state = self.state.lock().unwrap();
+        let found = state.zone.get(name).into_iter().flatten();
+        found.map(ToString::to_string).collect()
+    }
+
+    pub(crate) fn is_plugged(&self, name: &str) -> bool {
+        let state = self.state.lock().unwrap();
+        let node = state.names.iter().position(|n| n == name).unwrap();
+        state.plugged[&u32::try_from(node).unwrap()]
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.state.lock().unwrap().names[node.0 as usize].clone()
+    }
+
+    fn end_after(&self, node: NodeId, after: Duration, exit: MachineExit) {
+        let sender = self.state.lock().unwrap().exits[node.0 as usize].clone();
+        if after.is_zero() {
+            sender.send_replace(Some(exit));
+            return;
+        }
+        tokio::spawn(async move {
+            tokio::time::sleep(after).await;
+            // Keep the first status if the process has already exited.
+            if sender.borrow().is_none() {
+                sender.send_replace(Some(exit));
+            }
+        });
+    }
+}
+
+impl Machine for Fake {
+    fn add_node(&self, spec: NodeSpec) -> NodeId {
+        if spec.address != Ipv4Addr::UNSPECIFIED && spec.resolver.ndots > 0 {
+            let volumes = match &spec.volumes {
+                Some(of) => format!(" with {:?} of {}", of.directories, self.name(of.from)),
+                None => String::new(),
+            };
+            self.log(format!("add {} {}{volumes}", spec.name, spec.address));
+        }
+        let mut state = self.state.lock().unwrap();
+        let node = NodeId(u32::try_from(state.names.len()).unwrap());
+        state.names.push(spec.name);
+        state.exits.push(watch::channel(None).0);
+        node
+    }
+
+    fn set_address(&self, node: NodeId, address: Ipv4Addr) {
+        self.log(format!("{} has {address}", self.name(node)));
+    }
+
+    fn last_output(&self, node: NodeId) -> String {
+        let name = self.name(node);
+        let words = &self.state.lock().unwrap().last_words;
+        words.get(&name).cloned().unwrap_or_default()
+    }
+
+    fn start(&self, node: NodeId, _: &Program, _: &ProcessSpec) {
+        let name = self.name(node);
+        let plugged = self.state.lock().unwrap().plugged[&node.0];
+        assert!(plugged, "{name} starts without a network");
+        self.log(format!("start {name}"));
+        let ends = {
+            let mut state = self.state.lock().unwrap();
+            state.exits[node.0 as usize] = watch::channel(None).0;
+            lookup_by_host(&state.scheduled_exits, &name)
+        };
+        if let Some((after, status)) = ends {
+            self.end_after(node, after, MachineExit::Status(status));
+        }
+    }
+
+    fn signal(&self, node: NodeId, signal: MachineSignal) {
+        let name = self.name(node);
+        self.log(format!("{signal:?} {name}"));
+        let obeys = lookup_by_host(&self.state.lock().unwrap().sigterm_exits, &name);
+        match (signal, obeys) {
+            (MachineSignal::Kill, _) => self.end_after(node, Duration::ZERO, MachineExit::Killed),
+            (MachineSignal::Terminate, Some((after, status))) => {
+                self.end_after(node, after, MachineExit::Status(status));
+            }
+            _ => {}
+        }
+    }
+
+    fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit> {
+        let mut receiver = self.state.lock().unwrap().exits[node.0 as usize].subscribe();
+        let (state, name) = (self.state.clone(), self.name(node));
+        async move {
+            let ended = receiver.wait_for(Option::is_some).await.map(|exit| *exit);
+            let dark = state.lock().unwrap().powered_off.get(&name).cloned();
+            if let Some(dark) = dark {
+                let _ = dark.subscribe().wait_for(|dark| !dark).await;
+            }
+            match ended {
+                Ok(exit) => exit.expect("waited for"),
+                Err(_) => std::future::pending().await,
+            }
+        }
+        .boxed()
+    }
+
+    fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        let name = self.name(node);
+        self.log(format!("exec {name} {}", command.join(" ")));
+        let state = self.state.clone();
+        async move {
+            if command.iter().any(|word| word == "hang") {
+                std::future::pending::<()>().await;
+            }
+            let sick = lookup_by_host(&state.lock().unwrap().unhealthy, &name);
+            CommandOutput::status(i32::from(sick.unwrap_or(false)))
+        }
+        .boxed()
+    }
+
+    fn plug(&self, node: NodeId, plugged: bool) {
+        let name = self.name(node);
+        let before = self.state.lock().unwrap().plugged.insert(node.0, plugged);
+        if before.is_some() {
+            self.log(format!("{} {name}", if plugged { "plug" } else { "unplug" }));
+        }
+    }
+
+    fn join_node(&self, node: NodeId, name: &str, cpu_limit: Option<f64>) -> NodeId {
+        let host = self.name(node);
+        self.log(format!("{name} joins {host}"));
+        let joined = self.add_node(NodeSpec {
+            name: name.to_owned(),
+            address: Ipv4Addr::UNSPECIFIED,
+            cpu_limit,
+            resolver: ResolverOptions::default(),
+            volumes: None,
+            place: Default::default(),
+        });
+        let mut state = self.state.lock().unwrap();
+        let plugged = state.plugged.get(&node.0).copied();
+        state.plugged.extend(plugged.map(|plugged| (joined.0, plugged)));
+        joined
+    }
+
+    fn reset_disk(&self, node: NodeId, keep: &[String]) {
+        let name = self.name(node);
+        self.log(format!("reset disk {name} but {keep:?}"));
+    }
+
+    fn mount(&self, node: NodeId, directory: &str, shared: &SharedDirectory) {
+        let name = self.name(node);
+        let SharedDirectory { volume, inside } = shared;
+        self.log(format!("mount {volume}:{inside} at {directory} of {name}"));
+    }
+
+    fn bind(&self, node: NodeId, directory: &str, of: NodeId, inside: &str) {
+        let (name, of) = (self.name(node), self.name(of));
+        self.log(format!("bind {directory} of {name} to {inside} of {of}"));
+    }
+
+    fn balance(&self, address: SocketAddr, to: Option<Vec<SocketAddr>>) {
+        let led = to.clone().unwrap_or_default();
+        self.state.lock().unwrap().balanced.insert(address, led);
+        self.log(format!("balance {address} {to:?}"));
+    }
+
+    fn publish(&self, from: SocketAddr, to: Vec<SocketAddr>) {
+        let to: Vec<String> = to.iter().map(SocketAddr::to_string).collect();
+        self.log(format!("publish {from} {}", to.join(" ")));
+    }
+
+    fn unpublish(&self, from: SocketAddr) {
+        self.log(format!("unpublish {from}"));
+    }
+
+    fn set_name(&self, name: &str, addresses: Vec<IpAddr>) {
+        self.state.lock().unwrap().zone.insert(name.to_owned(), addresses);
+    }
+
+    fn record_state(&self, seen: Seen) {
+        match seen {
+            Seen::Pod(pod) => {
+                let ready = if pod.ready { " ready" } else { "" };
+                // Compose containers have no node. Their tests assert on calls, not on status
+                // changes.
+                if pod.node.is_some() {
+                    self.log(format!("pod {} {}{ready}", pod.name, pod.status));
+                }
+                let mut state = self.state.lock().unwrap();
+                state.pods.insert(pod.name.to_string(), pod);
+            }
+            Seen::PodGone { name } => {
+                self.log(format!("gone {name}"));
+                self.state.lock().unwrap().pods.remove(name.as_str());
+            }
+            Seen::Endpoints { service, ready } => {
+                let ready: Vec<&str> = ready.iter().map(|line| line.as_str()).collect();
+                self.log(format!("endpoints {service} [{}]", ready.join(" ")));
+            }
+        }
+    }
+
+    fn note(&self, node: NodeId, event: Event) {
+        self.record_message(&self.name(node), event.to_string());
+    }
+
+    fn record_message(&self, name: &str, message: String) {
+        let at = self.begin.elapsed().as_millis();
+        let mut state = self.state.lock().unwrap();
+        state.notes.push(format!("{at} {name} {message}"));
+    }
+}

@@ -1,0 +1,218 @@
+//! Runs a [`KubePlan`], emulating the Kubernetes control plane and kubelets.
+//!
+//! There is one task per workload (its controller), per pod (its kubelet worker) and per service
+//! (the EndpointSlice controller, kube-proxy and CoreDNS). The tasks share one object table and
+//! re-read it after each change, delayed by the watch latency. The same order of events therefore
+//! gives the same history.
+//!
+//! Out of scope: an API server with resource versions. A controller sees all accumulated changes at
+//! once, whereas a real one sees them individually.
+
+mod addresses;
+mod bring_up;
+mod budgets;
+mod commands;
+mod container;
+mod deployment;
+mod endpoints;
+mod forward;
+mod job;
+mod kubelet;
+mod names;
+mod nodes;
+mod owners;
+mod pods;
+mod probes;
+mod random;
+mod sandbox;
+mod scheduler;
+mod state;
+mod stateful;
+mod targets;
+mod termination;
+mod volumes;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::pin::pin;
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use squall_container::Machine;
+use squall_container::machine::NodeId;
+use squall_host::Mutex;
+use squall_record::Event;
+use tokio::sync::Notify;
+
+use super::{ClusterParameters, KubePlan};
+use pods::PodId;
+pub use pods::PodPhase;
+use random::RandomStreams;
+use state::KubeState;
+
+/// A handle to a running cluster. Clones refer to the same cluster.
+#[derive(Clone)]
+pub struct Kube {
+    inner: Arc<ControlPlane>,
+}
+
+struct ControlPlane {
+    machine: Arc<dyn Machine>,
+    parameters: ClusterParameters,
+    state: Mutex<KubeState>,
+    delays: Mutex<RandomStreams>,
+    /// Notified on every object change. `Notify` wakes waiters in FIFO order, whereas a watch
+    /// channel's order is random.
+    changed: Notify,
+}
+
+/// A pod's status, as shown by `kubectl get pods -o wide` and used by fault selectors.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PodStatus {
+    pub name: String,
+    /// The pod name used in commands and in the run record. Includes the namespace if the name
+    /// could be ambiguous.
+    pub shown: String,
+    pub namespace: String,
+    pub node: Option<String>,
+    /// The pod's host, once its network is set up.
+    pub machine: Option<NodeId>,
+    pub address: Option<Ipv4Addr>,
+    pub phase: PodPhase,
+    /// The STATUS column, such as `Pending`, `Init:0/1`, `Running`, `Terminating` or
+    /// `CrashLoopBackOff`.
+    pub status: String,
+    /// Whether all containers are ready and the pod is not being deleted.
+    pub ready: bool,
+    /// The total number of container restarts.
+    pub restarts: u32,
+    /// The pod's labels, including those added by its controller.
+    pub labels: BTreeMap<String, String>,
+    /// The pod's containers other than init containers, each with its host once it has started.
+    pub containers: Vec<(String, Option<NodeId>)>,
+}
+
+impl Kube {
+    /// Creates a cluster. Nothing is applied until [`Kube::up`]. The seed determines generated
+    /// names and all other random choices.
+    pub fn new(
+        plan: KubePlan,
+        machine: Arc<dyn Machine>,
+        parameters: ClusterParameters,
+        seed: u64,
+    ) -> Self {
+        let state = KubeState::new(plan, &parameters, seed);
+        Self {
+            inner: Arc::new(ControlPlane {
+                machine,
+                parameters,
+                state: Mutex::new(state),
+                delays: Mutex::new(RandomStreams::new(seed, "delays")),
+                changed: Notify::new(),
+            }),
+        }
+    }
+
+    /// Returns all pods in creation order.
+    pub fn pods(&self) -> Vec<PodStatus> {
+        let state = self.inner.lock();
+        state.pods().map(|pod| state.status(pod)).collect()
+    }
+
+    /// Returns the hosts of a target's pods. For a pod with several containers, the first host owns
+    /// the network.
+    pub fn nodes(&self, target: &str) -> Result<Vec<NodeId>, String> {
+        let state = self.inner.lock();
+        let pods = state.targets(target)?;
+        Ok(pods.into_iter().flat_map(|id| state.machines(id)).collect())
+    }
+
+    /// Returns all workload names in manifest order, as `namespace/name` where a name is ambiguous.
+    pub fn workloads(&self) -> Vec<String> {
+        let state = self.inner.lock();
+        let owners = state.owners.iter();
+        owners.map(|owner| owner.shown.clone()).collect()
+    }
+
+    /// Returns the workload whose pod has this address, or had it most recently.
+    pub fn workload_at(&self, address: IpAddr) -> Option<String> {
+        self.inner.lock().addresses.get(&address).cloned()
+    }
+}
+
+impl ControlPlane {
+    /// Returns `usual` with random jitter applied.
+    fn jittered(&self, usual: Duration) -> Duration {
+        let spread = u64::from(self.parameters.spread_percent.min(100));
+        if spread == 0 {
+            return usual;
+        }
+        let mut delays = self.delays.lock();
+        // In thousandths of a percent.
+        let drawn = delays.next() % (2_000 * spread + 1);
+        usual.mul_f64(1.0 + (drawn as f64 / 1_000.0 - spread as f64) / 100.0)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, KubeState> {
+        // A panic elsewhere aborts the run, so the state is never observed half-updated.
+        self.state.lock()
+    }
+
+    /// Appends pending changes to the run record and wakes all waiters.
+    fn publish_changes(&self, state: &mut KubeState) {
+        for seen in state.take_pod_changes() {
+            self.machine.record_state(seen);
+        }
+        self.changed.notify_waiters();
+    }
+
+    /// Modifies the state and publishes the change.
+    fn change<T>(&self, change: impl FnOnce(&mut KubeState) -> T) -> T {
+        let mut state = self.lock();
+        let result = change(&mut state);
+        self.publish_changes(&mut state);
+        result
+    }
+
+    /// Modifies a pod, if it still exists, and publishes the change.
+    fn change_pod<T>(
+        &self,
+        id: PodId,
+        change: impl FnOnce(&mut pods::ClusterPod) -> T,
+    ) -> Option<T> {
+        self.change(|state| state.pod_mut(id).map(change))
+    }
+
+    /// Waits until `done` returns a value, re-evaluating it after each change.
+    async fn until<T>(&self, mut done: impl FnMut(&KubeState) -> Option<T>) -> T {
+        loop {
+            let mut change = pin!(self.changed.notified());
+            change.as_mut().enable();
+            if let Some(value) = done(&self.lock()) {
+                return value;
+            }
+            change.await;
+        }
+    }
+
+    async fn when(&self, mut is_so: impl FnMut(&KubeState) -> bool) {
+        self.until(|state| is_so(state).then_some(())).await;
+    }
+
+    /// Records an event for a pod that has a host, worded as in `kubectl describe`.
+    fn note(&self, id: PodId, words: impl Into<String>) {
+        self.event(id, Event::Note(words.into()));
+    }
+
+    fn event(&self, id: PodId, event: Event) {
+        let at = {
+            let state = self.lock();
+            let pod = state.pod(id);
+            pod.and_then(|pod| Some((pod.machine?, pod.name.clone())))
+        };
+        if let Some((machine, name)) = at {
+            tracing::info!(pod = name, "{event}");
+            self.machine.note(machine, event);
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! Implements `kubectl apply` and `kubectl rollout status`.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::owners::{RolloutProgress, WorkloadState};
+use super::pods::{ClusterPod, PodPhase};
+use super::state::KubeState;
+use super::{ControlPlane, Kube};
+use crate::plan::WorkloadKind;
+
+impl Kube {
+    /// Applies all objects, and waits until all rollouts and Jobs are complete and all standalone
+    /// pods are ready.
+    ///
+    /// Fails if a Job fails, a rollout exceeds its deadline, an ExternalName service has no target,
+    /// or `within` elapses. The timeout error lists the pods that are not ready.
+    pub async fn up(&self, within: Duration) -> Result<(), String> {
+        let inner = &self.inner;
+        inner.lock().check_external()?;
+        let (services, owners) = {
+            let state = inner.lock();
+            (state.services.clone(), state.owners.len())
+        };
+        for (at, service) in services.into_iter().enumerate() {
+            tokio::spawn(inner.clone().slice(at, service.clone()));
+            tokio::spawn(inner.clone().proxy(at, service.clone()));
+            tokio::spawn(inner.clone().resolve(at, service));
+        }
+        for owner in 0..owners {
+            inner.apply(owner);
+        }
+        let all = async {
+            for owner in 0..owners {
+                inner.rolled_out(owner).await?;
+            }
+            Ok(())
+        };
+        timeout(within, all).await.unwrap_or_else(|_| {
+            let waiting = inner.lock().missing(0..owners).join("; ");
+            Err(format!("not ready after {within:?}: {waiting}"))
+        })
+    }
+
+    /// `kubectl rollout status`: waits until every replica is updated and available, a Job is
+    /// complete, or a standalone pod is ready.
+    pub async fn rollout_status(&self, workload: &str) -> Result<(), String> {
+        let owner = self.inner.lock().owner(workload)?;
+        self.inner.rolled_out(owner).await
+    }
+}
+
+impl ControlPlane {
+    fn apply(self: &std::sync::Arc<Self>, at: usize) {
+        let now = Instant::now();
+        let mut state = self.lock();
+        let owner = &mut state.owners[at];
+        owner.progress = RolloutProgress::begin();
+        if !matches!(owner.workload.kind, WorkloadKind::Pod) {
+            drop(state);
+            tokio::spawn(self.clone().run_controller(at));
+            return;
+        }
+        let new = owner.pod(0, owner.workload.name.clone(), Vec::new());
+        let id = state.create(at, new, now);
+        self.publish_changes(&mut state);
+        drop(state);
+        tokio::spawn(self.clone().run_pod_lifecycle(id));
+    }
+
+    async fn rolled_out(&self, at: usize) -> Result<(), String> {
+        loop {
+            let mut change = pin!(self.changed.notified());
+            change.as_mut().enable();
+            let wake = {
+                let state = self.lock();
+                match state.check_rollout(at, Instant::now()) {
+                    RolloutStatus::Complete => return Ok(()),
+                    RolloutStatus::Failed(error) => return Err(error),
+                    RolloutStatus::InProgress(wake) => wake,
+                }
+            };
+            // Pods can become available, or the deadline can pass, without any state change.
+            match wake {
+                Some(wake) => drop(timeout_at(wake, change).await),
+                None => change.await,
+            }
+        }
+    }
+}
+
+enum RolloutStatus {
+    Complete,
+    /// The rollout is in progress. Holds the time, if any, at which to check again even without a
+    /// state change.
+    InProgress(Option<Instant>),
+    Failed(String),
+}
+
+impl KubeState {
+    fn check_rollout(&self, at: usize, now: Instant) -> RolloutStatus {
+        let workload = self.owners[at].workload.clone();
+        let missing = self.missing(at..at + 1);
+        if missing.is_empty() {
+            return RolloutStatus::Complete;
+        }
+        let mut wake = self.next_available(at, now);
+        match &workload.kind {
+            WorkloadKind::Deployment(rollout) => {
+                let owner = &self.owners[at];
+                let deadline = owner.progress.since + rollout.progress_deadline;
+                if owner.progress.complete {
+                    return RolloutStatus::InProgress(wake);
+                }
+                if now >= deadline {
+                    let (shown, missing) = (&owner.shown, missing.join("; "));
+                    let error = format!("{shown} exceeded its progress deadline: {missing}");
+                    return RolloutStatus::Failed(error);
+                }
+                wake = Some(wake.map_or(deadline, |wake| wake.min(deadline)));
+            }
+            WorkloadKind::Job(_) => {
+                if let Some(Err(reason)) = &self.owners[at].job.end {
+                    let job = &self.owners[at].shown;
+                    return RolloutStatus::Failed(format!("job {job} failed: {reason}"));
+                }
+            }
+            WorkloadKind::StatefulSet(_) | WorkloadKind::Pod => {}
+        }
+        RolloutStatus::InProgress(wake)
+    }
+
+    /// Returns the next instant at which a ready pod reaches `minReadySeconds` and becomes
+    /// available.
+    pub(super) fn next_available(&self, at: usize, now: Instant) -> Option<Instant> {
+        let min_ready = self.owners[at].min_ready();
+        let pods = self.pods_of(at).filter_map(|pod| pod.ready);
+        pods.map(|since| since + min_ready).filter(|&then| then > now).min()
+    }
+
+    /// Describes the pods and workloads that are not ready yet, with their status.
+    fn missing(&self, owners: std::ops::Range<usize>) -> Vec<String> {
+        let now = Instant::now();
+        owners.flat_map(|at| self.missing_of(at, now)).collect()
+    }
+
+    fn missing_of(&self, at: usize, now: Instant) -> Vec<String> {
+        let owner = &self.owners[at];
+        let shown = &owner.shown;
+        let how = |pod: &ClusterPod| match (pod.status_column(), &pod.unplaced) {
+            (status, Some(why)) if pod.node.is_none() => format!("{status}: {why}"),
+            (status, _) if pod.node.is_some() && !pod.attached && !self.volumes_free(pod.id) => {
+                format!("{status}: its volume is attached to another pod (Multi-Attach error)")
+            }
+            (status, _) if status == "Running" => match pod.unready() {
+                Some(check) => format!("Running, not ready: its probe fails, {check}"),
+                None => "Running, not ready".to_owned(),
+            },
+            (status, _) => match (pod.last_output(), pod.initializing()) {
+                (Some(output), _) => format!("{status}: {output}"),
+                (None, Some(container)) => format!("{status}: {container} is still running"),
+                (None, None) => status,
+            },
+        };
+        let min_ready = owner.min_ready();
+        let wanted = match &owner.workload.kind {
+            WorkloadKind::Job(_) if matches!(owner.job.end, Some(Ok(()))) => return Vec::new(),
+            WorkloadKind::Job(job) => {
+                let count = owner.job.count(job.completions);
+                return vec![format!("{shown} (job, {count})")];
+            }
+            WorkloadKind::Pod => {
+                let done =
+                    |pod: &ClusterPod| pod.ready.is_some() || pod.phase == PodPhase::Succeeded;
+                let missing = self.pods_of(at).filter(|pod| !done(pod));
+                let missing = missing.map(|pod| format!("{shown} ({})", how(pod)));
+                return missing.collect();
+            }
+            WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => owner.replicas as usize,
+        };
+        let new = self.hash(at);
+        let keeps_old = |pod: &ClusterPod| match &owner.workload.kind {
+            WorkloadKind::StatefulSet(set) => {
+                set.on_delete || pod.ordinal.is_some_and(|ordinal| ordinal < set.partition)
+            }
+            _ => false,
+        };
+        let mut missing: Vec<String> = Vec::new();
+        let mut there = 0;
+        for pod in self.pods_of(at).filter(|pod| pod.active()) {
+            if pod.hash != new && !keeps_old(pod) {
+                missing.push(format!("{} (old)", pod.name));
+            } else if !pod.available(min_ready, now) {
+                missing.push(format!("{} ({})", pod.name, how(pod)));
+            } else {
+                there += 1;
+            }
+        }
+        if missing.is_empty() && there != wanted {
+            missing.push(format!("{shown} ({there} of {wanted} pods)"));
+        }
+        missing
+    }
+}
+
+impl WorkloadState {
+    fn min_ready(&self) -> Duration {
+        match &self.workload.kind {
+            WorkloadKind::Deployment(rollout) => rollout.min_ready,
+            WorkloadKind::StatefulSet(set) => set.min_ready,
+            WorkloadKind::Job(_) | WorkloadKind::Pod => Duration::ZERO,
+        }
+    }
+}

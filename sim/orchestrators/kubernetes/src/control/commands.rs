@@ -1,0 +1,186 @@
+//! Scenario commands on a running cluster, with kubectl's semantics.
+
+use std::time::Duration;
+
+use itertools::Itertools;
+use squall_container::machine::{self, MachineSignal, NodeId};
+use squall_host::command::CommandOutput;
+use squall_record::Event;
+use tokio::time::Instant;
+
+use super::owners::{RolloutProgress, WorkloadState};
+use super::pods::{ClusterPod, PodId};
+use super::state::KubeState;
+use super::{ControlPlane, Kube};
+use crate::plan::WorkloadKind;
+
+impl KubeState {
+    /// Looks up a Deployment or StatefulSet. Other workloads cannot be scaled or restarted.
+    fn scalable_workload(
+        &mut self,
+        workload: &str,
+        verb: &'static str,
+    ) -> Result<&mut WorkloadState, String> {
+        let at = self.owner(workload)?;
+        let owner = &mut self.owners[at];
+        match owner.workload.kind {
+            WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => Ok(owner),
+            WorkloadKind::Job(_) | WorkloadKind::Pod => {
+                let (shown, kind) = (&owner.shown, owner.kind());
+                Err(format!("{shown} is a {kind}: it cannot be {verb}"))
+            }
+        }
+    }
+}
+
+impl Kube {
+    /// `kubectl scale`: sets the replica count and returns without waiting.
+    pub async fn scale(&self, workload: &str, replicas: u32) -> Result<(), String> {
+        let mut state = self.inner.lock();
+        let owner = state.scalable_workload(workload, "scaled")?;
+        owner.replicas = replicas;
+        owner.progress = RolloutProgress::begin();
+        self.inner.publish_changes(&mut state);
+        Ok(())
+    }
+
+    /// `kubectl delete pod`, with `--grace-period` if given. Waits until the pods are gone. A grace
+    /// period of 0 means `--force`: the pod is removed immediately, even if its processes still
+    /// run.
+    pub async fn delete_pod(&self, target: &str, grace: Option<Duration>) -> Result<(), String> {
+        let pods = self.inner.lock().targets(target)?;
+        let now = Instant::now();
+        self.inner.change(|state| {
+            for &id in &pods {
+                state.delete(id, grace, now);
+            }
+        });
+        self.inner.until_gone(&pods).await;
+        Ok(())
+    }
+
+    pub fn rollout_restart(&self, workload: &str) -> Result<(), String> {
+        let mut state = self.inner.lock();
+        let owner = state.scalable_workload(workload, "restarted")?;
+        owner.restarted += 1;
+        let template = owner.revisions[owner.current].template.clone();
+        owner.revise(template);
+        self.inner.publish_changes(&mut state);
+        Ok(())
+    }
+
+    /// `kubectl set image`: switches a workload to its original image, or to one listed in the
+    /// plan's `revisions`.
+    pub fn set_image(&self, workload: &str, image: &str) -> Result<(), String> {
+        let mut state = self.inner.lock();
+        let at = state.owner(workload)?;
+        let owner = &mut state.owners[at];
+        let first = &owner.workload.template;
+        let is_first = first.containers.iter().any(|one| one.image == image);
+        let (template, image) = match owner.workload.revisions.get(image) {
+            Some(template) => (template.clone(), Some(image.to_owned())),
+            None if is_first => (first.clone(), None),
+            None => {
+                // The scenario did not declare this image before the run.
+                let known = owner.workload.revisions.keys().format(", ");
+                let shown = &owner.shown;
+                return Err(format!(
+                    "image `{image}` was not prepared for {shown}; available: {known}"
+                ));
+            }
+        };
+        owner.image = image;
+        owner.revise(template);
+        self.inner.publish_changes(&mut state);
+        Ok(())
+    }
+
+    /// Sends SIGKILL to the named containers of a target, which the kubelet then restarts. If a
+    /// container has no process yet, waits for one to start. Returns when all have been signalled.
+    pub async fn kill_containers(&self, target: &str, names: &[String]) -> Result<(), String> {
+        let pods = self.inner.lock().targets(target)?;
+        for id in pods {
+            let mains = self.inner.lock().pod(id).map(ClusterPod::mains);
+            for at in mains.into_iter().flatten() {
+                let machine = self.inner.until(|state| {
+                    let Some(pod) = state.pod(id).filter(|pod| !pod.terminating()) else {
+                        return Some(None);
+                    };
+                    let container = &pod.containers[at];
+                    if names.contains(&pod.container(at).name) {
+                        container.machine.filter(|_| container.process).map(Some)
+                    } else {
+                        Some(None)
+                    }
+                });
+                if let Some(machine) = machine.await {
+                    self.inner.machine.signal(machine, MachineSignal::Kill);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends a signal to all processes of a target without waiting. The kubelet restarts those that
+    /// exit.
+    pub fn signal(&self, target: &str, signal: MachineSignal) -> Result<(), String> {
+        let machines: Vec<NodeId> = {
+            let state = self.inner.lock();
+            let pods = state.targets(target)?;
+            let pods = pods.into_iter().filter_map(|id| state.pod(id));
+            let containers = pods.flat_map(|pod| &pod.containers);
+            let running = containers.filter(|container| container.process);
+            running.filter_map(|container| container.machine).collect()
+        };
+        if machines.is_empty() {
+            return Err(format!("{target} is not running"));
+        }
+        for machine in machines {
+            let message = format!("{signal:?} sent by the scenario");
+            self.inner.machine.note(machine, Event::Note(message));
+            self.inner.machine.signal(machine, signal);
+        }
+        Ok(())
+    }
+
+    /// `kubectl exec` in the first container of the target's first running pod. Returns the exit
+    /// status and output, with status 124 after a timeout of one minute.
+    pub async fn exec(&self, target: &str, command: Vec<String>) -> Result<CommandOutput, String> {
+        let machine = {
+            let state = self.inner.lock();
+            let pods = state.targets(target)?;
+            let mut pods = pods.into_iter().filter_map(|id| state.pod(id));
+            let running = pods.find_map(|pod| {
+                let mains = pod.mains();
+                let container = pod.containers.get(mains.start)?;
+                container.machine.filter(|_| container.process)
+            });
+            running.ok_or_else(|| format!("{target} is not running"))?
+        };
+        Ok(machine::exec(&*self.inner.machine, machine, command).await)
+    }
+
+    /// Starts or ends a pod-failure fault. As in Chaos Mesh, which swaps in a pause image, the
+    /// target's processes are stopped while the pods remain and fail their probes.
+    pub fn set_pod_failure(&self, target: &str, hollow: bool) -> Result<(), String> {
+        let pods = self.inner.lock().targets(target)?;
+        self.inner.change(|state| {
+            for id in pods {
+                if let Some(pod) = state.pod_mut(id) {
+                    pod.paused = hollow;
+                }
+            }
+        });
+        Ok(())
+    }
+}
+
+impl ControlPlane {
+    pub(super) async fn until_gone(&self, pods: &[PodId]) {
+        self.when(|state| {
+            let mut pods = pods.iter();
+            pods.all(|&id| state.pod(id).is_none_or(|pod| pod.gone))
+        })
+        .await;
+    }
+}

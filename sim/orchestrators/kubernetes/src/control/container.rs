@@ -1,0 +1,208 @@
+//! The container lifecycle: start, exit, and restart according to the pod's policy and the
+//! kubelet's back-off.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{Either, select};
+use squall_container::machine::{MachineExit, MachineSignal, NodeId};
+use squall_record::Event;
+use tokio::time::Instant;
+
+use super::ControlPlane;
+use super::pods::{ClusterPod, PodContainerPhase, PodId};
+use crate::plan::PodRestartPolicy;
+
+/// The kubelet's restart back-off (k8s.io/kubernetes, `pkg/kubelet`: `backOffPeriod`,
+/// `MaxContainerBackOff`). The first restart is immediate, then the delay doubles from this value
+/// to `BACKOFF_LAST`. It resets after a container has run for twice the maximum.
+const BACKOFF_FIRST: Duration = Duration::from_secs(10);
+const BACKOFF_LAST: Duration = Duration::from_secs(300);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
+
+/// The exit status that containerd reports for a process that cannot start.
+const STATUS_NOT_STARTED: i32 = 128;
+
+impl ControlPlane {
+    /// Runs and restarts a container according to its restart policy. Returns its last exit status.
+    pub(super) async fn container(&self, id: PodId, index: usize) -> i32 {
+        self.when(|state| state.pod(id).is_none_or(|pod| pod.may_start(index))).await;
+        let (mut backoff, mut starts) = (Duration::ZERO, 0_u32);
+        loop {
+            tokio::time::sleep(self.jittered(self.parameters.container_start)).await;
+            starts += 1;
+            if starts > 1 {
+                self.change_pod(id, |pod| pod.containers[index].restarts += 1);
+            }
+            let began = Instant::now();
+            let (status, is_revived) = self.run_once(id, index).await;
+            let now = Instant::now();
+            let is_restarted = |pod: &ClusterPod| should_restart(pod, index, status);
+            let again = is_revived || self.lock().pod(id).is_some_and(is_restarted);
+            self.change_pod(id, |pod| {
+                let state = &mut pod.containers[index];
+                state.phase = PodContainerPhase::Ended(status);
+                let failed = state.machine.filter(|_| status != 0);
+                state.last_output =
+                    failed.map_or_else(String::new, |it| self.machine.last_output(it));
+                (state.process, state.started, state.ready) = (false, false, false);
+                state.readiness_progress = None;
+                state.over = !again;
+                pod.update_status(now);
+            });
+            if !again {
+                return status;
+            }
+            if is_revived || now - began >= BACKOFF_RESET_AFTER {
+                backoff = Duration::ZERO;
+            }
+            if is_revived {
+                continue;
+            }
+            let wait = backoff;
+            backoff = (wait * 2).clamp(BACKOFF_FIRST, BACKOFF_LAST);
+            if !wait.is_zero() {
+                self.change_pod(id, |pod| {
+                    pod.containers[index].phase = PodContainerPhase::BackOff(status)
+                });
+                self.note(id, "BackOff: back-off restarting failed container");
+                tokio::time::sleep_until(now + wait).await;
+            }
+        }
+    }
+
+    /// Runs the container's process once. Returns the exit status and a flag that is true if a
+    /// pod-failure fault stopped the process and has since healed. In that case the container
+    /// restarts immediately.
+    async fn run_once(&self, id: PodId, index: usize) -> (i32, bool) {
+        let Some(machine) = self.start_process(id, index) else {
+            return (STATUS_NOT_STARTED, false);
+        };
+        let began = Instant::now();
+        let exit = self.machine.exit(machine);
+        let hollow = self.when(|state| state.pod(id).is_some_and(|pod| pod.paused));
+        let watched = async {
+            self.post_start(id, index, machine).await;
+            self.probe(id, index, began).await;
+        };
+        let (hollow, watched) = (pin!(hollow), pin!(watched));
+        match select(pin!(exit), select(hollow, watched)).await {
+            Either::Left((exit, _)) => {
+                let status = exit.status();
+                self.event(id, Event::ContainerExited(status));
+                if let Some(pod) = self.lock().pod_mut(id) {
+                    pod.containers[index].process = false;
+                }
+                self.wait_for_relist(id).await;
+                (status, false)
+            }
+            Either::Right((Either::Left(_), exit)) => {
+                self.machine.signal(machine, MachineSignal::Kill);
+                exit.await;
+                self.run_pause_container(id, index).await;
+                (MachineExit::KILLED, true)
+            }
+            Either::Right((Either::Right(_), _)) => {
+                self.event(id, Event::Unhealthy);
+                let grace = self.lock().pod(id).map(|pod| pod.template.grace);
+                let status = self.stop(id, index, grace.unwrap_or_default()).await;
+                (status, false)
+            }
+        }
+    }
+
+    /// Starts the container's process. Returns `None` if the program rejects its configuration.
+    fn start_process(&self, id: PodId, index: usize) -> Option<NodeId> {
+        let mut state = self.lock();
+        let pod = state.pod(id)?;
+        let host = pod.machine?;
+        let machine = match pod.containers[index].machine {
+            Some(machine) => machine,
+            None => {
+                let container = pod.container(index);
+                let name = format!("{}/{}", pod.name, container.name);
+                let joined = self.machine.join_node(host, &name, container.cpu_limit);
+                for mount in &container.mounts {
+                    if let Some(shared) = &mount.shared {
+                        self.machine.mount(joined, &mount.directory, shared);
+                    }
+                }
+                for (directory, home) in pod.template.bind_mounts(container) {
+                    self.machine.bind(joined, &directory, host, &home);
+                }
+                joined
+            }
+        };
+        let identity = state.identity(pod);
+        let launched = pod.container(index).start(&identity);
+        // The volumes of the other containers are stored on the pod's host.
+        let keep = if machine == host { pod.template.backing_dirs() } else { Vec::new() };
+        let pod = state.pod_mut(id)?;
+        let container = &mut pod.containers[index];
+        container.machine = Some(machine);
+        let (launch, loaded) = match launched {
+            Ok(launched) => launched,
+            Err(problems) => {
+                drop(state);
+                self.note(id, format!("Failed: {problems}"));
+                self.event(id, Event::ContainerExited(STATUS_NOT_STARTED));
+                return None;
+            }
+        };
+        container.process = true;
+        self.machine.reset_disk(machine, &keep);
+        self.machine.start(machine, &loaded, &launch);
+        drop(state);
+        let node = identity.node;
+        self.note(id, format!("Started: container started on {node}"));
+        Some(machine)
+    }
+
+    async fn post_start(&self, id: PodId, index: usize, machine: NodeId) {
+        let hook = {
+            let state = self.lock();
+            let pod = state.pod(id);
+            pod.and_then(|pod| Some((pod.container(index).post_start.clone()?, pod.address?)))
+        };
+        if let Some((hook, address)) = hook
+            && !self.hook(machine, address, &hook).await
+        {
+            self.note(id, "FailedPostStartHook");
+            self.machine.signal(machine, MachineSignal::Kill);
+            // The caller handles the process exit.
+            std::future::pending::<()>().await;
+        }
+        self.wait_for_relist(id).await;
+        self.change_pod(id, |pod| {
+            pod.containers[index].phase = PodContainerPhase::Running;
+            pod.update_status(Instant::now());
+        });
+    }
+
+    /// Emulates a pause container in place of the real one until the pod-failure fault ends.
+    async fn run_pause_container(&self, id: PodId, index: usize) {
+        self.change_pod(id, |pod| {
+            let without_probe = pod.container(index).readiness.is_none();
+            let container = &mut pod.containers[index];
+            container.phase = PodContainerPhase::Paused;
+            container.process = false;
+            container.restarts += 1;
+            container.ready = without_probe;
+            pod.update_status(Instant::now());
+        });
+        let back = self.when(|state| state.pod(id).is_none_or(|pod| !pod.paused));
+        let _ = select(pin!(back), pin!(self.probe_paused(id, index))).await;
+    }
+}
+
+/// Returns true if a container that exited with `status` should be restarted.
+fn should_restart(pod: &ClusterPod, index: usize, status: i32) -> bool {
+    let init = !pod.mains().contains(&index);
+    match pod.template.restart {
+        _ if pod.container(index).sidecar => true,
+        PodRestartPolicy::Always if init => status != 0,
+        PodRestartPolicy::Always => true,
+        PodRestartPolicy::OnFailure => status != 0,
+        PodRestartPolicy::Never => false,
+    }
+}

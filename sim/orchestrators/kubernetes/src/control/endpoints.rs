@@ -1,0 +1,210 @@
+//! Service routing: EndpointSlices and the kube-proxy rules derived from them.
+//!
+//! Out of scope: topology, session affinity, external traffic policies.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::machine::NodeId;
+use squall_record::State as Seen;
+use tokio::time::Instant;
+
+use super::pods::ClusterPod;
+use super::state::KubeState;
+use super::{ControlPlane, Kube};
+use crate::plan::{KubeService, ServiceAddress};
+
+/// The rate limiter for kube-proxy's rule syncs: a burst of two, then one per second, shared by all
+/// services (`pkg/proxy/iptables/proxier.go`, `minSyncPeriod` and `burstSyncs`).
+#[derive(Debug, Default)]
+pub(super) struct ProxySchedule {
+    next: Option<Instant>,
+    /// The time at which the rate limiter again allows a full burst of syncs.
+    refilled_at: Option<Instant>,
+}
+
+impl ProxySchedule {
+    const PAUSE: Duration = Duration::from_secs(1);
+
+    /// Returns the time at which kube-proxy applies an endpoint change observed at `now`.
+    fn after(&mut self, now: Instant) -> Instant {
+        if let Some(next) = self.next.filter(|next| *next >= now) {
+            return next;
+        }
+        let rested = self.refilled_at.unwrap_or(now).max(now);
+        let next = now.max(rested - Self::PAUSE);
+        self.refilled_at = Some(rested + Self::PAUSE);
+        self.next = Some(next);
+        next
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ServiceEndpoints {
+    pub(super) endpoints: Vec<Endpoint>,
+}
+
+/// A pod in an EndpointSlice (discovery/v1 Endpoint).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Endpoint {
+    pub(super) address: Ipv4Addr,
+    /// The pod's port for each service port, or `None` if the pod has no port with that name.
+    ports: Vec<Option<u16>>,
+    /// The pod's hostname within the service, if any.
+    pub(super) hostname: Option<String>,
+    pub(super) ready: bool,
+    /// Whether the pod passes its readiness checks, even if it is terminating.
+    serving: bool,
+    terminating: bool,
+}
+
+impl ServiceEndpoints {
+    /// Returns kube-proxy's backends for a port: the ready endpoints or, if there are none, those
+    /// that are terminating but still serving (KEP-1669, ProxyTerminatingEndpoints).
+    fn backends(&self, port: usize) -> Vec<SocketAddr> {
+        let of = |wanted: fn(&Endpoint) -> bool| -> Vec<SocketAddr> {
+            let endpoints = self.endpoints.iter().filter(|endpoint| wanted(endpoint));
+            let sockets = endpoints.filter_map(|endpoint| {
+                Some(KubeState::socket(endpoint.address, endpoint.ports[port]?))
+            });
+            sockets.collect()
+        };
+        match of(|endpoint| endpoint.ready) {
+            ready if ready.is_empty() => of(|endpoint| endpoint.serving && endpoint.terminating),
+            ready => ready,
+        }
+    }
+
+    fn ready(&self) -> Vec<String> {
+        let ready = self.endpoints.iter().filter(|endpoint| endpoint.ready);
+        let lines = ready.flat_map(|endpoint| {
+            let ports = endpoint.ports.iter().flatten();
+            ports.map(|port| KubeState::socket(endpoint.address, *port).to_string())
+        });
+        let mut lines: Vec<String> = lines.collect();
+        lines.sort();
+        lines
+    }
+}
+
+impl KubeState {
+    /// Computes a service's current EndpointSlice (`pkg/controller/endpointslice`).
+    fn slice(&self, service: &KubeService) -> ServiceEndpoints {
+        let endpoint = |pod: &ClusterPod| {
+            let (serving, terminating) = (pod.ready.is_some(), pod.terminating());
+            let ports = service.ports.iter();
+            let ports = ports.map(|port| pod.template.port(&port.target));
+            Some(Endpoint {
+                address: pod.address?,
+                ports: ports.collect(),
+                hostname: self.hostname_in(service, pod),
+                ready: service.publish_not_ready || (serving && !terminating),
+                serving,
+                terminating,
+            })
+        };
+        ServiceEndpoints { endpoints: self.selected_pods(service).filter_map(endpoint).collect() }
+    }
+
+    /// Returns the pods that a service selects.
+    pub(super) fn selected_pods(&self, service: &KubeService) -> impl Iterator<Item = &ClusterPod> {
+        let pods = self.pods().filter(|pod| !pod.finished());
+        pods.filter(move |pod| service.selects_pod(&pod.namespace, &pod.labels))
+    }
+
+    pub(super) fn shown_service(&self, service: &KubeService) -> String {
+        let services = self.services.iter();
+        match services.filter(|other| other.name == service.name).count() {
+            1 => service.name.clone(),
+            _ => format!("{}/{}", service.namespace, service.name),
+        }
+    }
+}
+
+impl Kube {
+    /// Returns the host of every pod that a service selects, ready or not, with its mapping from
+    /// service ports to pod ports. Empty if the service does not exist.
+    pub fn service_backends(
+        &self,
+        namespace: &str,
+        service: &str,
+    ) -> Vec<(NodeId, Vec<(u16, u16)>)> {
+        let state = self.inner.lock();
+        let mut services = state.services.iter();
+        let found = services.find(|one| one.namespace == namespace && one.name == service);
+        let pods = found.into_iter().flat_map(|service| {
+            state.selected_pods(service).filter_map(|pod| {
+                let ports = service.ports.iter();
+                let led =
+                    ports.filter_map(|port| Some((port.port, pod.template.port(&port.target)?)));
+                Some((pod.machine?, led.collect()))
+            })
+        });
+        pods.collect()
+    }
+}
+
+impl ControlPlane {
+    /// Runs the EndpointSlice controller loop for one service.
+    pub(super) async fn slice(self: Arc<Self>, at: usize, service: Arc<KubeService>) {
+        let (watch, batch) = (self.parameters.watch, self.parameters.endpoints_batch);
+        loop {
+            self.when(|state| state.slice(&service) != state.slices[at]).await;
+            let delay = self.jittered(watch) + self.jittered(batch);
+            tokio::time::sleep(delay).await;
+            let mut state = self.lock();
+            let slice = state.slice(&service);
+            if slice == state.slices[at] {
+                continue;
+            }
+            let (before, ready) = (state.slices[at].ready(), slice.ready());
+            state.slices[at] = slice;
+            if before != ready {
+                self.machine.record_state(Seen::Endpoints {
+                    service: state.shown_service(&service).into(),
+                    ready: ready.into_iter().map(Into::into).collect(),
+                });
+            }
+            self.publish_changes(&mut state);
+        }
+    }
+
+    /// Runs the kube-proxy loop for one service, for all nodes at once.
+    pub(super) async fn proxy(self: Arc<Self>, at: usize, service: Arc<KubeService>) {
+        let (watch, sync) = (self.parameters.watch, self.parameters.proxy_sync);
+        let ports = service.ports.len();
+        let rules = |state: &KubeState| -> Vec<Vec<SocketAddr>> {
+            let slice = &state.slices[at];
+            (0..ports).map(|port| slice.backends(port)).collect()
+        };
+        let mut applied = vec![Vec::new(); ports];
+        self.apply_routes(&service, &applied);
+        loop {
+            self.when(|state| rules(state) != applied).await;
+            tokio::time::sleep(self.jittered(watch)).await;
+            let next = self.lock().writes.after(Instant::now());
+            tokio::time::sleep_until(next + self.jittered(sync)).await;
+            applied = rules(&self.lock());
+            self.apply_routes(&service, &applied);
+        }
+    }
+
+    /// Routes connections to each service port to its backends.
+    fn apply_routes(&self, service: &KubeService, backends: &[Vec<SocketAddr>]) {
+        let ServiceAddress::Virtual(address) = service.address else {
+            return;
+        };
+        for (port, backends) in service.ports.iter().zip(backends) {
+            if port.udp {
+                continue;
+            }
+            if let Some(node_port) = port.node_port {
+                let from = KubeState::socket(Ipv4Addr::UNSPECIFIED, node_port);
+                self.machine.publish(from, backends.clone());
+            }
+            let from = KubeState::socket(address, port.port);
+            self.machine.balance(from, Some(backends.clone()));
+        }
+    }
+}

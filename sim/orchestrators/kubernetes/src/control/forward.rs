@@ -1,0 +1,116 @@
+//! Emulates `kubectl port-forward` in a retry loop that selects a new pod when the previous one is
+//! gone.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::pods::{ClusterPod, PodId};
+use super::state::KubeState;
+use super::{Kube, targets};
+use crate::plan::{KubeService, TargetPort};
+
+/// The time that a retry loop takes to restart `kubectl port-forward` after it exits. Measured:
+/// 0.45 to 0.65 s.
+const RESTART_DELAY: Duration = Duration::from_millis(500);
+
+enum ForwardTarget {
+    Service(Arc<KubeService>, TargetPort),
+    Pods(String, u16),
+}
+
+impl Kube {
+    /// `kubectl port-forward`: forwards a port on 127.0.0.1 to the target's pod that has been ready
+    /// the longest. When that pod terminates, another ready pod is selected. The target is
+    /// `svc/NAME`, or a pod or workload name, optionally prefixed with `pod/`, `deploy/` or `sts/`.
+    pub fn forward(&self, port: u16, to: &str, to_port: u16) -> Result<(), String> {
+        let from = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
+        let ahead = self.inner.lock().forward_target(to, to_port)?;
+        let inner = self.inner.clone();
+        tokio::spawn(async move {
+            loop {
+                let (id, socket) = inner.until(|state| state.select_forward_pod(&ahead)).await;
+                inner.machine.publish(from, vec![socket]);
+                // A pod without processes is unreachable, which makes `kubectl` exit.
+                let has_process = |pod: &ClusterPod| pod.containers.iter().any(|one| one.process);
+                let is_over = |pod: &ClusterPod| {
+                    pod.gone || pod.finished() || pod.terminating() && !has_process(pod)
+                };
+                inner.when(|state| state.pod(id).is_none_or(is_over)).await;
+                inner.machine.unpublish(from);
+                sleep(RESTART_DELAY).await;
+            }
+        });
+        Ok(())
+    }
+}
+
+impl KubeState {
+    fn forward_target(&self, to: &str, port: u16) -> Result<ForwardTarget, String> {
+        let (kind, name) = match to.split_once('/') {
+            Some((kind, name)) if KINDS.contains(&kind) => (kind, name),
+            _ => ("", to),
+        };
+        if !SERVICES.contains(&kind) {
+            self.targets(name)?;
+            return Ok(ForwardTarget::Pods(name.to_owned(), port));
+        }
+        let is = |service: &&Arc<KubeService>| {
+            service.name == name || format!("{}/{}", service.namespace, service.name) == name
+        };
+        let found: Vec<&Arc<KubeService>> = self.services.iter().filter(is).collect();
+        let shown = |service: &Arc<KubeService>| self.shown_service(service);
+        let service = match found[..] {
+            [service] => service,
+            [] => {
+                let known = self.services.iter().map(shown);
+                return Err(targets::unknown("service", name, known));
+            }
+            _ => return Err(targets::ambiguous(name, found.into_iter().map(shown))),
+        };
+        let known = service.ports.iter().find(|known| known.port == port);
+        let target = known.map(|known| known.target.clone());
+        match target {
+            Some(target) => Ok(ForwardTarget::Service(service.clone(), target)),
+            None => Err(format!("service {} has no port {port}", shown(service))),
+        }
+    }
+
+    /// Returns the pod that `kubectl` selects (k8s.io/kubectl,
+    /// `polymorphichelpers/attachablepodforobject.go`) and its socket address.
+    fn select_forward_pod(&self, ahead: &ForwardTarget) -> Option<(PodId, SocketAddr)> {
+        let is_ready = |pod: &&ClusterPod| pod.active() && pod.ready.is_some();
+        let (pod, port) = match ahead {
+            ForwardTarget::Pods(name, port) => {
+                let ids = self.targets(name).ok()?.into_iter();
+                let pods = ids.filter_map(|id| self.pod(id)).filter(is_ready);
+                (pods.min_by_key(|pod| pod.ready)?, *port)
+            }
+            ForwardTarget::Service(service, target) => {
+                let pod =
+                    self.selected_pods(service).filter(is_ready).min_by_key(|pod| pod.ready)?;
+                (pod, pod.template.port(target)?)
+            }
+        };
+        Some((pod.id, Self::socket(pod.address?, port)))
+    }
+}
+
+const SERVICES: [&str; 3] = ["svc", "service", "services"];
+const KINDS: [&str; 13] = [
+    "svc",
+    "service",
+    "services",
+    "pod",
+    "pods",
+    "po",
+    "deploy",
+    "deployment",
+    "deployments",
+    "sts",
+    "statefulset",
+    "statefulsets",
+    "job",
+];

@@ -1,0 +1,199 @@
+//! The desired state of each workload, and the controllers' reconcile loop.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::ControlPlane;
+use super::job::JobState;
+use super::pods::PodId;
+use super::random::{RandomStreams, template_hash};
+use super::state::{KubeState, NewPod};
+use crate::plan::{PodTemplate, WorkloadKind, WorkloadPlan};
+
+/// A workload and its controller's state.
+pub(super) struct WorkloadState {
+    pub(super) workload: Arc<WorkloadPlan>,
+    /// The display name. Includes the namespace if another workload has the same name.
+    pub(super) shown: String,
+    /// The desired number of pods.
+    pub(super) replicas: u32,
+    /// All revisions of the pod template. `current` indexes the one most recently selected.
+    pub(super) revisions: Vec<Revision>,
+    pub(super) current: usize,
+    /// The index of the previous revision, which StatefulSet pods below the partition keep.
+    pub(super) previous: usize,
+    /// The number of `rollout restart` commands so far.
+    pub(super) restarted: u32,
+    /// The image selected by `set image`, if any.
+    pub(super) image: Option<String>,
+    pub(super) job: JobState,
+    pub(super) progress: RolloutProgress,
+    pub(super) random: RandomStreams,
+}
+
+/// A revision of the pod template and, for a Deployment, its ReplicaSet.
+#[derive(Clone, Debug)]
+pub(super) struct Revision {
+    pub(super) hash: String,
+    pub(super) template: Arc<PodTemplate>,
+    /// The ReplicaSet's `spec.replicas`.
+    pub(super) size: u32,
+    image: Option<String>,
+    restarted: u32,
+}
+
+/// The progress of a Deployment's rollout (`pkg/controller/deployment/progress.go`).
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RolloutProgress {
+    /// The time at which the rollout last made progress.
+    pub(super) since: Instant,
+    /// The pod counts when the rollout last made progress: (updated, updated and available, old).
+    pub(super) reached: (u32, u32, u32),
+    /// Whether the rollout has completed, so that the progress deadline no longer applies.
+    pub(super) complete: bool,
+}
+
+impl RolloutProgress {
+    pub(super) fn begin() -> Self {
+        Self { since: Instant::now(), reached: (0, 0, 0), complete: false }
+    }
+}
+
+/// The actions that result from one reconcile pass.
+#[derive(Default)]
+pub(super) struct ReconcileActions {
+    pub(super) create: Vec<NewPod>,
+    pub(super) delete: Vec<PodId>,
+    /// The time at which to reconcile again even if nothing changes.
+    pub(super) again: Option<Instant>,
+    /// Whether the workload finished in this pass, so that waiters must be woken.
+    pub(super) ended: bool,
+}
+
+impl WorkloadState {
+    pub(super) fn all(workloads: &[Arc<WorkloadPlan>], seed: u64) -> Vec<Self> {
+        let of = |workload: &Arc<WorkloadPlan>| {
+            let same = |other: &&Arc<WorkloadPlan>| other.name == workload.name;
+            let shown = match workloads.iter().filter(same).count() {
+                1 => workload.name.clone(),
+                _ => format!("{}/{}", workload.namespace, workload.name),
+            };
+            Self::new(workload.clone(), shown, seed)
+        };
+        workloads.iter().map(of).collect()
+    }
+
+    fn new(workload: Arc<WorkloadPlan>, shown: String, seed: u64) -> Self {
+        let purpose = format!("names {}/{}", workload.namespace, workload.name);
+        let mut owner = Self {
+            replicas: workload.replicas,
+            revisions: Vec::new(),
+            current: 0,
+            previous: 0,
+            restarted: 0,
+            image: None,
+            job: JobState::default(),
+            progress: RolloutProgress::begin(),
+            random: RandomStreams::new(seed, &purpose),
+            shown,
+            workload,
+        };
+        let template = owner.workload.template.clone();
+        owner.revise(template);
+        owner
+    }
+
+    /// Starts a rollout to `template`. Reuses an earlier revision and its ReplicaSet if the image
+    /// and the `rollout restart` count match.
+    pub(super) fn revise(&mut self, template: Arc<PodTemplate>) {
+        let same = |revision: &Revision| {
+            revision.image == self.image && revision.restarted == self.restarted
+        };
+        let at = self.revisions.iter().position(same).unwrap_or_else(|| {
+            let (workload, image) = (&self.workload, self.image.as_deref().unwrap_or(""));
+            let (namespace, name) = (&workload.namespace, &workload.name);
+            let of = format!("{namespace}/{name} {image} {}", self.restarted);
+            self.revisions.push(Revision {
+                hash: template_hash(&of),
+                template,
+                size: 0,
+                image: self.image.clone(),
+                restarted: self.restarted,
+            });
+            self.revisions.len() - 1
+        });
+        if at != self.current {
+            self.previous = self.current;
+            self.current = at;
+        }
+        self.progress = RolloutProgress::begin();
+    }
+
+    pub(super) fn pod(
+        &self,
+        revision: usize,
+        name: String,
+        labels: Vec<(&'static str, String)>,
+    ) -> NewPod {
+        let Revision { hash, template, .. } = self.revisions[revision].clone();
+        NewPod { name, hash, ordinal: None, template, labels }
+    }
+
+    pub(super) fn kind(&self) -> &'static str {
+        match self.workload.kind {
+            WorkloadKind::Deployment(_) => "Deployment",
+            WorkloadKind::StatefulSet(_) => "StatefulSet",
+            WorkloadKind::Job(_) => "Job",
+            WorkloadKind::Pod => "Pod",
+        }
+    }
+}
+
+impl KubeState {
+    /// Computes the next actions of a workload's controller.
+    fn reconcile_actions(&mut self, owner: usize, now: Instant) -> ReconcileActions {
+        match self.owners[owner].workload.clone().kind {
+            WorkloadKind::Deployment(rollout) => self.deployment(owner, rollout, now),
+            WorkloadKind::StatefulSet(ref set) => self.stateful(owner, set, now),
+            WorkloadKind::Job(job) => self.job(owner, job, now),
+            WorkloadKind::Pod => ReconcileActions::default(),
+        }
+    }
+}
+
+impl ControlPlane {
+    /// Runs a workload's reconcile loop. Never returns.
+    pub(super) async fn run_controller(self: Arc<Self>, owner: usize) {
+        loop {
+            tokio::time::sleep(self.jittered(self.parameters.watch)).await;
+            let mut change = pin!(self.changed.notified());
+            change.as_mut().enable();
+            match self.reconcile(owner) {
+                Some(at) => drop(tokio::time::timeout_at(at, change).await),
+                None => change.await,
+            }
+        }
+    }
+
+    fn reconcile(self: &Arc<Self>, owner: usize) -> Option<Instant> {
+        let now = Instant::now();
+        let mut state = self.lock();
+        let work = state.reconcile_actions(owner, now);
+        let idle = work.create.is_empty() && work.delete.is_empty() && !work.ended;
+        let made = work.create.into_iter();
+        let made: Vec<PodId> = made.map(|new| state.create(owner, new, now)).collect();
+        for id in work.delete {
+            state.delete(id, None, now);
+        }
+        if !idle {
+            self.publish_changes(&mut state);
+        }
+        drop(state);
+        for id in made {
+            tokio::spawn(self.clone().run_pod_lifecycle(id));
+        }
+        work.again
+    }
+}

@@ -1,0 +1,212 @@
+//! The kubelet's periodic container probes (k8s.io/kubernetes, `pkg/kubelet/prober`).
+//!
+//! Each probe has a timer that ticks once per period, and first runs at the first tick after the
+//! initial delay. The timer starts when the kubelet starts the pod, so the first probe can come up
+//! to one period after the container starts. A readiness probe restarts its timer when the
+//! container starts or its startup probe succeeds, and so runs immediately.
+
+use std::net::Ipv4Addr;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::future::{BoxFuture, Either, join_all, select};
+use squall_container::machine::NodeId;
+use squall_host::command::CommandOutput;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::ControlPlane;
+use super::pods::{ClusterPod, PodId};
+use crate::parameters::RELIST;
+use crate::plan::{ContainerProbe, ProbeCheck};
+
+#[derive(Clone, Copy, Debug)]
+enum Kind {
+    Startup,
+    Readiness,
+    Liveness,
+}
+
+/// The state of a running probe.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ProbeProgress {
+    next: Instant,
+    last: Option<bool>,
+    /// The number of consecutive results equal to `last`.
+    run: u32,
+}
+
+impl ControlPlane {
+    /// Probes a running container until it has to be restarted.
+    pub(super) async fn probe(&self, id: PodId, index: usize, began: Instant) {
+        let Some((startup, readiness, liveness)) = ({
+            let state = self.lock();
+            state.pod(id).map(|pod| {
+                let container = pod.container(index);
+                let (startup, readiness) = (container.startup.clone(), container.readiness.clone());
+                (startup, readiness, container.liveness.clone())
+            })
+        }) else {
+            return;
+        };
+        if let Some(probe) = startup
+            && !self.run_probe(id, index, Kind::Startup, &probe, began).await
+        {
+            return;
+        }
+        let ready = readiness.is_none();
+        self.change_pod(id, |pod| {
+            pod.containers[index].started = true;
+            pod.containers[index].ready = ready;
+            pod.update_status(Instant::now());
+        });
+        let ask = async |kind, probe: Option<ContainerProbe>| match probe {
+            Some(probe) => self.run_probe(id, index, kind, &probe, began).await,
+            None => std::future::pending().await,
+        };
+        let liveness = pin!(ask(Kind::Liveness, liveness));
+        let readiness = pin!(ask(Kind::Readiness, readiness));
+        if let Either::Right(_) = select(liveness, readiness).await {
+            // The pod is gone, and the caller is about to be cancelled.
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// Continues the readiness probes of a terminating pod. The other probes stop
+    /// (`pkg/kubelet/kubelet.go`, `SyncTerminatingPod`). Never returns.
+    pub(super) async fn probe_while_terminating(&self, id: PodId) {
+        let asked: Vec<(usize, ContainerProbe)> = {
+            let state = self.lock();
+            let containers = state.pod(id).into_iter().flat_map(|pod| {
+                let containers = pod.containers.iter().enumerate();
+                let asked = containers.filter(|(_, state)| state.readiness_progress.is_some());
+                asked
+                    .filter_map(|(index, _)| Some((index, pod.container(index).readiness.clone()?)))
+            });
+            containers.collect()
+        };
+        let now = Instant::now();
+        let asked = asked.iter();
+        let asked =
+            asked.map(|(index, probe)| self.run_probe(id, *index, Kind::Readiness, probe, now));
+        let dark = self.when(|state| !state.has_power(id));
+        select(pin!(dark), pin!(join_all(asked))).await;
+        std::future::pending::<()>().await;
+    }
+
+    /// Runs only the readiness probe of a container during a pod-failure fault.
+    pub(super) async fn probe_paused(&self, id: PodId, index: usize) {
+        let probe = {
+            let state = self.lock();
+            let pod = state.pod(id);
+            pod.and_then(|pod| pod.container(index).readiness.clone())
+        };
+        if let Some(probe) = probe {
+            self.run_probe(id, index, Kind::Readiness, &probe, Instant::now()).await;
+        }
+        std::future::pending::<()>().await;
+    }
+
+    /// Runs one probe repeatedly. A startup probe returns when it reaches either threshold, a
+    /// liveness probe when it reaches the failure threshold, and a readiness probe when the pod is
+    /// gone.
+    async fn run_probe(
+        &self,
+        id: PodId,
+        index: usize,
+        kind: Kind,
+        probe: &ContainerProbe,
+        began: Instant,
+    ) -> bool {
+        let now = Instant::now();
+        let is_readiness = matches!(kind, Kind::Readiness);
+        let (since, before) = match self.lock().pod(id) {
+            Some(pod) if is_readiness => (now, pod.containers[index].readiness_progress),
+            Some(pod) => (pod.probed_since, None),
+            None => return false,
+        };
+        let earliest = now.max(began + probe.initial_delay);
+        let mut asked = before.unwrap_or_else(|| ProbeProgress {
+            next: tick(since, probe.period, earliest),
+            last: None,
+            run: 0,
+        });
+        let mut is_news = is_readiness && before.is_none();
+        loop {
+            sleep_until(asked.next).await;
+            let now = Instant::now();
+            let Some(good) = self.probe_once(id, index, probe).await else {
+                return false;
+            };
+            let run = if asked.last == Some(good) { asked.run.saturating_add(1) } else { 1 };
+            let threshold = if good { probe.successes } else { probe.failures };
+            if !good && (run == 1 || run == threshold) {
+                let count = format!("{run} of {threshold}");
+                self.note(id, format!("{kind:?} probe failed ({count})"));
+            }
+            if run >= threshold {
+                match kind {
+                    Kind::Readiness => self.set_ready(id, index, good),
+                    Kind::Startup => return good,
+                    Kind::Liveness if !good => return false,
+                    Kind::Liveness => {}
+                }
+            }
+            // The first unready result triggers a pod sync, after which the kubelet probes again
+            // early.
+            let is_ready = good && run >= threshold;
+            let wait = if std::mem::take(&mut is_news) && !is_ready {
+                RELIST.min(probe.period)
+            } else {
+                probe.period
+            };
+            asked = ProbeProgress { next: now + wait, last: Some(good), run };
+            if is_readiness && let Some(pod) = self.lock().pod_mut(id) {
+                pod.containers[index].readiness_progress = Some(asked);
+            }
+        }
+    }
+
+    async fn probe_once(&self, id: PodId, index: usize, probe: &ContainerProbe) -> Option<bool> {
+        let (machine, address) = {
+            let state = self.lock();
+            let pod = state.pod(id)?;
+            (pod.containers[index].machine?, pod.address?)
+        };
+        let run = self.run_check(&probe.check, machine, address, probe.timeout);
+        let ran = timeout(probe.timeout, run).await;
+        Some(ran.is_ok_and(|output| output.status == 0))
+    }
+
+    /// Runs a probe's check once. Exec checks run in the container; network checks are sent by the
+    /// kubelet.
+    pub(super) fn run_check(
+        &self,
+        check: &ProbeCheck,
+        machine: NodeId,
+        address: Ipv4Addr,
+        timeout: Duration,
+    ) -> BoxFuture<'static, CommandOutput> {
+        let command = check.command(address, timeout);
+        match check {
+            ProbeCheck::Exec(_) => self.machine.exec(machine, command),
+            _ => self.machine.probe(machine, command),
+        }
+    }
+
+    fn set_ready(&self, id: PodId, index: usize, ready: bool) {
+        let is_as_before = |pod: &ClusterPod| pod.containers[index].ready == ready;
+        if !self.lock().pod(id).is_none_or(is_as_before) {
+            self.change_pod(id, |pod| {
+                pod.containers[index].ready = ready;
+                pod.update_status(Instant::now());
+            });
+        }
+    }
+}
+
+/// Returns the first tick at or after `at` of a periodic timer that started at `since`.
+pub(super) fn tick(since: Instant, period: Duration, at: Instant) -> Instant {
+    let past = at.saturating_duration_since(since).as_nanos();
+    let ticks = past.div_ceil(period.as_nanos().max(1));
+    since + period * u32::try_from(ticks).unwrap_or_default()
+}

@@ -1,0 +1,147 @@
+//! The scheduler: selects a node for a pod, or reports why none fits.
+//!
+//! As with kube-scheduler, a pod that fits no node stays Pending. Scoring approximates the default
+//! spreading (PodTopologySpread, then NodeResourcesBalancedAllocation): fewest pods of the same
+//! workload, then fewest pods, then node order.
+//!
+//! Out of scope: preferences, priorities, user-defined taints.
+
+use std::collections::BTreeMap;
+use std::ops::Add;
+
+use itertools::Itertools;
+
+use super::pods::{ClusterPod, PodId};
+use super::state::KubeState;
+use crate::api::NodeSelectorRequirement;
+use crate::plan::{AffinityTerm, ResourceRequests, SpreadConstraint};
+
+/// The kubelet's `maxPods`.
+const PODS_MAX: usize = 110;
+
+impl KubeState {
+    /// Selects the node for a pod. The error is worded like kube-scheduler's event.
+    pub(super) fn schedule(&self, pod: &ClusterPod) -> Result<usize, String> {
+        let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut fits = Vec::new();
+        for node in 0..self.nodes.len() {
+            match self.unfit(pod, node) {
+                None => fits.push(node),
+                Some(reason) => *reasons.entry(reason).or_default() += 1,
+            }
+        }
+        let best = fits.into_iter().min_by_key(|&node| {
+            let is_alike = |other: &&ClusterPod| other.owner == pod.owner && other.active();
+            let alike = self.pods_on(node).filter(is_alike).count();
+            (alike, self.pods_on(node).count(), node)
+        });
+        best.ok_or_else(|| {
+            let reasons = reasons.iter();
+            let mut reasons = reasons.map(|(reason, count)| format!("{count} {reason}"));
+            let (all, reasons) = (self.nodes.len(), reasons.join(", "));
+            format!("0/{all} nodes are available: {reasons}")
+        })
+    }
+
+    /// Binds a pod to a node if one fits. Returns true if the pod no longer needs scheduling.
+    pub(super) fn bind(&mut self, id: PodId) -> bool {
+        let found = self.pod(id).map(|pod| self.schedule(pod));
+        let (Some(found), Some(pod)) = (found, self.pod_mut(id)) else {
+            return true;
+        };
+        (pod.node, pod.unplaced) = match found {
+            Ok(node) => (Some(node), None),
+            Err(why) => (None, Some(why)),
+        };
+        pod.node.is_some()
+    }
+
+    /// Returns the pods that use a node's resources, including terminating ones.
+    fn pods_on(&self, node: usize) -> impl Iterator<Item = &ClusterPod> {
+        self.pods().filter(move |pod| pod.node == Some(node) && !pod.finished())
+    }
+
+    /// Returns the reason why a pod cannot run on a node, if any (k8s.io/kubernetes,
+    /// `pkg/scheduler/framework/plugins`).
+    fn unfit(&self, pod: &ClusterPod, at: usize) -> Option<&'static str> {
+        let (node, rules) = (&self.nodes[at], &pod.template.placement);
+        if !self.matches_node(pod, at) {
+            return Some("node(s) didn't match Pod's node affinity/selector");
+        }
+        if node.cordoned {
+            return Some("node(s) were unschedulable");
+        }
+        if !node.ready {
+            return Some("node(s) had untolerated taint {node.kubernetes.io/unreachable: }");
+        }
+        if self.pods_on(at).count() >= PODS_MAX {
+            return Some("Too many pods");
+        }
+        let taken = self.pods_on(at).map(|other| other.template.placement.requests);
+        let wanted = taken.fold(rules.requests, ResourceRequests::add);
+        if wanted.cpu_m > self.capacity.cpu_m {
+            return Some("Insufficient cpu");
+        }
+        if wanted.memory_bytes > self.capacity.memory_bytes {
+            return Some("Insufficient memory");
+        }
+        if !rules.spread.iter().all(|rule| self.satisfies_spread(pod, at, rule)) {
+            return Some("node(s) didn't match pod topology spread constraints");
+        }
+        let has = |term: &AffinityTerm| self.pods_on(at).any(|other| term.matches_pod(other));
+        if rules.anti_affinity.iter().any(has) {
+            return Some("node(s) didn't match pod anti-affinity rules");
+        }
+        let mut theirs = self.pods_on(at).flat_map(|other| &other.template.placement.anti_affinity);
+        if theirs.any(|term| term.matches_pod(pod)) {
+            return Some("node(s) didn't satisfy existing pods anti-affinity rules");
+        }
+        // A pod that matches its own affinity term can go anywhere if it is the first such pod.
+        let is_first = |term: &AffinityTerm| {
+            let mut others = self.pods().filter(|other| other.node.is_some());
+            term.matches_pod(pod) && !others.any(|other| term.matches_pod(other))
+        };
+        if !rules.affinity.iter().all(|term| has(term) || is_first(term)) {
+            return Some("node(s) didn't match pod affinity rules");
+        }
+        None
+    }
+
+    /// Returns true if the node matches the pod's node selector and node affinity.
+    fn matches_node(&self, pod: &ClusterPod, at: usize) -> bool {
+        let name = &self.nodes[at].name;
+        let labels = BTreeMap::from([
+            ("kubernetes.io/hostname".to_owned(), name.clone()),
+            ("kubernetes.io/os".to_owned(), "linux".to_owned()),
+            ("kubernetes.io/arch".to_owned(), "amd64".to_owned()),
+        ]);
+        let (wanted, terms) = (&pod.template.node, &pod.template.placement.nodes);
+        // An empty term matches no node.
+        let fits = |term: &Vec<NodeSelectorRequirement>| {
+            !term.is_empty() && term.iter().all(|one| one.matches(&labels))
+        };
+        wanted.as_ref().is_none_or(|wanted| wanted == name)
+            && (terms.is_empty() || terms.iter().any(fits))
+    }
+
+    /// Returns true if adding the pod to this node keeps the skew within the constraint.
+    /// Unschedulable nodes also count (`nodeTaintsPolicy: Ignore`).
+    fn satisfies_spread(&self, pod: &ClusterPod, at: usize, rule: &SpreadConstraint) -> bool {
+        let is_alike = |other: &&ClusterPod| {
+            other.namespace == pod.namespace
+                && !other.terminating()
+                && rule.selector.matches(&other.labels)
+        };
+        let count = |node: usize| self.pods_on(node).filter(is_alike).count();
+        let nodes = (0..self.nodes.len()).filter(|&node| self.matches_node(pod, node));
+        let fewest = nodes.map(count).min().unwrap_or_default();
+        let own = usize::from(rule.selector.matches(&pod.labels));
+        count(at) + own <= fewest + rule.max_skew as usize
+    }
+}
+
+impl AffinityTerm {
+    fn matches_pod(&self, pod: &ClusterPod) -> bool {
+        self.namespaces.contains(&pod.namespace) && self.selector.matches(&pod.labels)
+    }
+}

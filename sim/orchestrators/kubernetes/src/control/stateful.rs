@@ -1,0 +1,100 @@
+//! The StatefulSet controller, which manages numbered pods in order (k8s.io/kubernetes,
+//! `pkg/controller/statefulset/stateful_set_control.go`).
+//!
+//! Out of scope: controller revision numbers. A pod has either the current or the previous
+//! template.
+
+use tokio::time::Instant;
+
+use super::owners::ReconcileActions;
+use super::pods::{ClusterPod, PodId};
+use super::state::{KubeState, NewPod};
+use crate::plan::StatefulPolicy;
+
+impl KubeState {
+    pub(super) fn stateful(
+        &mut self,
+        owner: usize,
+        set: &StatefulPolicy,
+        now: Instant,
+    ) -> ReconcileActions {
+        let mut work = ReconcileActions {
+            again: self.next_available(owner, now),
+            ..ReconcileActions::default()
+        };
+        let replicas = self.owners[owner].replicas;
+        let healthy = |pod: &ClusterPod| pod.available(set.min_ready, now);
+        let mut waits = false;
+        for ordinal in 0..replicas {
+            match self.numbered(owner, ordinal) {
+                None => {
+                    work.create.push(self.new_stateful_pod(owner, set, ordinal));
+                    waits = true;
+                }
+                // The pod is recreated once it is gone.
+                Some(pod) if pod.finished() && !pod.terminating() => {
+                    work.delete.push(pod.id);
+                    waits = true;
+                }
+                Some(pod) => waits |= !healthy(pod),
+            }
+            if waits && !set.parallel {
+                return work;
+            }
+        }
+        let mut beyond: Vec<(u32, PodId, bool)> = self
+            .pods_of(owner)
+            .filter_map(|pod| Some((pod.ordinal?, pod.id, pod.terminating())))
+            .filter(|&(ordinal, ..)| ordinal >= replicas)
+            .collect();
+        beyond.sort_by_key(|&(ordinal, ..)| std::cmp::Reverse(ordinal));
+        for &(_, id, terminating) in &beyond {
+            if !terminating {
+                work.delete.push(id);
+            }
+            if !set.parallel {
+                return work;
+            }
+        }
+        if set.on_delete {
+            return work;
+        }
+        let new = self.hash(owner);
+        for ordinal in (set.partition..replicas).rev() {
+            let Some(pod) = self.numbered(owner, ordinal) else {
+                return work;
+            };
+            if pod.hash != new && !pod.terminating() {
+                work.delete.push(pod.id);
+                return work;
+            }
+            if !healthy(pod) {
+                return work;
+            }
+        }
+        work
+    }
+
+    fn numbered(&self, owner: usize, ordinal: u32) -> Option<&ClusterPod> {
+        self.pods_of(owner).find(|pod| pod.ordinal == Some(ordinal))
+    }
+
+    /// Returns the hash of a workload's current template.
+    pub(super) fn hash(&self, owner: usize) -> String {
+        let owner = &self.owners[owner];
+        owner.revisions[owner.current].hash.clone()
+    }
+
+    fn new_stateful_pod(&self, at: usize, set: &StatefulPolicy, ordinal: u32) -> NewPod {
+        let owner = &self.owners[at];
+        let revision = if ordinal < set.partition { owner.previous } else { owner.current };
+        let name = format!("{}-{ordinal}", owner.workload.name);
+        let hash = format!("{}-{}", owner.workload.name, owner.revisions[revision].hash);
+        let labels = vec![
+            ("apps.kubernetes.io/pod-index", ordinal.to_string()),
+            ("controller-revision-hash", hash),
+            ("statefulset.kubernetes.io/pod-name", name.clone()),
+        ];
+        NewPod { ordinal: Some(ordinal), ..owner.pod(revision, name, labels) }
+    }
+}

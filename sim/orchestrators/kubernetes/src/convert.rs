@@ -1,0 +1,135 @@
+//! Converts typed objects to a plan: resolves references, loads programs and assigns addresses.
+
+mod addresses;
+mod container;
+mod env;
+mod loading;
+mod local_image;
+mod placement;
+mod probes;
+mod references;
+mod selection;
+mod services;
+mod sources;
+mod storage;
+mod template;
+mod topology;
+mod values;
+mod volumes;
+mod workloads;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use squall_container::notes::{PlanningNotes, distinct};
+use squall_container::resolve::{self, Fallbacks};
+use squall_container::{PlanningContext, images, program_names};
+use squall_host::{Diagnostic, Diagnostics};
+
+use super::api::Typed;
+use super::documents::{ManifestObject, ParsedManifests};
+use super::plan::{KubePlan, KubeService, PodContainer};
+use super::rules::ApiRules;
+use super::source;
+use sources::ConfigSources;
+
+pub(super) struct ConversionContext<'a> {
+    surroundings: &'a PlanningContext<'a>,
+    sources: ConfigSources<'a>,
+    /// The declared claims by namespace and name, and whether several pods can mount each.
+    claims: BTreeMap<(&'a str, &'a str), bool>,
+    services: &'a [Arc<KubeService>],
+    /// The scenario's `kubectl set image` steps, as (workload, image).
+    images: &'a [(String, String)],
+    objects: &'a [ManifestObject],
+}
+
+/// Builds the plan. `images` lists the workload and image of every later `kubectl set image`.
+///
+/// # Errors
+/// All errors that can be detected before the run, with file and line: values that the API server
+/// rejects, unresolved references, containers without an implementation, and errors in a program's
+/// own configuration.
+pub fn plan(
+    manifests: &ParsedManifests,
+    surroundings: &PlanningContext<'_>,
+    images: &[(String, String)],
+) -> Result<KubePlan, Diagnostics> {
+    let planned = resolve::with_real_programs(surroundings, |surroundings, handed| {
+        plan_once(manifests, surroundings, images, handed)
+    });
+    let (mut plan, warnings) = planned?;
+    plan.warnings.splice(0..0, warnings);
+    Ok(plan)
+}
+
+fn plan_once(
+    manifests: &ParsedManifests,
+    surroundings: &PlanningContext<'_>,
+    images: &[(String, String)],
+    handed: &Fallbacks,
+) -> Result<KubePlan, Diagnostics> {
+    let notes = PlanningNotes::with_existing(&manifests.warnings, &manifests.without_effect);
+    let objects = &manifests.objects;
+    let services = services::all(objects, &notes);
+    let around = ConversionContext {
+        surroundings,
+        sources: ConfigSources::new(objects),
+        claims: objects
+            .iter()
+            .filter_map(|object| {
+                let Typed::PersistentVolumeClaim(claim) = &object.typed else {
+                    return None;
+                };
+                let mut modes = claim.spec.accessModes.iter();
+                let many = modes.any(|mode| mode == "ReadWriteMany");
+                Some(((object.namespace.as_str(), object.name.as_str()), many))
+            })
+            .collect(),
+        services: &services,
+        images,
+        objects,
+    };
+    let rules = ApiRules::default();
+    let mut plan = KubePlan::default();
+    for object in objects {
+        let kind = object.subject.split(' ').next();
+        rules.check(kind.unwrap_or_default(), &object.place(&notes));
+        plan.workloads.extend(workloads::workload(object, &around, &notes).map(Arc::new));
+        plan.budgets.extend(selection::budget(object, &notes));
+    }
+    plan.services = services;
+    plan.objects = source::objects(manifests);
+    topology::attach_topology(&mut plan);
+    workloads::distinct_names(&plan, &notes);
+    selection::check(&plan, objects, &notes);
+    if notes.problems.borrow().is_empty() {
+        let unknown = unknown_programs(&plan, surroundings);
+        notes.problems.replace(unknown);
+    }
+    // Loading programs is pointless while their input is invalid.
+    notes.check()?;
+    plan.container_info = loading::check(&plan, surroundings, handed, &notes);
+    notes.check()?;
+    plan.warnings = distinct(notes.warnings.take());
+    plan.ignored = distinct(notes.ignored.take());
+    Ok(plan)
+}
+
+/// Reports `programs:` keys that match no workload, container or image.
+fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagnostic> {
+    let templates = plan
+        .workloads
+        .iter()
+        .flat_map(|of| std::iter::once(&of.template).chain(of.revisions.values()));
+    let containers: Vec<&PodContainer> =
+        templates.flat_map(|template| template.init.iter().chain(&template.containers)).collect();
+    let names = plan.workloads.iter().map(|of| of.name.as_str());
+    let names: Vec<&str> = names.chain(containers.iter().map(|of| of.name.as_str())).collect();
+    // `real: [patroni]` refers to containers by the name of their emulator.
+    let real = containers.iter().filter(|of| of.program == images::REAL);
+    let real = real.filter_map(|of| images::known_executable(&of.args));
+    let images = containers.iter().map(|of| of.image.as_str());
+    let images: Vec<&str> = images.chain(real.map(|known| known.program)).collect();
+    program_names::unknown(around.programs, "container", &names, &images)
+}

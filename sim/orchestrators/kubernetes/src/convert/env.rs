@@ -1,0 +1,215 @@
+//! Builds a container's environment, before `$(VAR)` expansion.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use itertools::Itertools;
+
+use super::sources::ConfigSourceKind;
+use super::template::PodContext;
+use super::values;
+use crate::api::{Container, EnvVarSource, ObjectFieldSelector, ResourceFieldSelector};
+use crate::field_path::FieldPath;
+use crate::plan::{EnvValue, KubeService, PodField, PodIdentity, ServiceAddress};
+use crate::quantity::ResourceQuantity;
+
+/// Returns the service link variables, then `envFrom`, then `env`. Later entries take precedence
+/// (kubelet, `makeEnvironmentVariables`).
+pub(super) fn env(
+    container: &Container,
+    place: &FieldPath<'_>,
+    seen: &PodContext<'_>,
+) -> Vec<(String, EnvValue)> {
+    let mut env: Vec<(String, EnvValue)> = Vec::new();
+    if seen.spec.enableServiceLinks.unwrap_or(true) {
+        let services = service_link_variables(seen.around.services, seen.namespace);
+        let services = services.into_iter();
+        env.extend(services.map(|(name, value)| (name, EnvValue::Literal(value))));
+    }
+    for (place, from) in place.each("envFrom", &container.envFrom) {
+        let (kind, source, place) = match (&from.configMapRef, &from.secretRef) {
+            (Some(map), None) => (ConfigSourceKind::ConfigMap, map, place.key("configMapRef")),
+            (None, Some(secret)) => (ConfigSourceKind::Secret, secret, place.key("secretRef")),
+            _ => {
+                place.report_error("expected exactly one of configMapRef and secretRef");
+                continue;
+            }
+        };
+        let found = seen.source(kind, &source.name, source.optional, &place);
+        for (key, text) in found.iter().flat_map(|source| &source.entries) {
+            let name = format!("{}{key}", from.prefix);
+            env.push((name, EnvValue::Literal(text.to_string())));
+        }
+    }
+    for (place, variable) in place.each("env", &container.env) {
+        let name = &variable.name;
+        if name.is_empty() || name.contains('=') {
+            let message = format!("`{name}` is not a valid variable name");
+            place.key("name").report_error(message);
+        }
+        let value = match (&variable.value, &variable.valueFrom) {
+            (Some(_), Some(_)) => {
+                place.report_error("expected only one of value and valueFrom");
+                None
+            }
+            (text, None) => Some(EnvValue::Text(text.clone().unwrap_or_default())),
+            (None, Some(from)) => value_from(from, &place.key("valueFrom"), seen),
+        };
+        env.extend(value.map(|value| (name.clone(), value)));
+    }
+    env
+}
+
+/// Returns the link variables for the services in a namespace that have a cluster IP
+/// (kubernetes.io, "Accessing the Service", "Environment variables"; kubelet, `envvars.go`).
+///
+/// A kubelet includes only services that existed before the pod. All are included here, because the
+/// manifests are applied at once. There is no API server, so `KUBERNETES_SERVICE_HOST` is not set.
+fn service_link_variables(
+    services: &[Arc<KubeService>],
+    namespace: &str,
+) -> BTreeMap<String, String> {
+    let mut variables = BTreeMap::new();
+    for service in services.iter().filter(|s| s.namespace == namespace) {
+        let ServiceAddress::Virtual(address) = service.address else {
+            continue;
+        };
+        let Some(first) = service.ports.first() else {
+            continue;
+        };
+        let prefix = upper(&service.name);
+        let mut put = |name: String, value: String| {
+            variables.insert(name, value);
+        };
+        put(format!("{prefix}_SERVICE_HOST"), address.to_string());
+        put(format!("{prefix}_SERVICE_PORT"), first.port.to_string());
+        for port in &service.ports {
+            let protocol = if port.udp { "udp" } else { "tcp" };
+            let number = port.port;
+            let url = format!("{protocol}://{address}:{number}");
+            if let Some(name) = &port.name {
+                let name = upper(name);
+                put(format!("{prefix}_SERVICE_PORT_{name}"), number.to_string());
+            }
+            if port == first {
+                put(format!("{prefix}_PORT"), url.clone());
+            }
+            let link = format!("{prefix}_PORT_{number}_{}", protocol.to_uppercase());
+            put(link.clone(), url);
+            put(format!("{link}_PROTO"), protocol.to_owned());
+            put(format!("{link}_PORT"), number.to_string());
+            put(format!("{link}_ADDR"), address.to_string());
+        }
+    }
+    variables
+}
+
+fn upper(name: &str) -> String {
+    name.replace('-', "_").to_ascii_uppercase()
+}
+
+/// Resolves `valueFrom`. Returns `None` if it reported an error, or if an optional source is
+/// missing.
+fn value_from(
+    from: &EnvVarSource,
+    place: &FieldPath<'_>,
+    seen: &PodContext<'_>,
+) -> Option<EnvValue> {
+    let (kind, wanted, place) = match (
+        &from.configMapKeyRef,
+        &from.secretKeyRef,
+        &from.fieldRef,
+        &from.resourceFieldRef,
+    ) {
+        (Some(map), None, None, None) => {
+            (ConfigSourceKind::ConfigMap, map, place.key("configMapKeyRef"))
+        }
+        (None, Some(secret), None, None) => {
+            (ConfigSourceKind::Secret, secret, place.key("secretKeyRef"))
+        }
+        (None, None, Some(selector), None) => {
+            return field(selector, &place.key("fieldRef"), seen, false);
+        }
+        (None, None, None, Some(selector)) => {
+            return limit(selector, &place.key("resourceFieldRef"), seen);
+        }
+        _ => {
+            let message = "expected exactly one of configMapKeyRef, secretKeyRef, fieldRef and resourceFieldRef";
+            place.report_error(message);
+            return None;
+        }
+    };
+    let source = seen.source(kind, &wanted.name, wanted.optional, &place)?;
+    let text = source.entry(&wanted.key, wanted.optional, &place)?;
+    Some(EnvValue::Literal(text.to_string()))
+}
+
+/// Resolves a `fieldRef`. Whole label and annotation maps are allowed only in files.
+pub(super) fn field(
+    selector: &ObjectFieldSelector,
+    place: &FieldPath<'_>,
+    seen: &PodContext<'_>,
+    file: bool,
+) -> Option<EnvValue> {
+    let path = selector.fieldPath.as_str();
+    let key = path.split_once("['").and_then(|(_, key)| key.strip_suffix("']"));
+    let of = path.split("['").next().filter(|_| key.is_some());
+    let read: fn(&PodIdentity, &str) -> String = match (path, of) {
+        ("metadata.name", _) => |pod, _| pod.name.clone(),
+        ("metadata.namespace", _) => |pod, _| pod.namespace.clone(),
+        ("metadata.uid", _) => |pod, _| pod.uid.clone(),
+        ("metadata.labels", _) if file => |pod, _| lines(&pod.labels),
+        ("metadata.annotations", _) if file => |pod, _| lines(&pod.annotations),
+        ("spec.nodeName", _) if !file => |pod, _| pod.node.clone(),
+        ("spec.serviceAccountName", _) if !file => {
+            return Some(EnvValue::Literal(seen.service_account().to_owned()));
+        }
+        ("status.podIP" | "status.podIPs", _) if !file => |pod, _| pod.address.to_string(),
+        ("status.hostIP" | "status.hostIPs", _) if !file => |pod, _| pod.node_address.to_string(),
+        (_, Some("metadata.labels")) => |pod, key| pod.labels.get(key).cloned().unwrap_or_default(),
+        (_, Some("metadata.annotations")) => {
+            |pod, key| pod.annotations.get(key).cloned().unwrap_or_default()
+        }
+        _ => {
+            let message = format!("unsupported downward API field `{path}`");
+            place.key("fieldPath").report_error(message);
+            return None;
+        }
+    };
+    let key = key.unwrap_or_default().to_owned();
+    Some(EnvValue::Field(PodField { read, key }))
+}
+
+/// Formats a map as `KEY="VALUE"` lines, sorted by key (kubernetes, `pkg/fieldpath`, `FormatMap`).
+fn lines(map: &BTreeMap<String, String>) -> String {
+    map.iter().map(|(key, value)| format!("{key}={value:?}")).join("\n")
+}
+
+/// Resolves a `resourceFieldRef`, rounding up (component-helpers, `resource/helpers.go`).
+pub(super) fn limit(
+    selector: &ResourceFieldSelector,
+    place: &FieldPath<'_>,
+    seen: &PodContext<'_>,
+) -> Option<EnvValue> {
+    let resource = &selector.resource;
+    let Some(known @ ("cpu" | "memory")) = resource.strip_prefix("limits.") else {
+        let message = format!("`{resource}` is not supported");
+        let help = "use limits.cpu or limits.memory";
+        place.key("resource").report_error_with(message, help);
+        return None;
+    };
+    let container = seen.container(&selector.containerName);
+    let limits = container.map(|container| &container.resources.limits);
+    let Some(limit) = limits.and_then(|limits| values::quantity(limits, known)) else {
+        let message = format!(
+            "{resource} is not set, and defaulting to the node's capacity is not supported"
+        );
+        let help = format!("set `resources.{resource}` on the container");
+        place.report_error_with(message, help);
+        return None;
+    };
+    let divisor = ResourceQuantity::parse(&selector.divisor.to_string());
+    let divisor = divisor.filter(|divisor| !divisor.is_zero());
+    let times = limit.div_ceil(divisor.unwrap_or(ResourceQuantity::ONE));
+    Some(EnvValue::Literal(times.to_string()))
+}

@@ -1,0 +1,235 @@
+//! Loads each program once for a sample pod, and checks its configuration against the services: the
+//! names that it must resolve at startup, and service ports without a listener.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use itertools::Itertools;
+use squall_container::PlanningContext;
+use squall_container::images::{self, WantedImage};
+use squall_container::notes::{PlanningNotes, distinct};
+use squall_container::resolve::{self, Fallbacks};
+use squall_host::ProgramInfo;
+use squall_record::ContainerInfo;
+
+use crate::plan::{
+    KubePlan, KubeService, PodContainer, PodIdentity, PodTemplate, WorkloadKind, WorkloadPlan,
+};
+
+/// The cluster's DNS domain (k3s, `--cluster-domain`).
+const DOMAIN: &str = "cluster.local";
+/// The DNS service that every cluster has. `resolver` in an `nginx.conf` refers to it.
+const NAME_SERVER: &str = "kube-dns.kube-system.svc.cluster.local";
+
+/// Reports program load errors and unresolvable names. Returns each container's implementation.
+pub(super) fn check(
+    plan: &KubePlan,
+    around: &PlanningContext<'_>,
+    handed: &Fallbacks,
+    notes: &PlanningNotes,
+) -> Vec<ContainerInfo> {
+    let mut all = Vec::new();
+    for workload in &plan.workloads {
+        let templates = [&workload.template].into_iter();
+        for template in templates.chain(workload.revisions.values()) {
+            let pod = first_pod(workload, template);
+            let mut ports = BTreeSet::new();
+            let mut all_known = true;
+            for container in template.init.iter().chain(&template.containers) {
+                let (name, program) = (&container.name, &container.program);
+                let wanted = WantedImage { reference: container.image.clone(), build: None };
+                let (launch, facts) = match container.start(&pod) {
+                    Ok((launch, loaded)) => {
+                        let names = [name.as_str(), &workload.name];
+                        handed.record_loaded(
+                            &names,
+                            program,
+                            &launch,
+                            &wanted,
+                            &container.origin,
+                            around,
+                        );
+                        let facts = loaded.info;
+                        check_facts(plan, workload, container, &pod, &facts, notes);
+                        let (files, knows) = (&launch.files, around.check_command);
+                        let ignored =
+                            images::ignored_settings(&facts, files, &container.origin, knows);
+                        notes.ignored.borrow_mut().extend(ignored);
+                        (launch, facts)
+                    }
+                    Err(refused) => {
+                        let problems =
+                            handed.record_rejected(name, program, &wanted, refused, around);
+                        notes.problems.borrow_mut().extend(problems);
+                        Default::default()
+                    }
+                };
+                let mains = &template.containers;
+                if container.sidecar || mains.iter().any(|main| main.name == container.name) {
+                    // A program that reports no listen addresses may listen on any port.
+                    all_known &= !facts.listens.is_empty();
+                    let open = facts.listens.iter().map(|(address, _)| address);
+                    let open = open.filter(|address| !address.ip().is_loopback());
+                    ports.extend(open.map(|address| address.port()));
+                }
+                let count = template.init.len() + template.containers.len();
+                let name = match &workload.name {
+                    workload if count == 1 => workload.clone(),
+                    workload => format!("{workload}/{}", container.name),
+                };
+                let of = (name, Some(container.image.clone()));
+                all.push(resolve::container_info(of, &container.program, &launch, &facts));
+            }
+            if all_known {
+                check_ports(plan, workload, template, &ports, notes);
+            }
+            check_readiness(plan, workload, template, notes);
+        }
+    }
+    distinct(all)
+}
+
+/// Warns about services that target a port without a listener.
+fn check_ports(
+    plan: &KubePlan,
+    workload: &WorkloadPlan,
+    template: &PodTemplate,
+    listens: &BTreeSet<u16>,
+    notes: &PlanningNotes,
+) {
+    let chosen =
+        |service: &&Arc<KubeService>| service.selects_pod(&workload.namespace, &template.labels);
+    for service in plan.services.iter().filter(chosen) {
+        for port in service.ports.iter().filter(|port| !port.udp) {
+            let number = template.port(&port.target);
+            if let Some(number) = number.filter(|number| !listens.contains(number)) {
+                let message = format!(
+                    "Service {}: port {} targets port {number} of {}, and nothing listens on it",
+                    service.name, port.port, workload.name
+                );
+                let listens = listens.iter().format(", ");
+                let help = format!("{} listens on {listens}", workload.name);
+                notes.warn(&service.origin, message, help);
+            }
+        }
+    }
+}
+
+/// Warns about stub containers that back a Service but have no readiness probe. The stub starts
+/// faster than most real services, so fewer requests may fail during startup than in production.
+fn check_readiness(
+    plan: &KubePlan,
+    workload: &WorkloadPlan,
+    template: &PodTemplate,
+    notes: &PlanningNotes,
+) {
+    let chooses =
+        |service: &Arc<KubeService>| service.selects_pod(&workload.namespace, &template.labels);
+    let is_asked = plan.services.iter().any(chooses);
+    for container in &template.containers {
+        if is_asked && container.program == images::STUB && container.readiness.is_none() {
+            let message = format!(
+                "{}: without a readinessProbe it receives requests during startup, which may take longer than in the stub",
+                workload.name
+            );
+            let help = "set the startup time in the scenario file: `stub: {start: {duration: 5s}}`";
+            notes.warn(&container.origin, message, help);
+        }
+    }
+}
+
+/// Returns a sample identity for a workload's first pod.
+fn first_pod(workload: &WorkloadPlan, template: &Arc<PodTemplate>) -> PodIdentity {
+    let name = match workload.kind {
+        WorkloadKind::Pod => workload.name.clone(),
+        _ => format!("{}-0", workload.name),
+    };
+    PodIdentity {
+        hostname: template.hostname.clone().unwrap_or_else(|| name.clone()),
+        name,
+        namespace: workload.namespace.clone(),
+        uid: String::new(),
+        address: Ipv4Addr::new(10, 42, 0, 2),
+        node: "node".to_owned(),
+        node_address: Ipv4Addr::new(172, 18, 0, 2),
+        labels: template.labels.clone(),
+        annotations: template.annotations.clone(),
+    }
+}
+
+/// Reports names that a container's program needs but cannot resolve, and forwards the program's
+/// warnings.
+fn check_facts(
+    plan: &KubePlan,
+    workload: &WorkloadPlan,
+    container: &PodContainer,
+    pod: &PodIdentity,
+    facts: &ProgramInfo,
+    notes: &PlanningNotes,
+) {
+    for (name, origin) in &facts.names_required {
+        if has_name(plan, workload, pod, name) {
+            continue;
+        }
+        let seen = |service: &Arc<KubeService>| {
+            if service.namespace == workload.namespace {
+                service.name.clone()
+            } else {
+                format!("{}.{}", service.name, service.namespace)
+            }
+        };
+        let help = format!(
+            "{} must resolve it to start; the service names visible from its namespace are {}",
+            workload.name,
+            plan.services.iter().map(seen).sorted().dedup().format(", ")
+        );
+        let message = format!("host not found: `{name}`");
+        notes.report_error(origin.as_ref().unwrap_or(&container.origin), message, help);
+    }
+    for warning in &facts.warnings {
+        let origin = warning.origin.as_ref().unwrap_or(&container.origin);
+        let help = warning.help.clone().unwrap_or_default();
+        notes.warn(origin, &warning.message, help);
+    }
+}
+
+/// Returns true if `name` resolves in a pod of this workload, using its search list.
+fn has_name(plan: &KubePlan, from: &WorkloadPlan, pod: &PodIdentity, name: &str) -> bool {
+    let name = name.trim_end_matches('.').to_ascii_lowercase();
+    if name == "localhost" || name == pod.hostname || name.parse::<IpAddr>().is_ok() {
+        return true;
+    }
+    let full = [
+        name.clone(),
+        format!("{name}.{}.svc.{DOMAIN}", from.namespace),
+        format!("{name}.svc.{DOMAIN}"),
+        format!("{name}.{DOMAIN}"),
+    ];
+    let is_behind = |service: &Arc<KubeService>| {
+        let own = service.full_name();
+        let mut parts = full.iter().filter_map(|asked| asked.strip_suffix(&own));
+        parts.any(|part| match part.strip_suffix('.') {
+            Some(pod) => is_pod(plan, &service.namespace, &service.name, pod),
+            None => part.is_empty(),
+        })
+    };
+    full.iter().any(|asked| asked == NAME_SERVER) || plan.services.iter().any(is_behind)
+}
+
+/// Returns true if a pod has this hostname in a headless service.
+fn is_pod(plan: &KubePlan, namespace: &str, service: &str, pod: &str) -> bool {
+    plan.workloads.iter().any(|workload| {
+        let template = &workload.template;
+        workload.namespace == namespace
+            && match &workload.kind {
+                WorkloadKind::StatefulSet(set) => {
+                    set.service == service && workload.ordinal(pod).is_some()
+                }
+                _ => {
+                    template.subdomain.as_deref() == Some(service)
+                        && template.hostname.as_deref() == Some(pod)
+                }
+            }
+    })
+}

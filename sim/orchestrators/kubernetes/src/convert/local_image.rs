@@ -1,0 +1,61 @@
+//! Converts a container whose image is available locally.
+
+use std::sync::Arc;
+
+use squall_container::images::LocalImage;
+use squall_host::launch::ImageFiles;
+use squall_yaml::YamlNode;
+
+use super::template::PodContext;
+use crate::api;
+use crate::field_path::FieldPath;
+use crate::plan::{DeployedContainer, EnvValue};
+
+/// The parts of a container that come from its image: files, full command line and environment.
+pub(super) type ImageParts = (DeployedContainer, Vec<String>, Vec<(String, EnvValue)>);
+
+/// Combines the container with its image. Returns `None` if it reported an error.
+pub(super) fn container(
+    container: &api::Container,
+    local: &LocalImage,
+    place: &FieldPath<'_>,
+    seen: &PodContext<'_>,
+) -> Option<ImageParts> {
+    let image = match local.read(&place.origin()) {
+        Ok(image) => image,
+        Err(why) => {
+            place.key("image").report_error(why);
+            return None;
+        }
+    };
+    let security = |name| seen.security(place, name).and_then(YamlNode::text);
+    let [user, group] = ["runAsUser", "runAsGroup"].map(security);
+    let user = user.map(str::to_owned);
+    let user = user.or(image.user.map(|user| user.value)).map(|user| match group {
+        Some(group) => format!("{}:{group}", user.split(':').next().unwrap_or_default()),
+        None => user,
+    });
+    // `command` overrides both the entrypoint and the image's command. `args` overrides only the
+    // latter.
+    let (command, args) = (&container.command, &container.args);
+    let of_image = |words: Option<Vec<String>>| words.unwrap_or_default();
+    let line = match (command.is_empty(), args.is_empty()) {
+        (false, _) => [&command[..], args].concat(),
+        (true, false) => [of_image(image.entrypoint), args.clone()].concat(),
+        (true, true) => [of_image(image.entrypoint), of_image(image.cmd)].concat(),
+    };
+    let env = image.env.into_iter().map(|(name, value)| (name, EnvValue::Literal(value)));
+    let working_dir = place.key("workingDir").node().and_then(YamlNode::text);
+    let deployed = DeployedContainer {
+        files: Arc::new(ImageFiles {
+            root: local.root.clone(),
+            user,
+            is_read_only: security("readOnlyRootFilesystem") == Some("true"),
+            ..ImageFiles::default()
+        }),
+        working_dir: working_dir.map_or(image.workdir, str::to_owned),
+        stop_signal: image.stop_signal,
+        volumes: image.volumes,
+    };
+    Some((deployed, line, env.collect()))
+}

@@ -1,0 +1,124 @@
+//! Converts the hard scheduling constraints in `affinity`, `topologySpreadConstraints` and
+//! `resources`.
+
+use std::ops::Add;
+
+use super::values;
+use crate::api::{
+    Container, NodeSelectorRequirement, NodeSelectorTerm, PodAffinity, PodAffinityTerm, PodSpec,
+    ResourceRequirements,
+};
+use crate::field_path::FieldPath;
+use crate::plan::{AffinityTerm, PodPlacement, ResourceRequests, SpreadConstraint};
+use crate::quantity::ResourceQuantity;
+
+const NODE_LABELS: [&str; 3] = ["kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch"];
+
+/// The only label that differs between nodes.
+const HOSTNAME: &str = NODE_LABELS[0];
+const OS: &str = NODE_LABELS[1];
+
+/// Returns the scheduling constraints of a pod spec in `namespace`.
+pub(super) fn placement(spec: &PodSpec, namespace: &str, place: &FieldPath<'_>) -> PodPlacement {
+    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+    let (affinity, at) = (&spec.affinity, place.key("affinity"));
+    let of_pods = |key: &str, rules: &PodAffinity| {
+        let terms = &rules.requiredDuringSchedulingIgnoredDuringExecution;
+        let place = at.key(key);
+        let terms = place.each(REQUIRED, terms);
+        terms.map(|(place, term)| neighbours(term, namespace, &place)).collect()
+    };
+    let nodes = &affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution;
+    let at_nodes = at.key("nodeAffinity").key(REQUIRED);
+    let nodes = at_nodes.each("nodeSelectorTerms", &nodes.nodeSelectorTerms);
+    let spread = place.each("topologySpreadConstraints", &spec.topologySpreadConstraints);
+    let spread = spread.filter(|(_, one)| one.whenUnsatisfiable != "ScheduleAnyway");
+    let spread = spread.map(|(place, one)| {
+        by_hostname(&one.topologyKey, &place);
+        SpreadConstraint {
+            max_skew: values::at_least(1, one.maxSkew, 1, &place.key("maxSkew")),
+            selector: one.labelSelector.clone(),
+        }
+    });
+    let mut nodes: Vec<_> = nodes.map(|(place, term)| node_requirements(term, &place)).collect();
+    if let Some(system) = spec.nodeSelector.get(OS) {
+        let wanted = || NodeSelectorRequirement {
+            key: OS.to_owned(),
+            operator: "In".to_owned(),
+            values: vec![system.clone()],
+        };
+        match &mut nodes[..] {
+            [] => nodes.push(vec![wanted()]),
+            terms => {
+                let terms = terms.iter_mut().filter(|term| !term.is_empty());
+                terms.for_each(|term| term.push(wanted()));
+            }
+        }
+    }
+    PodPlacement {
+        nodes,
+        affinity: of_pods("podAffinity", &affinity.podAffinity),
+        anti_affinity: of_pods("podAntiAffinity", &affinity.podAntiAffinity),
+        spread: spread.collect(),
+        requests: requests(spec),
+    }
+}
+
+fn neighbours(term: &PodAffinityTerm, namespace: &str, place: &FieldPath<'_>) -> AffinityTerm {
+    by_hostname(&term.topologyKey, place);
+    AffinityTerm {
+        namespaces: if term.namespaces.is_empty() {
+            vec![namespace.to_owned()]
+        } else {
+            term.namespaces.clone()
+        },
+        selector: term.labelSelector.clone(),
+    }
+}
+
+fn by_hostname(key: &str, place: &FieldPath<'_>) {
+    if key != HOSTNAME {
+        let message = format!("unsupported topology key `{key}`: nodes have no zones or regions");
+        let help = format!("use `{HOSTNAME}`, or remove the rule");
+        place.key("topologyKey").report_error_with(message, help);
+    }
+}
+
+fn node_requirements(
+    term: &NodeSelectorTerm,
+    place: &FieldPath<'_>,
+) -> Vec<NodeSelectorRequirement> {
+    for (place, one) in place.each("matchExpressions", &term.matchExpressions) {
+        if !NODE_LABELS.contains(&one.key.as_str()) {
+            let message = format!("simulated nodes have no label `{}`", one.key);
+            let help = format!("select nodes by `{HOSTNAME}`");
+            place.key("key").report_error_with(message, help);
+        }
+        if ["Gt", "Lt"].contains(&one.operator.as_str()) {
+            let message = format!("`{}` is not supported", one.operator);
+            let help = "use In, NotIn, Exists or DoesNotExist";
+            place.key("operator").report_error_with(message, help);
+        }
+    }
+    term.matchExpressions.clone()
+}
+
+/// Returns a pod's effective resource requests: the sum over its concurrent containers, or the
+/// largest init container if that is more. A missing request defaults to the limit (core/v1
+/// ResourceRequirements).
+fn requests(spec: &PodSpec) -> ResourceRequests {
+    let of_container = |container: &Container| {
+        let ResourceRequirements { requests, limits } = &container.resources;
+        let amount =
+            |name| values::quantity(requests, name).or_else(|| values::quantity(limits, name));
+        ResourceRequests {
+            cpu_m: amount("cpu").map_or(0, ResourceQuantity::thousandths),
+            memory_bytes: amount("memory").map_or(0, ResourceQuantity::whole),
+        }
+    };
+    let (sidecars, inits): (Vec<_>, Vec<_>) =
+        spec.initContainers.iter().partition(|init| init.restartPolicy.is_some());
+    let beside = spec.containers.iter().chain(sidecars).map(of_container);
+    let beside = beside.fold(ResourceRequests::default(), ResourceRequests::add);
+    inits.into_iter().map(of_container).fold(beside, ResourceRequests::max)
+}

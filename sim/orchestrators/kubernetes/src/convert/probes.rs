@@ -1,0 +1,194 @@
+//! Converts probes and lifecycle hooks (core/v1 Probe, LifecycleHandler).
+
+use std::time::Duration;
+
+use squall_container::images;
+use squall_container::resolve::ResolvedContainer;
+use squall_container::scripts::{self, ScriptFile};
+
+use super::template::PodContext;
+use super::values;
+use crate::api::{self, IntOrString};
+use crate::expand;
+use crate::field_path::FieldPath;
+use crate::plan::{ContainerProbe, LifecycleHook, ProbeCheck};
+
+/// A container's ports, with optional names.
+pub(super) type Ports<'a> = &'a [(Option<String>, u16)];
+
+/// The context for converting a probe or hook.
+pub(super) struct ProbeContext<'a> {
+    pub(super) ports: Ports<'a>,
+    /// Returns true if a check would fail because Alpine's `wget` connects only over IPv6.
+    pub(super) misses: &'a dyn Fn(&[String]) -> bool,
+    /// Looks up a manifest-provided file by its path in the container.
+    pub(super) file: &'a dyn Fn(&str) -> Option<ScriptFile>,
+    pub(super) image: &'a str,
+    pub(super) role: Option<&'a ResolvedContainer>,
+    pub(super) seen: &'a PodContext<'a>,
+}
+
+/// Converts a probe. If `once` is true, `successThreshold` must be 1, as for startup and liveness
+/// probes.
+pub(super) fn probe(
+    probe: &api::Probe,
+    once: bool,
+    place: &FieldPath<'_>,
+    own: &ProbeContext<'_>,
+) -> Option<ContainerProbe> {
+    let check = check(probe, place, own)?;
+    let period = |name, value, default| values::at_least(1, value, default, &place.key(name));
+    let period_s = period("periodSeconds", probe.periodSeconds, 10);
+    let timeout_s = period("timeoutSeconds", probe.timeoutSeconds, 1);
+    let successes = period("successThreshold", probe.successThreshold, 1);
+    let failures = period("failureThreshold", probe.failureThreshold, 3);
+    if once && successes != 1 {
+        let message = "must be 1 for a liveness or startup probe";
+        place.key("successThreshold").report_error(message);
+    }
+    let delay = place.key("initialDelaySeconds");
+    let initial_delay_s = values::count(probe.initialDelaySeconds, 0, &delay);
+    let seconds = |seconds: u32| Duration::from_secs(seconds.into());
+    Some(ContainerProbe {
+        check,
+        initial_delay: seconds(initial_delay_s),
+        period: seconds(period_s),
+        timeout: seconds(timeout_s),
+        successes,
+        failures,
+    })
+}
+
+fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> Option<ProbeCheck> {
+    match (&probe.httpGet, &probe.tcpSocket, &probe.exec, &probe.grpc) {
+        (Some(get), None, None, None) => {
+            let place = place.key("httpGet");
+            let (port, path) = http(&get.port, &get.path, &place, own.ports)?;
+            let headers = get.httpHeaders.iter();
+            Some(ProbeCheck::Http {
+                port,
+                path,
+                headers: headers.map(|h| (h.name.clone(), h.value.clone())).collect(),
+            })
+        }
+        (None, Some(socket), None, None) => {
+            let place = place.at("tcpSocket.port");
+            let port = values::own_port(&socket.port, own.ports, &place)?;
+            Some(ProbeCheck::Tcp { port })
+        }
+        (None, None, Some(exec), None) => {
+            let asks = |line: &str| {
+                let role = own.role.filter(|role| role.is_substitute)?;
+                Some(role.substitute_health_check(line))
+            };
+            let command = command(exec, &place.key("exec"), own, asks)?;
+            // The kubelet expands `$(VAR)` only in the probe's own arguments, not in a script.
+            let is_script = unfolded(exec, own).is_some();
+            Some(ProbeCheck::Exec(if is_script { expand::escape_script(command) } else { command }))
+        }
+        (None, None, None, Some(grpc)) => {
+            let port = values::port(grpc.port, &place.at("grpc.port"))?;
+            let service = grpc.service.clone();
+            Some(ProbeCheck::Grpc { port, service })
+        }
+        _ => {
+            place.report_error("expected exactly one of httpGet, tcpSocket, exec and grpc");
+            None
+        }
+    }
+}
+
+fn http(
+    port: &IntOrString,
+    path: &str,
+    place: &FieldPath<'_>,
+    ports: Ports<'_>,
+) -> Option<(u16, String)> {
+    let port = values::own_port(port, ports, &place.key("port"))?;
+    let slash = if path.starts_with('/') { "" } else { "/" };
+    Some((port, format!("{slash}{path}")))
+}
+
+/// Converts the command of an exec probe or hook. Unsupported parts of a script are skipped. If no
+/// part is supported, `instead` provides a substitute command.
+fn command(
+    exec: &api::ExecAction,
+    place: &FieldPath<'_>,
+    own: &ProbeContext<'_>,
+    instead: impl Fn(&str) -> Option<(Vec<String>, String)>,
+) -> Option<Vec<String>> {
+    let command = unfolded(exec, own).unwrap_or_else(|| exec.command.clone());
+    let knows = own.seen.around.surroundings.check_command;
+    let place = place.key("command");
+    if command.is_empty() {
+        place.report_error("a command is required");
+        return None;
+    }
+    if own.role.is_some_and(|role| role.deployed.is_some()) {
+        return Some(exec.command.clone()); // the image provides the command
+    }
+    if let Some((why, _)) = scripts::refused(own.image, "", &exec.command, own.file) {
+        place.note_ignored(&format!("{why}, so this always fails"));
+        return Some(vec!["false".to_owned()]);
+    }
+    if (own.misses)(&command) {
+        place.note_ignored(&format!("{}; so it always fails", images::alpine::IPV6_ONLY_WARNING));
+        return Some(vec!["false".to_owned()]);
+    }
+    if let Err(reason) = knows(&command) {
+        if let Some((command, skipped)) = scripts::partly(&command, knows) {
+            let left = skipped.join("`, `");
+            place.note_ignored(&format!("`{left}` is skipped and treated as successful"));
+            return Some(command);
+        }
+        if let Some((command, output)) = instead(&exec.command.join(" ")) {
+            place.note_ignored(&output);
+            return Some(command);
+        }
+        let message = format!("unsupported command `{}`", exec.command.join(" "));
+        place.report_error_with(message, reason);
+        return None;
+    }
+    if let Some(tool) = images::find_missing_tool(own.image, "", &command) {
+        let image = own.image;
+        place.note_ignored(&format!("{image} has no `{tool}`, so this always fails"));
+        return Some(vec!["false".to_owned()]);
+    }
+    Some(command)
+}
+
+fn unfolded(exec: &api::ExecAction, own: &ProbeContext<'_>) -> Option<Vec<String>> {
+    scripts::inline_scripts(&exec.command, |path| Some((own.file)(path)?.text))
+}
+
+/// Converts a lifecycle hook.
+pub(super) fn hook(
+    handler: &api::LifecycleHandler,
+    place: &FieldPath<'_>,
+    own: &ProbeContext<'_>,
+) -> Option<LifecycleHook> {
+    match (&handler.exec, &handler.httpGet, &handler.sleep) {
+        (Some(exec), None, None) => {
+            let command = command(exec, &place.key("exec"), own, |line| {
+                let output = format!("`{line}` is skipped and treated as successful");
+                Some((vec!["true".to_owned()], output))
+            })?;
+            Some(LifecycleHook::Run(ProbeCheck::Exec(command)))
+        }
+        (None, Some(get), None) => {
+            let place = place.key("httpGet");
+            let (port, path) = http(&get.port, &get.path, &place, own.ports)?;
+            let headers = Vec::new();
+            Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers }))
+        }
+        (None, None, Some(sleep)) => {
+            let seconds = Some(sleep.seconds);
+            let time = values::seconds(seconds, 0, &place.at("sleep.seconds"));
+            Some(LifecycleHook::Sleep(time))
+        }
+        _ => {
+            place.report_error("expected exactly one of exec, httpGet and sleep");
+            None
+        }
+    }
+}

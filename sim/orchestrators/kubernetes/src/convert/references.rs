@@ -1,0 +1,63 @@
+//! Checks references to objects that must exist before a cluster creates the pod.
+//!
+//! Out of scope: `imagePullSecrets`, which do not block pod creation. ConfigMaps, Secrets and
+//! claims are checked where they are used.
+
+use squall_yaml::YamlNode;
+
+use super::template::PodContext;
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+
+/// Pod fields that refer to other objects, as (field, object kind, built-in object names).
+const NEEDED: [(&str, &str, &[&str]); 4] = [
+    ("serviceAccountName", "ServiceAccount", &["default"]),
+    ("serviceAccount", "ServiceAccount", &["default"]),
+    ("priorityClassName", "PriorityClass", &["system-cluster-critical", "system-node-critical"]),
+    ("runtimeClassName", "RuntimeClass", &[]),
+];
+
+/// Reports references to undefined objects. `place` is the pod's `spec`.
+pub(super) fn check(place: &FieldPath<'_>, seen: &PodContext<'_>) {
+    for (field, kind, known) in NEEDED {
+        let place = place.key(field);
+        let name = place.node().and_then(YamlNode::text).unwrap_or_default();
+        let in_namespace = kind == "ServiceAccount";
+        let subject = format!("{kind} {name}");
+        let is_it = |object: &ManifestObject| {
+            object.subject == subject && (!in_namespace || object.namespace == seen.namespace)
+        };
+        if name.is_empty() || known.contains(&name) || seen.around.objects.iter().any(is_it) {
+            continue;
+        }
+        let of = if in_namespace {
+            format!(" in the namespace {}", seen.namespace)
+        } else {
+            String::new()
+        };
+        let message =
+            format!("there is no {kind} `{name}`{of}, so a cluster would never create the pod");
+        place.report_error_with(message, "add it to the manifests, or remove the field");
+    }
+}
+
+/// Reports a Secret that lacks the keys required by its type (core/v1, SecretType). `place` is the
+/// object's root.
+pub(super) fn secret(place: &FieldPath<'_>) {
+    let written = place.key("type").node().and_then(YamlNode::text);
+    // At least one key of each group is required.
+    let groups: &[&[&str]] = match written.unwrap_or_default() {
+        "kubernetes.io/tls" => &[&["tls.crt"], &["tls.key"]],
+        "kubernetes.io/dockerconfigjson" => &[&[".dockerconfigjson"]],
+        "kubernetes.io/ssh-auth" => &[&["ssh-privatekey"]],
+        "kubernetes.io/basic-auth" => &[&["username", "password"]],
+        _ => &[],
+    };
+    let parts = ["data", "stringData"].map(|part| place.key(part));
+    for keys in groups {
+        if !keys.iter().any(|key| parts.iter().any(|part| part.key(key).node().is_some())) {
+            let message = format!("a Secret of this type needs the key `{}`", keys.join("` or `"));
+            place.key("type").report_error(message);
+        }
+    }
+}

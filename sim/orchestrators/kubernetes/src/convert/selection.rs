@@ -1,0 +1,133 @@
+//! Converts PodDisruptionBudgets, and checks that label selectors match some pod.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use squall_container::notes::PlanningNotes;
+
+use super::{references, storage, values};
+use crate::api::Typed;
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+use crate::plan::{
+    CountOrPercent, DisruptionBudget, DisruptionLimit, KubePlan, KubeService, ServiceAddress,
+    TargetPort, WorkloadPlan,
+};
+
+pub(super) fn budget(object: &ManifestObject, notes: &PlanningNotes) -> Option<DisruptionBudget> {
+    let Typed::PodDisruptionBudget(budget) = &object.typed else {
+        return None;
+    };
+    let place = object.place(notes).key("spec");
+    let spec = &budget.spec;
+    // The API's default (policy/v1 PodDisruptionBudgetSpec).
+    let one = CountOrPercent::Count(1);
+    let amount = |key, value| values::amount(value, one, &place.key(key));
+    let leaves = match (&spec.minAvailable, &spec.maxUnavailable) {
+        (Some(_), Some(_)) => {
+            place.report_error("expected only one of minAvailable and maxUnavailable");
+            return None;
+        }
+        (None, Some(value)) => DisruptionLimit::Unavailable(amount("maxUnavailable", Some(value))),
+        (value, None) => DisruptionLimit::Available(amount("minAvailable", value.as_ref())),
+    };
+    Some(DisruptionBudget {
+        namespace: object.namespace.clone(),
+        name: object.name.clone(),
+        selector: spec.selector.matchLabels.clone(),
+        limit: leaves,
+    })
+}
+
+/// Checks references between objects, such as whether the selectors of Services and
+/// PodDisruptionBudgets match any pod.
+pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &PlanningNotes) {
+    for object in objects {
+        let place = object.place(notes).at("spec");
+        let namespace = &object.namespace;
+        let service = |name: &str| {
+            let mut services = plan.services.iter();
+            services.find(|one| one.name == name && one.namespace == *namespace)
+        };
+        match &object.typed {
+            Typed::Service(_) => {
+                if let Some(service) = service(&object.name) {
+                    check_service(plan, service, &place);
+                }
+            }
+            Typed::PodDisruptionBudget(budget) => {
+                let labels = &budget.spec.selector.matchLabels;
+                if selected(plan, namespace, labels).next().is_none() {
+                    place.key("selector").warn("no pod has these labels");
+                }
+            }
+            Typed::StatefulSet(set) => {
+                let name = set.spec.as_ref().map_or("", |spec| &spec.serviceName);
+                if service(name).is_none() && !name.is_empty() {
+                    let message =
+                        format!("there is no Service `{name}`, so its pods have no DNS names");
+                    place.key("serviceName").warn(message);
+                }
+                let claims = set.spec.as_ref().map(|spec| &spec.volumeClaimTemplates[..]);
+                for (place, _) in place.each("volumeClaimTemplates", claims.unwrap_or_default()) {
+                    storage::check(&place.key("spec"), objects, notes);
+                }
+            }
+            Typed::Secret(_) => references::secret(&object.place(notes)),
+            Typed::PersistentVolumeClaim(_) => storage::check(&place, objects, notes),
+            _ => {}
+        }
+        let declared = objects
+            .iter()
+            .any(|other| matches!(other.typed, Typed::Namespace(_)) && other.name == *namespace);
+        let own = ["", "default", "kube-system", "kube-public", "kube-node-lease"];
+        if !declared && !own.contains(&namespace.as_str()) {
+            let message = format!("no manifest creates the namespace {namespace}");
+            let help = "it must already exist in a real cluster; Squall assumes that it does";
+            let place = object.place(notes).at("metadata.namespace");
+            place.warn_with(message, help);
+        }
+    }
+}
+
+fn selected<'a>(
+    plan: &'a KubePlan,
+    namespace: &'a str,
+    selector: &'a BTreeMap<String, String>,
+) -> impl Iterator<Item = &'a Arc<WorkloadPlan>> {
+    plan.workloads.iter().filter(move |workload| {
+        let labels = &workload.template.labels;
+        workload.namespace == namespace
+            && selector.iter().all(|(key, value)| {
+                let ordinal = workload.ordinal(value).filter(|_| key == POD_NAME);
+                labels.get(key) == Some(value) || ordinal.is_some_and(|it| it < workload.replicas)
+            })
+    })
+}
+
+/// The label that the StatefulSet controller adds to each pod.
+const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+
+fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) {
+    if matches!(service.address, ServiceAddress::External(_)) || service.selector.is_empty() {
+        return;
+    }
+    let behind: Vec<&Arc<WorkloadPlan>> =
+        selected(plan, &service.namespace, &service.selector).collect();
+    if behind.is_empty() {
+        let message = "no pod has these labels: this Service has no endpoints";
+        place.key("selector").warn(message);
+        return;
+    }
+    for (place, port) in place.each("ports", &service.ports) {
+        let TargetPort::Name(name) = &port.target else {
+            continue;
+        };
+        let has = |workload: &&Arc<WorkloadPlan>| workload.template.port(&port.target).is_some();
+        if let Some(without) = behind.iter().find(|workload| !has(workload)) {
+            let message = format!("no container of {} has a port `{name}`", without.name);
+            let place = place.key("targetPort");
+            place.report_error_with(message, "declare it under the container's `ports`");
+        }
+    }
+}

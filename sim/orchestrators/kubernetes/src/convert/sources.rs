@@ -1,0 +1,102 @@
+//! Looks up ConfigMap and Secret entries for pods.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use itertools::Itertools;
+use squall_host::launch::MountedFile;
+
+use crate::api::Typed;
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ConfigSourceKind {
+    ConfigMap,
+    Secret,
+}
+
+#[derive(Debug)]
+pub(super) struct ConfigSource<'a> {
+    kind: ConfigSourceKind,
+    object: &'a ManifestObject,
+    pub(super) entries: BTreeMap<&'a str, Arc<str>>,
+}
+
+impl ConfigSource<'_> {
+    /// Returns the value of `key`. Reports an error if it is missing and not optional.
+    pub(super) fn entry(
+        &self,
+        key: &str,
+        optional: bool,
+        place: &FieldPath<'_>,
+    ) -> Option<&Arc<str>> {
+        let found = self.entries.get(key);
+        if found.is_none() && !optional {
+            let message = format!("{:?} `{}` has no key `{key}`", self.kind, self.object.name);
+            let help = format!("its keys are {}", self.entries.keys().format(", "));
+            place.key("key").report_error_with(message, help);
+        }
+        found
+    }
+
+    /// Wraps a value as a mounted file whose display name identifies its source.
+    pub(super) fn mounted(&self, key: &str, text: &Arc<str>) -> MountedFile {
+        let ManifestObject { file, subject, .. } = self.object;
+        let shown_as = match self.object.files.get(key) {
+            Some(file) => file.as_str().into(),
+            None => format!("{file} ({subject}, {key})").into(),
+        };
+        MountedFile { shown_as, content: text.clone() }
+    }
+}
+
+/// All ConfigMaps and Secrets, by kind, namespace and name.
+#[derive(Debug)]
+pub(super) struct ConfigSources<'a>(
+    BTreeMap<(ConfigSourceKind, &'a str, &'a str), ConfigSource<'a>>,
+);
+
+impl<'a> ConfigSources<'a> {
+    pub(super) fn new(objects: &'a [ManifestObject]) -> Self {
+        let mut sources = BTreeMap::new();
+        for object in objects {
+            let mut entries = BTreeMap::new();
+            let (kind, texts) = match &object.typed {
+                Typed::ConfigMap(map) => (ConfigSourceKind::ConfigMap, &map.data),
+                Typed::Secret(secret) => {
+                    let data = secret.data.iter();
+                    entries.extend(data.map(|(key, text)| (key.as_str(), text.0.as_str().into())));
+                    (ConfigSourceKind::Secret, &secret.stringData)
+                }
+                _ => continue,
+            };
+            entries.extend(texts.iter().map(|(key, text)| (key.as_str(), text.as_str().into())));
+            let source = ConfigSource { kind, object, entries };
+            sources.insert((kind, object.namespace.as_str(), object.name.as_str()), source);
+        }
+        Self(sources)
+    }
+
+    /// Looks up a ConfigMap or Secret. Reports an error if it is missing and not optional.
+    pub(super) fn find<'s>(
+        &'s self,
+        kind: ConfigSourceKind,
+        namespace: &'s str,
+        name: &'s str,
+        optional: bool,
+        place: &FieldPath<'_>,
+    ) -> Option<&'s ConfigSource<'a>> {
+        let found = self.0.get(&(kind, namespace, name));
+        if found.is_none() && !optional {
+            let message = format!("there is no {kind:?} `{name}` in the namespace {namespace}");
+            let elsewhere = self.0.keys().find(|(k, _, n)| (*k, *n) == (kind, name));
+            let help = match elsewhere {
+                Some((_, other, _)) => format!("there is one in the namespace {other}"),
+                None => "add it to the manifests, or set `optional: true`".to_owned(),
+            };
+            place.report_error_with(message, help);
+        }
+        found
+    }
+}

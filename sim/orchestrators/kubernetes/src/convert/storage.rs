@@ -1,0 +1,97 @@
+//! Checks that each claim can be bound to a volume. Otherwise its pods stay Pending forever.
+//!
+//! These are only warnings, because a cluster may have volumes and storage classes that no manifest
+//! creates.
+
+use squall_container::notes::PlanningNotes;
+use squall_yaml::{YamlNode, YamlValue};
+
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+use crate::quantity::ResourceQuantity;
+
+/// The storage that a claim requests or a volume provides.
+struct Storage<'a> {
+    class: Option<&'a str>,
+    modes: Vec<&'a str>,
+    bytes: Option<ResourceQuantity>,
+}
+
+impl<'a> Storage<'a> {
+    fn read(spec: &FieldPath<'a>, size: &str) -> Self {
+        let modes = match spec.key("accessModes").node().map(|node| &node.value) {
+            Some(YamlValue::List(modes)) => modes.iter().filter_map(YamlNode::text).collect(),
+            _ => Vec::new(),
+        };
+        let bytes = spec.at(size).node().and_then(YamlNode::text);
+        Self {
+            class: text(spec, "storageClassName"),
+            modes,
+            bytes: bytes.and_then(ResourceQuantity::parse),
+        }
+    }
+
+    /// Returns true if this volume satisfies the claim.
+    fn satisfies(&self, claim: &Self) -> bool {
+        self.class.unwrap_or_default() == claim.class.unwrap_or_default()
+            && claim.modes.iter().all(|mode| self.modes.contains(mode))
+            && claim.bytes <= self.bytes
+    }
+}
+
+fn text<'a>(place: &FieldPath<'a>, key: &str) -> Option<&'a str> {
+    place.key(key).node().and_then(YamlNode::text)
+}
+
+/// Warns about a claim that may never be bound. `place` is the claim's `spec`.
+pub(super) fn check(place: &FieldPath<'_>, objects: &[ManifestObject], notes: &PlanningNotes) {
+    let claim = Storage::read(place, "resources.requests.storage");
+    let of_kind = |wanted: &'static str| {
+        let objects = objects.iter();
+        objects.filter_map(move |object| {
+            let (kind, name) = object.subject.split_once(' ')?;
+            (kind == wanted).then_some((name, object))
+        })
+    };
+    let volumes: Vec<(&str, Storage<'_>)> = of_kind("PersistentVolume")
+        .map(|(name, volume)| {
+            (name, Storage::read(&volume.place(notes).key("spec"), "capacity.storage"))
+        })
+        .collect();
+    let named = text(place, "volumeName");
+    let satisfies = |(name, volume): &(&str, Storage<'_>)| {
+        volume.satisfies(&claim) && named.is_none_or(|named| named == *name)
+    };
+    let class = claim.class.unwrap_or_default();
+    let is_made = |(name, _): (&str, &ManifestObject)| name == class;
+    // k3s, the emulated distribution, has this class by default.
+    let makes_volumes = named.is_none()
+        && (claim.class.is_none() || class == "local-path" || of_kind("StorageClass").any(is_made));
+    let waits = "or its pods stay Pending; Squall assumes that the claim is bound";
+    if makes_volumes {
+        if claim.modes.contains(&"ReadWriteMany") && claim.class.is_none() {
+            let message = "the default StorageClass does not provision volumes for several nodes";
+            let help = format!("set `storageClassName` to one that does, such as NFS, {waits}");
+            place.key("accessModes").warn_with(message, help);
+        }
+        return;
+    }
+    if volumes.iter().any(satisfies) {
+        return;
+    }
+    let mut near = volumes.iter().filter(|(_, it)| it.class.unwrap_or_default() == class);
+    let (place, message) = match near.next() {
+        Some((name, _)) => {
+            let why = "does not match the claim's size, access mode or name";
+            (place.clone(), format!("the PersistentVolume `{name}` {why}"))
+        }
+        None if class.is_empty() => {
+            (place.clone(), "no manifest creates a matching PersistentVolume".to_owned())
+        }
+        None => {
+            let place = place.key("storageClassName");
+            (place, format!("no manifest creates the StorageClass `{class}`"))
+        }
+    };
+    place.warn_with(message, format!("it must already exist in a real cluster, {waits}"));
+}

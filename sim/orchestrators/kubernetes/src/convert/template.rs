@@ -1,0 +1,218 @@
+//! Converts a workload's pod template.
+
+use std::collections::BTreeSet;
+
+use squall_container::images;
+use squall_yaml::{YamlNode, YamlValue};
+
+use super::volumes::PodVolumes;
+use super::workloads::required;
+use super::{ConversionContext, container, placement, references, sources, values};
+use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec};
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+use crate::names;
+use crate::plan::{PodRestartPolicy, PodTemplate, WorkloadKind};
+
+/// The default time between SIGTERM and SIGKILL, in seconds (core/v1 PodSpec).
+const GRACE_DEFAULT_S: u64 = 30;
+
+/// The label with which `nodeSelector` selects a single node.
+const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+
+pub(super) struct PodManifest<'a> {
+    pub(super) labels: &'a LabelMap,
+    pub(super) annotations: &'a LabelMap,
+    pub(super) spec: &'a Option<PodSpec>,
+    /// The location of the pod's `spec`.
+    pub(super) place: FieldPath<'a>,
+}
+
+impl<'a> PodManifest<'a> {
+    /// Wraps a pod template. `place` is the parent of the `template` key.
+    pub(super) fn from_template(template: &'a PodTemplateSpec, place: &FieldPath<'a>) -> Self {
+        Self {
+            labels: &template.metadata.labels,
+            annotations: &template.metadata.annotations,
+            spec: &template.spec,
+            place: place.at("template.spec"),
+        }
+    }
+}
+
+/// The pod-level context for converting a container.
+pub(super) struct PodContext<'a> {
+    pub(super) namespace: &'a str,
+    pub(super) workload: &'a str,
+    pub(super) spec: &'a PodSpec,
+    pub(super) around: &'a ConversionContext<'a>,
+    /// The pod's `securityContext`.
+    pub(super) security: FieldPath<'a>,
+    /// The container being converted, or `None` while converting the pod's volumes.
+    own: Option<&'a api::Container>,
+}
+
+impl<'a> PodContext<'a> {
+    /// Returns a `securityContext` field of the container at `place`, falling back to the pod's.
+    pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> Option<&'a YamlNode> {
+        let own = place.key("securityContext").key(name).node();
+        own.or_else(|| self.security.key(name).node())
+    }
+
+    fn all(&self) -> impl Iterator<Item = &'a api::Container> {
+        self.spec.initContainers.iter().chain(&self.spec.containers)
+    }
+
+    /// Returns the named container, or the current one if `name` is empty.
+    pub(super) fn container(&self, name: &str) -> Option<&'a api::Container> {
+        match name {
+            "" => self.own,
+            name => self.all().find(|container| container.name == name),
+        }
+    }
+
+    /// Looks up a ConfigMap or Secret in the pod's namespace. Reports an error if it is missing and
+    /// not optional.
+    pub(super) fn source<'s>(
+        &'s self,
+        kind: sources::ConfigSourceKind,
+        name: &'s str,
+        optional: bool,
+        place: &FieldPath<'_>,
+    ) -> Option<&'s sources::ConfigSource<'a>> {
+        let sources = &self.around.sources;
+        sources.find(kind, self.namespace, name, optional, place)
+    }
+
+    pub(super) fn service_account(&self) -> &'a str {
+        let names = [&self.spec.serviceAccountName, &self.spec.serviceAccount];
+        let given = names.into_iter().find(|name| !name.is_empty());
+        given.map_or("default", String::as_str)
+    }
+
+    /// Returns true if the volume is backed by a PersistentVolumeClaim.
+    pub(super) fn is_claimed(&self, volume: &str) -> bool {
+        // Volumes from a StatefulSet's `volumeClaimTemplates` are not listed in the pod.
+        let named = self.spec.volumes.iter().find(|own| own.name == volume);
+        named.is_none_or(|own| own.persistentVolumeClaim.is_some())
+    }
+
+    /// Returns true if the pod also mounts the volume with a `subPath` other than `part`.
+    pub(super) fn shares(&self, volume: &str, part: &str) -> bool {
+        self.all()
+            .flat_map(|container| &container.volumeMounts)
+            .any(|mount| mount.name == volume && mount.subPath.trim_matches('/') != part)
+    }
+}
+
+/// Converts a pod template. `image`, if given, replaces one container's image as `set image` does.
+pub(super) fn template<'a>(
+    object: &'a ManifestObject,
+    kind: &WorkloadKind,
+    source: &'a PodManifest<'a>,
+    image: Option<&str>,
+    around: &'a ConversionContext<'a>,
+) -> Option<PodTemplate> {
+    let place = &source.place;
+    let spec = required(source.spec, place)?;
+    if spec.containers.is_empty() {
+        place.key("containers").report_error("a container is required");
+        return None;
+    }
+    let mut seen = PodContext {
+        namespace: &object.namespace,
+        workload: &object.name,
+        spec,
+        around,
+        security: place.key("securityContext"),
+        own: None,
+    };
+    references::check(place, &seen);
+    let volumes = PodVolumes::new(kind, place, &seen);
+    let changed = image.map(|image| changed_by(&spec.containers, image));
+    let mut names = BTreeSet::new();
+    let lists = [("initContainers", &spec.initContainers), ("containers", &spec.containers)];
+    let [init, containers] = lists.map(|(key, list)| {
+        let is_init = key == "initContainers";
+        let mut planned = Vec::new();
+        for (index, (place, container)) in place.each(key, list).enumerate() {
+            if !names.insert(&container.name) {
+                let message = format!("duplicate container name `{}`", container.name);
+                place.key("name").report_error(message);
+            }
+            if !is_init && container.restartPolicy.is_some() {
+                let message = "is allowed only on an init container";
+                place.key("restartPolicy").report_error(message);
+            }
+            if is_init && container.restartPolicy.is_none() {
+                for key in ["startupProbe", "readinessProbe", "livenessProbe", "lifecycle"] {
+                    let place = place.key(key);
+                    if place.node().is_some_and(|node| node.value != YamlValue::Null) {
+                        place.report_error(
+                            "is not allowed on an init container, which runs to completion",
+                        );
+                    }
+                }
+            }
+            seen.own = Some(container);
+            let image = image.filter(|_| !is_init && changed == Some(index));
+            planned.extend(container::container(container, image, &place, &volumes, &seen));
+        }
+        planned
+    });
+    for (key, name) in [("hostname", &spec.hostname), ("subdomain", &spec.subdomain)] {
+        if let Some(name) = name {
+            names::label(name, &place.key(key));
+        }
+    }
+    let grace = place.key("terminationGracePeriodSeconds");
+    let selected = spec.nodeSelector.get(HOSTNAME_LABEL);
+    Some(PodTemplate {
+        labels: source.labels.clone(),
+        annotations: source.annotations.clone(),
+        init,
+        containers,
+        restart: restart(spec, kind, &place.key("restartPolicy")),
+        grace: values::seconds(spec.terminationGracePeriodSeconds, GRACE_DEFAULT_S, &grace),
+        hostname: spec.hostname.clone(),
+        subdomain: spec.subdomain.clone(),
+        node: spec.nodeName.as_ref().or(selected).cloned(),
+        placement: placement::placement(spec, &object.namespace, place),
+        claims: volumes.claims,
+    })
+}
+
+/// Returns the container that `set image` changes: the one whose image has the same name, or else
+/// the first.
+fn changed_by(containers: &[api::Container], image: &str) -> usize {
+    let same = |container: &api::Container| images::plain(&container.image) == images::plain(image);
+    containers.iter().position(same).unwrap_or(0)
+}
+
+fn restart(spec: &PodSpec, kind: &WorkloadKind, place: &FieldPath<'_>) -> PodRestartPolicy {
+    let policy = match spec.restartPolicy.as_str() {
+        "" | "Always" => PodRestartPolicy::Always,
+        "OnFailure" => PodRestartPolicy::OnFailure,
+        "Never" => PodRestartPolicy::Never,
+        other => {
+            place.report_error(format!(
+                "invalid policy `{other}`: expected Always, OnFailure or Never"
+            ));
+            return PodRestartPolicy::Always;
+        }
+    };
+    let good: &[PodRestartPolicy] = match kind {
+        WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => &[PodRestartPolicy::Always],
+        WorkloadKind::Job(_) => &[PodRestartPolicy::OnFailure, PodRestartPolicy::Never],
+        WorkloadKind::Pod => return policy,
+    };
+    if !good.contains(&policy) {
+        let shown = match spec.restartPolicy.as_str() {
+            "" => "Always (the default)",
+            written => written,
+        };
+        let message = format!("{shown} is not allowed for this kind");
+        place.report_error_with(message, format!("allowed: {good:?}"));
+    }
+    policy
+}

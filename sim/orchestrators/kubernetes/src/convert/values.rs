@@ -1,0 +1,109 @@
+//! Converts numeric API fields, with the API server's validation.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::api::IntOrString;
+use crate::field_path::FieldPath;
+use crate::plan::{CountOrPercent, TargetPort};
+use crate::quantity::ResourceQuantity;
+
+/// Converts a non-negative integer, or returns `default` if it is unset.
+pub(super) fn count(value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
+    at_least(0, value, default, place)
+}
+
+/// Converts an integer that must be at least `least`, or returns `default` if it is unset.
+pub(super) fn at_least(least: u32, value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
+    match value.map(u32::try_from) {
+        None => default,
+        Some(Ok(value)) if value >= least => value,
+        Some(_) => {
+            place.report_error(format!(
+                "invalid value {}: must be at least {least}",
+                value.unwrap_or_default()
+            ));
+            default
+        }
+    }
+}
+
+pub(super) fn seconds(value: Option<i64>, default_s: u64, place: &FieldPath<'_>) -> Duration {
+    let seconds = match value.map(u64::try_from) {
+        None => default_s,
+        Some(Ok(seconds)) => seconds,
+        Some(Err(_)) => {
+            place.report_error(format!(
+                "invalid value {}: must be at least 0",
+                value.unwrap_or_default()
+            ));
+            default_s
+        }
+    };
+    Duration::from_secs(seconds)
+}
+
+/// Converts a count or a percentage, such as `1` or `25%`.
+pub(super) fn amount(
+    value: Option<&IntOrString>,
+    default: CountOrPercent,
+    place: &FieldPath<'_>,
+) -> CountOrPercent {
+    let read = match value {
+        None => return default,
+        Some(IntOrString::Whole(count)) => u32::try_from(*count).ok().map(CountOrPercent::Count),
+        Some(share) => share
+            .to_string()
+            .strip_suffix('%')
+            .and_then(|percent| percent.parse().ok())
+            .map(CountOrPercent::Percent),
+    };
+    read.unwrap_or_else(|| {
+        place.report_error("expected an integer or a percentage such as 25%");
+        default
+    })
+}
+
+/// Returns the quantity of a resource, if set. The validation rules reject malformed values.
+pub(super) fn quantity(
+    amounts: &BTreeMap<String, IntOrString>,
+    name: &str,
+) -> Option<ResourceQuantity> {
+    ResourceQuantity::parse(&amounts.get(name)?.to_string())
+}
+
+pub(super) fn port(value: i64, place: &FieldPath<'_>) -> Option<u16> {
+    match u16::try_from(value) {
+        Ok(port) if port > 0 => Some(port),
+        _ => {
+            place.report_error(format!("{value} is not a port: expected 1 to 65535"));
+            None
+        }
+    }
+}
+
+pub(super) fn target(value: &IntOrString, place: &FieldPath<'_>) -> Option<TargetPort> {
+    match value {
+        IntOrString::Whole(number) => port(*number, place).map(TargetPort::Number),
+        name => Some(TargetPort::Name(name.to_string())),
+    }
+}
+
+/// Resolves a container port given by number or name.
+pub(super) fn own_port(
+    value: &IntOrString,
+    ports: &[(Option<String>, u16)],
+    place: &FieldPath<'_>,
+) -> Option<u16> {
+    match target(value, place)? {
+        TargetPort::Number(number) => Some(number),
+        TargetPort::Name(name) => {
+            let found = ports.iter().find(|(n, _)| n.as_ref() == Some(&name));
+            if found.is_none() {
+                let message = format!("the container has no port named `{name}`");
+                place.report_error_with(message, "declare it under `ports`");
+            }
+            found.map(|(_, number)| *number)
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! Converts a pod's volumes: files from the manifests, and writable directories that are either
+//! pod-local or shared (`nfs`, and `ReadWriteMany` claims).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use itertools::Itertools;
+use squall_container::machine::SharedDirectory;
+use squall_container::scripts::ScriptFile;
+use squall_host::launch::MountedFile;
+use squall_yaml::{YamlNode, YamlValue};
+
+use super::env;
+use super::sources::ConfigSourceKind::{self as SourceKind, ConfigMap, Secret};
+use super::template::PodContext;
+use crate::api;
+use crate::field_path::FieldPath;
+use crate::plan::{EnvValue, FileValue, PodMount, WorkloadKind};
+
+/// Files keyed by their path in a volume or container.
+pub(super) type VolumeFiles = BTreeMap<String, FileValue>;
+
+/// A pod's volumes, by name.
+#[derive(Debug)]
+pub(super) struct PodVolumes<'a> {
+    volumes: BTreeMap<&'a str, Volume>,
+    /// The volumes whose files are executable, which requires an explicit mode.
+    executable: BTreeSet<&'a str>,
+    pub(super) claims: BTreeMap<String, String>,
+}
+
+#[derive(Debug)]
+enum Volume {
+    Files(VolumeFiles),
+    Disk,
+    Shared(SharedDirectory),
+}
+
+impl<'a> PodVolumes<'a> {
+    pub(super) fn new(
+        kind: &'a WorkloadKind,
+        place: &FieldPath<'_>,
+        seen: &PodContext<'a>,
+    ) -> Self {
+        let mut volumes = BTreeMap::new();
+        let mut claims = BTreeMap::new();
+        let mut executable = BTreeSet::new();
+        // A claim template overrides a volume with the same name (StatefulSetSpec).
+        let templates: &[String] = match kind {
+            WorkloadKind::StatefulSet(set) => &set.claims,
+            _ => &[],
+        };
+        for (place, volume) in place.each("volumes", &seen.spec.volumes) {
+            if templates.contains(&volume.name) {
+                continue;
+            }
+            if has_executables(&place) {
+                executable.insert(volume.name.as_str());
+            }
+            let reader = Reader { files: VolumeFiles::new(), volume: &volume.name, seen };
+            let read = reader.read(volume, &place);
+            if let (Volume::Disk, Some(claim)) = (&read, &volume.persistentVolumeClaim) {
+                claims.insert(volume.name.clone(), claim.claimName.clone());
+            }
+            if volumes.insert(volume.name.as_str(), read).is_some() {
+                let message = format!("duplicate volume name `{}`", volume.name);
+                place.key("name").report_error(message);
+            }
+        }
+        volumes.extend(templates.iter().map(|name| (name.as_str(), Volume::Disk)));
+        Self { volumes, executable, claims }
+    }
+
+    /// Looks up a manifest-provided file by its path in the container.
+    pub(super) fn file(
+        &self,
+        container: &api::Container,
+        mounted: &VolumeFiles,
+        path: &str,
+    ) -> Option<ScriptFile> {
+        let FileValue::Text(file) = mounted.get(path)? else {
+            return None;
+        };
+        let mounts = container.volumeMounts.iter();
+        let mount = mounts.rev().find(|mount| Path::new(path).starts_with(&mount.mountPath));
+        let is_executable = mount.is_some_and(|mount| self.executable.contains(&*mount.name));
+        Some(ScriptFile { text: file.content.to_string(), is_executable })
+    }
+
+    /// Returns the mount points of manifest-provided files, which are read-only.
+    pub(super) fn read_only<'c>(&self, container: &'c api::Container) -> Vec<&'c str> {
+        let of_files = container.volumeMounts.iter().filter(|mount| {
+            matches!(self.volumes.get(mount.name.as_str()), Some(Volume::Files(_)))
+        });
+        of_files.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
+    }
+
+    /// Returns a container's mounted files and directories.
+    pub(super) fn mounts(
+        &self,
+        container: &api::Container,
+        place: &FieldPath<'_>,
+        seen: &PodContext<'_>,
+    ) -> (VolumeFiles, Vec<PodMount>) {
+        let mut files = VolumeFiles::new();
+        let mut mounts: Vec<PodMount> = Vec::new();
+        for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
+            let target = mount.mountPath.trim_end_matches('/');
+            if !mount.mountPath.starts_with('/') || mount.mountPath.contains("/../") {
+                let message = format!("`{}` is not an absolute path", mount.mountPath);
+                place.key("mountPath").report_error(message);
+                continue;
+            }
+            let (name, sub) = (&mount.name, mount.subPath.trim_matches('/'));
+            let shared = match self.volumes.get(name.as_str()) {
+                None => {
+                    let message = format!("the pod has no volume `{name}`");
+                    place.key("name").report_error(message);
+                    continue;
+                }
+                // Manifest-provided files are read-only in a real cluster too.
+                Some(Volume::Files(all)) => {
+                    let found = under(all, sub, target);
+                    if found.is_empty() && !sub.is_empty() && !all.is_empty() {
+                        let message = format!("the volume `{name}` has no file `{sub}`");
+                        let help = format!("its files are {}", all.keys().format(", "));
+                        place.key("subPath").report_error_with(message, help);
+                    }
+                    files.extend(found);
+                    continue;
+                }
+                Some(Volume::Disk) => {
+                    if !sub.is_empty() && seen.shares(name, sub) {
+                        let message = format!(
+                            "the volume `{name}` is also mounted with a different `subPath`"
+                        );
+                        let help =
+                            "use a separate volume for each mount: Squall mounts volumes whole";
+                        place.key("subPath").report_error_with(message, help);
+                    }
+                    None
+                }
+                Some(Volume::Shared(shared)) => Some(SharedDirectory {
+                    volume: shared.volume.clone(),
+                    inside: format!("{}/{sub}", shared.inside.trim_end_matches('/')),
+                }),
+            };
+            if mount.readOnly {
+                let place = place.key("readOnly");
+                place.note_ignored("writes are not rejected");
+            }
+            mounts.push(PodMount { volume: name.clone(), directory: target.to_owned(), shared });
+        }
+        (files, mounts)
+    }
+}
+
+/// Returns true if a volume makes any of its files executable (`defaultMode`, or an item's `mode`).
+fn has_executables(volume: &FieldPath<'_>) -> bool {
+    let kinds = ["configMap", "secret", "downwardAPI", "projected"];
+    let kind = kinds.iter().find_map(|kind| volume.key(kind).node());
+    let is_set = |text: &str| text.parse::<u32>().is_ok_and(|mode| mode & 0o111 != 0);
+    let mut open: Vec<&YamlNode> = kind.into_iter().collect();
+    while let Some(node) = open.pop() {
+        match &node.value {
+            YamlValue::Map(entries) => {
+                for (key, value) in entries {
+                    let is_mode = matches!(key.text.as_str(), "defaultMode" | "mode");
+                    if is_mode && value.text().is_some_and(is_set) {
+                        return true;
+                    }
+                    open.push(value);
+                }
+            }
+            YamlValue::List(items) => open.extend(items),
+            _ => {}
+        }
+    }
+    false
+}
+
+/// Returns the volume's files that a mount exposes, keyed by their path in the container.
+fn under(all: &VolumeFiles, sub: &str, target: &str) -> VolumeFiles {
+    let path_of = |file: &str| {
+        if sub.is_empty() {
+            return Some(format!("{target}/{file}"));
+        }
+        match file.strip_prefix(sub)? {
+            "" => Some(target.to_owned()),
+            rest => Some(format!("{target}{rest}")).filter(|_| rest.starts_with('/')),
+        }
+    };
+    all.iter().filter_map(|(file, value)| Some((path_of(file)?, value.clone()))).collect()
+}
+
+struct Reader<'a> {
+    files: VolumeFiles,
+    volume: &'a str,
+    seen: &'a PodContext<'a>,
+}
+
+impl Reader<'_> {
+    fn read(mut self, volume: &api::Volume, place: &FieldPath<'_>) -> Volume {
+        if let Some(it) = &volume.configMap {
+            let place = place.key("configMap");
+            self.source(ConfigMap, &it.name, &it.items, it.optional, &place);
+        } else if let Some(it) = &volume.secret {
+            let place = place.key("secret");
+            self.source(Secret, &it.secretName, &it.items, it.optional, &place);
+        } else if let Some(it) = &volume.downwardAPI {
+            self.fields(&it.items, &place.key("downwardAPI"));
+        } else if let Some(projected) = &volume.projected {
+            let place = place.key("projected");
+            for (place, source) in place.each("sources", &projected.sources) {
+                if let Some(it) = &source.configMap {
+                    let place = place.key("configMap");
+                    self.source(ConfigMap, &it.name, &it.items, it.optional, &place);
+                } else if let Some(it) = &source.secret {
+                    let place = place.key("secret");
+                    self.source(Secret, &it.name, &it.items, it.optional, &place);
+                } else if let Some(it) = &source.downwardAPI {
+                    self.fields(&it.items, &place.key("downwardAPI"));
+                }
+            }
+        } else if let Some(claim) = &volume.persistentVolumeClaim {
+            let place = place.at("persistentVolumeClaim.claimName");
+            return self.claim(&claim.claimName, &place);
+        } else if let Some(nfs) = &volume.nfs {
+            return Volume::Shared(SharedDirectory {
+                volume: format!("nfs {}", nfs.server),
+                inside: nfs.path.clone(),
+            });
+        } else {
+            // An `emptyDir`, which is also the default (core/v1, `SetDefaults_Volume`).
+            return Volume::Disk;
+        }
+        Volume::Files(self.files)
+    }
+
+    fn claim(&self, name: &str, place: &FieldPath<'_>) -> Volume {
+        let namespace = self.seen.namespace;
+        match self.seen.around.claims.get(&(namespace, name)) {
+            // A multi-pod claim is not stored on any pod's host.
+            Some(true) => Volume::Shared(SharedDirectory {
+                volume: format!("claim {namespace}/{name}"),
+                inside: "/".to_owned(),
+            }),
+            Some(false) => Volume::Disk,
+            None => {
+                place.report_error(format!(
+                    "there is no PersistentVolumeClaim `{name}` in the namespace {namespace}"
+                ));
+                Volume::Disk
+            }
+        }
+    }
+
+    fn source(
+        &mut self,
+        kind: SourceKind,
+        name: &str,
+        items: &[api::KeyToPath],
+        optional: bool,
+        place: &FieldPath<'_>,
+    ) {
+        let Some(source) = self.seen.source(kind, name, optional, place) else {
+            return;
+        };
+        if items.is_empty() {
+            for (key, text) in &source.entries {
+                let file = FileValue::Text(source.mounted(key, text));
+                self.files.insert((*key).to_owned(), file);
+            }
+        }
+        for (place, item) in place.each("items", items) {
+            if let Some(text) = source.entry(&item.key, optional, &place) {
+                let file = source.mounted(&item.key, text);
+                self.files.insert(item.path.clone(), FileValue::Text(file));
+            }
+        }
+    }
+
+    fn fields(&mut self, items: &[api::DownwardAPIVolumeFile], place: &FieldPath<'_>) {
+        for (place, item) in place.each("items", items) {
+            let value = match (&item.fieldRef, &item.resourceFieldRef) {
+                (Some(selector), None) => {
+                    env::field(selector, &place.key("fieldRef"), self.seen, true)
+                }
+                (None, Some(selector)) => {
+                    env::limit(selector, &place.key("resourceFieldRef"), self.seen)
+                }
+                _ => {
+                    place.report_error("expected exactly one of fieldRef and resourceFieldRef");
+                    None
+                }
+            };
+            let file = match value {
+                None => continue,
+                Some(EnvValue::Field(field)) => FileValue::Field(field),
+                Some(EnvValue::Text(text) | EnvValue::Literal(text)) => {
+                    FileValue::Text(MountedFile {
+                        shown_as: format!(
+                            "{} (volume {}, {})",
+                            place.file(),
+                            self.volume,
+                            item.path
+                        )
+                        .into(),
+                        content: text.into(),
+                    })
+                }
+            };
+            self.files.insert(item.path.clone(), file);
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! Converts Deployments, StatefulSets, Jobs and standalone pods.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use squall_container::notes::PlanningNotes;
+
+use super::template::{self, PodManifest};
+use super::{ConversionContext, values};
+use crate::api::{
+    DeploymentSpec, DeploymentStrategy, JobSpec, LabelSelector, PodTemplateSpec, StatefulSetSpec,
+    Typed,
+};
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+use crate::names;
+use crate::plan::{
+    CountOrPercent, JobCompletion, KubePlan, RollingStrategy, RolloutPolicy, StatefulPolicy,
+    WorkloadKind, WorkloadPlan,
+};
+
+/// The default `backoffLimit` (batch/v1 JobSpec).
+const BACKOFF_DEFAULT: u32 = 6;
+/// The default `maxSurge` and `maxUnavailable` (apps/v1 RollingUpdateDeployment).
+const SHARE_DEFAULT: CountOrPercent = CountOrPercent::Percent(25);
+/// The default `progressDeadlineSeconds` (apps/v1 DeploymentSpec).
+const PROGRESS_DEFAULT_S: u64 = 600;
+
+/// Converts a workload. Returns `None` if the object is not a workload, or if it reported an error.
+pub(super) fn workload(
+    object: &ManifestObject,
+    around: &ConversionContext<'_>,
+    notes: &PlanningNotes,
+) -> Option<WorkloadPlan> {
+    let place = object.place(notes).key("spec");
+    let replicas = place.key("replicas");
+    let (kind, replicas, pods) = match &object.typed {
+        Typed::Deployment(it) => {
+            let spec = required(&it.spec, &place)?;
+            selector(&spec.selector, &spec.template, &place);
+            let kind = WorkloadKind::Deployment(rollout(spec, &place));
+            let replicas = values::count(spec.replicas, 1, &replicas);
+            (kind, replicas, PodManifest::from_template(&spec.template, &place))
+        }
+        Typed::StatefulSet(it) => {
+            let spec = required(&it.spec, &place)?;
+            selector(&spec.selector, &spec.template, &place);
+            let kind = WorkloadKind::StatefulSet(stateful(spec, &place));
+            let replicas = values::count(spec.replicas, 1, &replicas);
+            (kind, replicas, PodManifest::from_template(&spec.template, &place))
+        }
+        Typed::Job(it) => {
+            let spec = required(&it.spec, &place)?;
+            let job = job(spec, &place);
+            let replicas = job.parallelism.min(job.completions);
+            (WorkloadKind::Job(job), replicas, PodManifest::from_template(&spec.template, &place))
+        }
+        Typed::Pod(it) => {
+            let pods = PodManifest {
+                labels: &it.metadata.labels,
+                annotations: &it.metadata.annotations,
+                spec: &it.spec,
+                place,
+            };
+            (WorkloadKind::Pod, 1, pods)
+        }
+        _ => return None,
+    };
+    let template =
+        |image: Option<&str>| template::template(object, &kind, &pods, image, around).map(Arc::new);
+    let first = template(None)?;
+    let mut revisions = BTreeMap::new();
+    let full = format!("{}/{}", object.namespace, object.name);
+    // Setting the current image leaves the template unchanged, so no pod is replaced.
+    let is_new = |image: &str| !first.containers.iter().any(|one| one.image == image);
+    for (workload, image) in around.images {
+        if (*workload == object.name || *workload == full) && is_new(image) {
+            let changed = template(Some(image));
+            revisions.extend(changed.map(|template| (image.clone(), template)));
+        }
+    }
+    Some(WorkloadPlan {
+        namespace: object.namespace.clone(),
+        name: object.name.clone(),
+        origin: object.origin(),
+        replicas,
+        template: first,
+        revisions,
+        kind,
+    })
+}
+
+/// Converts a Deployment's rollout settings.
+fn rollout(spec: &DeploymentSpec, place: &FieldPath<'_>) -> RolloutPolicy {
+    let rolling = rolling(&spec.strategy, &place.key("strategy"));
+    let seconds = |key, value, default| values::seconds(value, default, &place.key(key));
+    let min_ready = seconds("minReadySeconds", spec.minReadySeconds, 0);
+    let deadline = "progressDeadlineSeconds";
+    let progress_deadline = seconds(deadline, spec.progressDeadlineSeconds, PROGRESS_DEFAULT_S);
+    if progress_deadline <= min_ready {
+        let message = "must be greater than minReadySeconds";
+        place.key(deadline).report_error(message);
+    }
+    RolloutPolicy { rolling, min_ready, progress_deadline }
+}
+
+/// Converts a rolling update strategy, or returns `None` for `Recreate`.
+fn rolling(strategy: &DeploymentStrategy, place: &FieldPath<'_>) -> Option<RollingStrategy> {
+    let given = strategy.rollingUpdate.as_ref();
+    let rolling_update = place.key("rollingUpdate");
+    match strategy.r#type.as_str() {
+        "" | "RollingUpdate" => {
+            let amount =
+                |key, value| values::amount(value, SHARE_DEFAULT, &rolling_update.key(key));
+            let rolling = RollingStrategy {
+                max_surge: amount("maxSurge", given.and_then(|it| it.maxSurge.as_ref())),
+                max_unavailable: amount(
+                    "maxUnavailable",
+                    given.and_then(|it| it.maxUnavailable.as_ref()),
+                ),
+            };
+            let none =
+                |amount| matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0));
+            if none(rolling.max_surge) && none(rolling.max_unavailable) {
+                let message = "maxSurge and maxUnavailable are both 0: no pod could be replaced";
+                rolling_update.report_error(message);
+            }
+            Some(rolling)
+        }
+        "Recreate" => {
+            if given.is_some() {
+                rolling_update.report_error("is not allowed with the type Recreate");
+            }
+            None
+        }
+        other => {
+            let message = format!("invalid strategy `{other}`: expected RollingUpdate or Recreate");
+            place.key("type").report_error(message);
+            None
+        }
+    }
+}
+
+fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {
+    let second = |written: &str, [first, second]: [&str; 2], path| {
+        if ![first, second, ""].contains(&written) {
+            let message = format!("invalid value `{written}`: expected {first} or {second}");
+            place.at(path).report_error(message);
+        }
+        written == second
+    };
+    let orders = ["OrderedReady", "Parallel"];
+    let parallel = second(&spec.podManagementPolicy, orders, "podManagementPolicy");
+    let update = &spec.updateStrategy;
+    let updates = ["RollingUpdate", "OnDelete"];
+    let on_delete = second(&update.r#type, updates, "updateStrategy.type");
+    let claims = place.each("volumeClaimTemplates", &spec.volumeClaimTemplates);
+    let claims = claims.map(|(place, claim)| {
+        names::label(&claim.metadata.name, &place.at("metadata.name"));
+        claim.metadata.name.clone()
+    });
+    let claims = claims.collect();
+    let partition = place.at("updateStrategy.rollingUpdate.partition");
+    let min_ready = place.key("minReadySeconds");
+    StatefulPolicy {
+        service: spec.serviceName.clone(),
+        parallel,
+        on_delete,
+        partition: values::count(update.rollingUpdate.partition, 0, &partition),
+        min_ready: values::seconds(spec.minReadySeconds, 0, &min_ready),
+        claims,
+    }
+}
+
+fn job(spec: &JobSpec, place: &FieldPath<'_>) -> JobCompletion {
+    let count = |key, value, default| values::count(value, default, &place.key(key));
+    JobCompletion {
+        // Without `completions`, one success completes the Job (batch/v1 JobSpec).
+        completions: count("completions", spec.completions, 1),
+        parallelism: count("parallelism", spec.parallelism, 1),
+        backoff_limit: count("backoffLimit", spec.backoffLimit, BACKOFF_DEFAULT),
+        active_deadline: spec.activeDeadlineSeconds.map(|seconds| {
+            let place = place.key("activeDeadlineSeconds");
+            values::seconds(Some(seconds), 0, &place)
+        }),
+    }
+}
+
+pub(super) fn required<'a, T>(value: &'a Option<T>, place: &FieldPath<'_>) -> Option<&'a T> {
+    if value.is_none() {
+        place.report_error("is required");
+    }
+    value.as_ref()
+}
+
+/// Checks that the selector matches the template's labels.
+fn selector(selector: &LabelSelector, template: &PodTemplateSpec, place: &FieldPath<'_>) {
+    let place = place.key("selector");
+    if selector.matchLabels.is_empty() {
+        place.report_error("is required");
+    }
+    for (key, value) in &selector.matchLabels {
+        let message = match template.metadata.labels.get(key) {
+            Some(found) if found == value => continue,
+            Some(found) => format!("`{value}` does not match the template's label `{found}`"),
+            None => "the template has no such label".to_owned(),
+        };
+        let place = place.key("matchLabels").key(key);
+        let help = "the selector must match `template.metadata.labels`";
+        place.report_error_with(message, help);
+    }
+}
+
+/// Checks that workload names are unique per namespace, because scenarios refer to workloads by
+/// name.
+pub(super) fn distinct_names(plan: &KubePlan, notes: &PlanningNotes) {
+    for (index, workload) in plan.workloads.iter().enumerate() {
+        let first = plan.workloads[..index]
+            .iter()
+            .find(|other| (&other.name, &other.namespace) == (&workload.name, &workload.namespace));
+        if let Some(first) = first {
+            let message = format!(
+                "a workload `{}` is already defined in the namespace {}, at {}",
+                workload.name, workload.namespace, first.origin
+            );
+            let help = "give each workload a unique name, even across kinds";
+            notes.report_error(&workload.origin, message, help);
+        }
+    }
+}

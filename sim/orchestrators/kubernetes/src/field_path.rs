@@ -1,0 +1,122 @@
+//! Source locations of manifest fields. Typed objects have none, so they are looked up in the YAML
+//! tree.
+
+use std::sync::Arc;
+
+use squall_container::notes::PlanningNotes;
+use squall_host::Origin;
+use squall_yaml::{YamlNode, YamlValue};
+
+/// The path and location of an object's field. An absent field uses its parent's line.
+#[derive(Clone, Debug)]
+pub(super) struct FieldPath<'a> {
+    file: &'a Arc<str>,
+    /// The object's kind and name, such as `Deployment backend`.
+    subject: &'a str,
+    path: String,
+    line: u32,
+    node: Option<&'a YamlNode>,
+    notes: &'a PlanningNotes,
+}
+
+impl<'a> FieldPath<'a> {
+    pub(super) fn root(
+        file: &'a Arc<str>,
+        subject: &'a str,
+        node: &'a YamlNode,
+        notes: &'a PlanningNotes,
+    ) -> Self {
+        Self { file, subject, path: String::new(), line: node.line, node: Some(node), notes }
+    }
+
+    /// Returns the nested field at a dotted path such as `a.b`.
+    pub(super) fn at(&self, keys: &str) -> Self {
+        keys.split('.').fold(self.clone(), |place, key| place.key(key))
+    }
+
+    /// Returns the child field `key`. Dots in `key` are literal.
+    pub(super) fn key(&self, key: &str) -> Self {
+        let path = match self.path.as_str() {
+            "" => key.to_owned(),
+            path => format!("{path}.{key}"),
+        };
+        let found = match self.node.map(|node| &node.value) {
+            Some(YamlValue::Map(entries)) => entries.iter().find(|(k, _)| k.text == key),
+            _ => None,
+        };
+        Self {
+            path,
+            line: found.map_or(self.line, |(key, _)| key.line),
+            node: found.map(|(_, node)| node),
+            ..*self
+        }
+    }
+
+    pub(super) fn item(&self, index: usize) -> Self {
+        let found = match self.node.map(|node| &node.value) {
+            Some(YamlValue::List(items)) => items.get(index),
+            _ => None,
+        };
+        Self {
+            path: format!("{}[{index}]", self.path),
+            line: found.map_or(self.line, |node| node.line),
+            node: found,
+            ..*self
+        }
+    }
+
+    /// Iterates over the items of the list field `key`, each with its path.
+    pub(super) fn each<'i, T>(
+        &self,
+        key: &str,
+        items: &'i [T],
+    ) -> impl Iterator<Item = (Self, &'i T)> + use<'a, 'i, T> {
+        let list = self.key(key);
+        let items = items.iter().enumerate();
+        items.map(move |(index, item)| (list.item(index), item))
+    }
+
+    pub(super) fn node(&self) -> Option<&'a YamlNode> {
+        self.node
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        Origin::new(self.file.clone(), self.line)
+    }
+
+    pub(super) fn file(&self) -> &'a Arc<str> {
+        self.file
+    }
+
+    pub(super) fn report_error(&self, message: impl AsRef<str>) {
+        self.report_error_with(message, "");
+    }
+
+    pub(super) fn report_error_with(&self, message: impl AsRef<str>, help: impl Into<String>) {
+        self.notes.report_error(&self.origin(), self.format_message(message), help);
+    }
+
+    pub(super) fn warn(&self, message: impl AsRef<str>) {
+        self.warn_with(message, "");
+    }
+
+    pub(super) fn warn_with(&self, message: impl AsRef<str>, help: impl Into<String>) {
+        self.notes.warn(&self.origin(), self.format_message(message), help);
+    }
+
+    /// Records that this field is accepted but ignored, with the reason and location.
+    pub(super) fn note_ignored(&self, why: &str) {
+        let key = self.path.rsplit('.').next().unwrap_or_default();
+        self.notes.note_ignored(&self.origin(), format!("{key}: {why}"));
+    }
+
+    /// Prefixes a message with the object and path: `Deployment backend: spec.replicas: is
+    /// required`.
+    fn format_message(&self, message: impl AsRef<str>) -> String {
+        let (subject, message) = (self.subject, message.as_ref());
+        match self.path.as_str() {
+            "" => format!("{subject}: {message}"),
+            path => format!("{subject}: {path}: {message}"),
+        }
+    }
+}

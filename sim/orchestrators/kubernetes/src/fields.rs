@@ -1,0 +1,216 @@
+//! Declares how each field of a Kubernetes object is handled.
+//!
+//! Each field is declared once, with [`types`]. A type means that the field is deserialized, and `=
+//! …` sets its handling. Silently dropping a field would change the system under test, so
+//! [`filter_fields`] visits every object before serde does: it notes ignored fields and reports
+//! unsupported and unknown ones. The book's "Kubernetes" page is generated from the same
+//! declarations ([`super::supported`]).
+
+use std::collections::BTreeMap;
+
+use squall_yaml::{YamlNode, YamlValue, nearest};
+
+use super::field_path::FieldPath;
+
+/// A field of an API object.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ApiField {
+    pub(super) name: &'static str,
+    pub(super) handling: FieldHandling,
+    /// Whether the field is deserialized into the object's type.
+    pub(super) is_read: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum FieldHandling {
+    /// The field behaves as in a real cluster.
+    Supported,
+    /// The field accepts only these values, which describe what the emulator always does.
+    Only(&'static [&'static str]),
+    /// The field is ignored, with a note that gives this reason, because a real cluster could
+    /// behave differently.
+    Ignored(&'static str),
+    /// The field is ignored silently, because it has no effect in a real cluster either or because
+    /// the Squall book documents the difference.
+    Irrelevant(&'static str),
+    /// The field is rejected, with this help line.
+    Unsupported(&'static str),
+    /// A nested object with its own fields.
+    Object(ObjectFields),
+    List(ObjectFields),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ObjectFields {
+    pub(super) name: &'static str,
+    pub(super) fields: &'static [ApiField],
+    /// Space-separated names of further API fields, which are unsupported. `*` matches any name.
+    pub(super) unsupported: &'static [&'static str],
+}
+
+/// Declares a nested object that has no Rust type.
+pub(super) const fn keys(
+    fields: &'static [ApiField],
+    unsupported: &'static [&'static str],
+) -> FieldHandling {
+    FieldHandling::Object(ObjectFields { name: "", fields, unsupported })
+}
+
+pub(super) const fn key(name: &'static str, here: FieldHandling) -> ApiField {
+    ApiField { name, handling: here, is_read: matches!(here, FieldHandling::Supported) }
+}
+
+/// Strips the `r#` prefix from a raw identifier.
+pub(super) const fn plain(name: &'static str) -> &'static str {
+    match name.as_bytes() {
+        [b'r', b'#', ..] => name.split_at(2).1,
+        _ => name,
+    }
+}
+
+/// A type that a deserialized field can have.
+pub(super) trait FieldType {
+    const HERE: FieldHandling = FieldHandling::Supported;
+}
+
+impl FieldType for bool {}
+impl FieldType for i32 {}
+impl FieldType for i64 {}
+impl FieldType for String {}
+impl<T> FieldType for BTreeMap<String, T> {}
+
+impl<T: FieldType> FieldType for Option<T> {
+    const HERE: FieldHandling = T::HERE;
+}
+
+impl<T: FieldType> FieldType for Vec<T> {
+    const HERE: FieldHandling = match T::HERE {
+        FieldHandling::Object(table) => FieldHandling::List(table),
+        here => here,
+    };
+}
+
+/// Declares API object types, each with its field table.
+///
+/// ```text
+/// types! {
+///     Probe {
+///         periodSeconds: Option<i32>,                 // deserialized
+///         protocol: String = Only(&["TCP"]),          // deserialized, only these values
+///         priority = Ignored("no preemption"),        // ignored
+///         .. "resizePolicy volumeDevices"             // valid in the API, but rejected
+///     }
+/// }
+/// ```
+macro_rules! types {
+    (@here $type:ty) => { <$type as $crate::fields::FieldType>::HERE };
+    (@here $($type:ty)? = $here:expr) => { $here };
+    (@is_read) => { false };
+    (@is_read $type:ty) => { true };
+    ($(
+        $(#[$about:meta])*
+        $object:ident {
+            $($name:ident $(: $type:ty)? $(= $here:expr)?,)*
+            $(.. $($unsupported:expr),+)?
+        }
+    )*) => {$(
+        $(#[$about])*
+        // Fields use the API's exact names, so that each is declared only once.
+        #[allow(non_snake_case)]
+        #[derive(Debug, Default, serde::Deserialize)]
+        #[serde(default)]
+        pub(crate) struct $object {
+            $($(pub(crate) $name: $type,)?)*
+        }
+
+        impl $object {
+            pub(crate) const TABLE: $crate::fields::ObjectFields = {
+                use $crate::fields::{ApiField, ObjectFields, plain};
+                ObjectFields {
+                    name: stringify!($object),
+                    fields: &[$(ApiField {
+                        name: plain(stringify!($name)),
+                        handling: types!(@here $($type)? $(= $here)?),
+                        is_read: types!(@is_read $($type)?),
+                    }),*],
+                    unsupported: &[$($($unsupported),+)?],
+                }
+            };
+        }
+
+        impl $crate::fields::FieldType for $object {
+            const HERE: $crate::fields::FieldHandling =
+                $crate::fields::FieldHandling::Object(Self::TABLE);
+        }
+    )*};
+}
+pub(super) use types;
+
+/// Removes the fields that the object's Rust type does not deserialize, and reports unknown,
+/// unsupported and ignored fields.
+pub(super) fn filter_fields(place: &FieldPath<'_>, node: &mut YamlNode, table: ObjectFields) {
+    if let YamlValue::Map(entries) = &mut node.value {
+        entries
+            .retain_mut(|(key, node)| filter_field(&place.key(&key.text), &key.text, node, table));
+    }
+}
+
+fn filter_field(
+    place: &FieldPath<'_>,
+    name: &str,
+    node: &mut YamlNode,
+    table: ObjectFields,
+) -> bool {
+    let names = table.unsupported.iter().flat_map(|names| names.split(' '));
+    let known = table.fields.iter().find(|field| field.name == name);
+    if known.is_none() && !names.clone().any(|other| other == name || other == "*") {
+        let names = names.chain(table.fields.iter().map(|field| field.name));
+        match nearest(name, names) {
+            Some(near) => {
+                place.report_error_with("unknown field", format!("did you mean `{near}`?"))
+            }
+            None => place.report_error("unknown field"),
+        }
+        return false;
+    }
+    if node.value == YamlValue::Null {
+        return false;
+    }
+    let Some(known) = known else {
+        let help = "remove it; the book's chapter on Kubernetes lists the supported fields";
+        place.report_error_with("not supported", help);
+        return false;
+    };
+    match known.handling {
+        FieldHandling::Supported => {}
+        FieldHandling::Only(values) if only_these(place, node, values) => {}
+        FieldHandling::Only(_) => return false,
+        FieldHandling::Ignored(reason) => place.note_ignored(reason),
+        FieldHandling::Irrelevant(_) => {}
+        FieldHandling::Unsupported(help) => place.report_error_with("not supported", help),
+        FieldHandling::Object(table) => filter_fields(place, node, table),
+        FieldHandling::List(table) => {
+            if let YamlValue::List(items) = &mut node.value {
+                for (index, item) in items.iter_mut().enumerate() {
+                    filter_fields(&place.item(index), item, table);
+                }
+            }
+        }
+    }
+    known.is_read
+}
+
+/// Returns true if the value, or every item of a list, is in `values`. Otherwise reports an error.
+fn only_these(place: &FieldPath<'_>, node: &YamlNode, values: &[&str]) -> bool {
+    if let YamlValue::List(items) = &node.value {
+        let mut items = items.iter().enumerate();
+        return items.all(|(index, item)| only_these(&place.item(index), item, values));
+    }
+    let text = node.text().unwrap_or("");
+    let is_good = values.contains(&text);
+    if !is_good {
+        let message = format!("`{text}` is not supported");
+        place.report_error_with(message, format!("supported: {}", values.join(", ")));
+    }
+    is_good
+}

@@ -1,0 +1,258 @@
+//! Generates the manifests of an ingress controller that serves all Ingresses.
+//!
+//! The controller is an nginx Deployment with the ClusterIP Service `ingress-nginx-controller` in
+//! the namespace `ingress-nginx`. Its configuration is derived from the rules as in ingress-nginx
+//! (kubernetes.github.io/ingress-nginx, "Basic usage"), with the same default timeouts and headers.
+//! Out of scope: TLS, annotations, reloads and pod selection (it proxies to the Services' cluster
+//! IPs).
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::net::IpAddr;
+
+use squall_container::notes::PlanningNotes;
+
+use super::api::{HTTPIngressPath, IngressBackend, IngressSpec, Typed};
+use super::documents::ManifestObject;
+use super::field_path::FieldPath;
+
+/// The file name shown in messages about the generated manifests.
+pub(super) const FILE: &str = "(the controller of all Ingresses)";
+
+const NAMESPACE: &str = "ingress-nginx";
+/// Substrings of annotation keys that configure an ingress controller. Such annotations are
+/// unsupported.
+const ANNOTATED: [&str; 3] = ["ingress", "traefik", "haproxy"];
+/// The deprecated annotation that `ingressClassName` replaces.
+const CLASS: &str = "kubernetes.io/ingress.class";
+
+/// Maps a host name to its nginx location patterns, and each pattern to its upstream.
+type Hosts = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Generates the manifests of an nginx ingress controller. Returns `None` if there is no Ingress or
+/// an error was reported.
+pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> Option<String> {
+    let mut hosts = Hosts::new();
+    let before = notes.problems.borrow().len();
+    let mut any = false;
+    for object in objects {
+        if let Typed::Ingress(ingress) = &object.typed {
+            any = true;
+            annotations(object, notes);
+            rules(&ingress.spec, object, objects, &mut hosts, notes);
+        }
+    }
+    let is_there = |object: &ManifestObject| {
+        matches!(object.typed, Typed::Namespace(_)) && object.name == NAMESPACE
+    };
+    let namespace = if objects.iter().any(is_there) {
+        String::new()
+    } else {
+        format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n---\n")
+    };
+    let is_good = any && notes.problems.borrow().len() == before;
+    is_good.then(|| namespace + &manifests(&hosts))
+}
+
+fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
+    let place = object.place(notes).at("metadata.annotations");
+    let Some(node) = place.node() else {
+        return;
+    };
+    if let squall_yaml::YamlValue::Map(entries) = &node.value {
+        for (key, _) in entries {
+            let is_about = ANNOTATED.iter().any(|word| key.text.contains(word));
+            if key.text != CLASS && is_about {
+                let help = "replace the Ingress with an nginx Deployment that has the same rules";
+                place.key(&key.text).report_error_with("is not supported", help);
+            }
+        }
+    }
+}
+
+fn rules(
+    spec: &IngressSpec,
+    object: &ManifestObject,
+    objects: &[ManifestObject],
+    hosts: &mut Hosts,
+    notes: &PlanningNotes,
+) {
+    let place = object.place(notes).key("spec");
+    if let Some(backend) = &spec.defaultBackend {
+        let place = place.key("defaultBackend");
+        if let Some(to) = target(backend, &place, object, objects) {
+            let locations = hosts.entry("_".to_owned()).or_default();
+            locations.insert("/".to_owned(), to);
+        }
+    }
+    for (place, rule) in place.each("rules", &spec.rules) {
+        let host = match rule.host.as_str() {
+            "" => "_",
+            host => host,
+        };
+        let is_letter = |c: char| c.is_ascii_alphanumeric() || "*.-_".contains(c);
+        let has_inner_star = host.strip_prefix("*.").unwrap_or(host).contains('*');
+        if !host.chars().all(is_letter) || has_inner_star || host.parse::<IpAddr>().is_ok() {
+            place.key("host").report_error("is not a host name");
+            continue;
+        }
+        let http = place.key("http");
+        if http.node().is_some() && rule.http.paths.is_empty() {
+            http.key("paths").report_error("is required");
+        }
+        for (place, path) in http.each("paths", &rule.http.paths) {
+            let patterns = patterns(path, &place);
+            let backend = place.key("backend");
+            let Some(to) = target(&path.backend, &backend, object, objects) else {
+                continue;
+            };
+            for pattern in patterns {
+                let locations = hosts.entry(host.to_owned()).or_default();
+                // If two rules conflict, the older one wins, as in ingress-nginx.
+                locations.entry(pattern).or_insert_with(|| to.clone());
+            }
+        }
+    }
+}
+
+/// Returns the nginx location patterns for an Ingress path ("Ingress", path types).
+fn patterns(path: &HTTPIngressPath, place: &FieldPath<'_>) -> Vec<String> {
+    let text = path.path.as_deref().unwrap_or("/");
+    let is_plain = |c: char| c.is_ascii_graphic() && !"{};'\"\\$#".contains(c);
+    if !text.starts_with('/') || text.contains("//") || !text.chars().all(is_plain) {
+        let message = format!("invalid or unsupported path `{text}`");
+        place.key("path").report_error(message);
+        return Vec::new();
+    }
+    match path.pathType.as_str() {
+        "Exact" => vec![format!("= {text}")],
+        "Prefix" | "ImplementationSpecific" => match text.trim_end_matches('/') {
+            "" => vec!["/".to_owned()],
+            // Match whole path segments: /foo and /foo/bar, but not /foobar.
+            prefix => vec![format!("= {prefix}"), format!("{prefix}/")],
+        },
+        other => {
+            let message = format!(
+                "invalid value `{other}`: expected Exact, Prefix or ImplementationSpecific"
+            );
+            place.key("pathType").report_error(message);
+            Vec::new()
+        }
+    }
+}
+
+/// Returns the backend's address as `SERVICE.NAMESPACE.svc.cluster.local:PORT`.
+fn target(
+    backend: &IngressBackend,
+    place: &FieldPath<'_>,
+    object: &ManifestObject,
+    objects: &[ManifestObject],
+) -> Option<String> {
+    let Some(wanted) = &backend.service else {
+        place.report_error("must specify a service");
+        return None;
+    };
+    let place = place.key("service");
+    let service = objects.iter().find_map(|other| match &other.typed {
+        Typed::Service(service)
+            if other.name == wanted.name && other.namespace == object.namespace =>
+        {
+            Some(&service.spec)
+        }
+        _ => None,
+    });
+    let Some(service) = service else {
+        let message = format!("there is no Service `{}` in this namespace", wanted.name);
+        place.key("name").report_error(message);
+        return None;
+    };
+    let number = match wanted.port.name.as_str() {
+        "" => wanted.port.number,
+        name => {
+            let port = service.ports.iter().find(|port| port.name == name);
+            port.map(|port| port.port)
+        }
+    };
+    let Some(number) = number else {
+        place.key("port").report_error("the Service has no such port");
+        return None;
+    };
+    let (name, namespace) = (&wanted.name, &object.namespace);
+    Some(format!("{name}.{namespace}.svc.cluster.local:{number}"))
+}
+
+fn manifests(hosts: &Hosts) -> String {
+    let mut servers = String::new();
+    let mut server = |host: &str, locations: &BTreeMap<String, String>| {
+        let default = if host == "_" { " default_server" } else { "" };
+        let _ = write!(
+            servers,
+            "        server {{\n            listen 80{default};\n            server_name {host};\n"
+        );
+        for (pattern, to) in locations {
+            let _ =
+                writeln!(servers, "            location {pattern} {{ proxy_pass http://{to}; }}");
+        }
+        if !locations.contains_key("/") {
+            servers.push_str("            location / { return 404; }\n");
+        }
+        servers.push_str("        }\n");
+    };
+    if !hosts.contains_key("_") {
+        server("_", &BTreeMap::new());
+    }
+    for (host, locations) in hosts {
+        server(host, locations);
+    }
+    TEMPLATE.replace("SERVERS\n", &servers)
+}
+
+/// The controller's manifests, with the default timeouts and headers of ingress-nginx
+/// ("ConfigMaps").
+const TEMPLATE: &str = "\
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
+data:
+  nginx.conf: |
+    events {}
+    http {
+        proxy_connect_timeout 5s;
+        proxy_send_timeout 60s;
+        proxy_read_timeout 60s;
+        proxy_next_upstream error timeout;
+        proxy_next_upstream_tries 3;
+        proxy_http_version 1.1;
+        proxy_set_header Host $http_host;
+        proxy_set_header X-Real-IP $remote_addr;
+        proxy_set_header X-Forwarded-For $remote_addr;
+        proxy_set_header X-Forwarded-Proto $scheme;
+        access_log /dev/stdout;
+SERVERS
+    }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
+spec:
+  selector: {matchLabels: {app.kubernetes.io/name: ingress-nginx}}
+  template:
+    metadata: {labels: {app.kubernetes.io/name: ingress-nginx}}
+    spec:
+      containers:
+        - name: controller
+          image: nginx:1.27
+          ports: [{name: http, containerPort: 80}]
+          readinessProbe: {tcpSocket: {port: http}}
+          volumeMounts: [{name: config, mountPath: /etc/nginx}]
+      volumes:
+        - name: config
+          configMap: {name: ingress-nginx-controller}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
+spec:
+  selector: {app.kubernetes.io/name: ingress-nginx}
+  ports: [{name: http, port: 80, targetPort: http}]
+";

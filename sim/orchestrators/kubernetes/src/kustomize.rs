@@ -1,0 +1,168 @@
+//! Reads the subset of `kustomization.yaml` that lists resources, sets the namespace and generates
+//! objects.
+//!
+//! A generated ConfigMap keeps its declared name. kustomize appends a hash to the name and to every
+//! reference, which has no effect here. Out of scope: patches. Run `kustomize build` and use its
+//! output as a manifest.
+
+mod generate;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use squall_container::BaseDirectory;
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_yaml::{FileProblems, Located, YamlValue, unsupported};
+
+use super::documents::ManifestReader;
+use generate::ObjectGenerator;
+
+/// The file names that kustomize looks for.
+const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// Maximum nesting depth of kustomizations.
+const DEPTH_MAX: usize = 16;
+
+unsupported! { LeftToKustomize = "it modifies objects or loads them from another source", "run `kustomize build` and use its output as the manifest"; }
+
+/// A `kustomization.yaml`, with all fields of kustomize version 5.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct KustomizationFile {
+    #[serde(rename = "apiVersion")]
+    _api_version: IgnoredAny,
+    #[serde(rename = "kind")]
+    _kind: IgnoredAny,
+    resources: Vec<Located<String>>,
+    namespace: Option<String>,
+    config_map_generator: Vec<Located<ObjectGenerator>>,
+    secret_generator: Vec<Located<ObjectGenerator>>,
+    #[serde(rename = "generatorOptions")]
+    _options: GeneratorOptions,
+    #[serde(
+        rename = "bases",
+        alias = "buildMetadata",
+        alias = "commonAnnotations",
+        alias = "commonLabels",
+        alias = "components",
+        alias = "configurations",
+        alias = "crds",
+        alias = "generators",
+        alias = "helmCharts",
+        alias = "helmGlobals",
+        alias = "images",
+        alias = "labels",
+        alias = "metadata",
+        alias = "namePrefix",
+        alias = "nameSuffix",
+        alias = "openapi",
+        alias = "patches",
+        alias = "patchesJson6902",
+        alias = "patchesStrategicMerge",
+        alias = "replacements",
+        alias = "replicas",
+        alias = "transformers"
+    )]
+    _left: LeftToKustomize,
+}
+
+/// `generatorOptions`. Only options that have no effect on the simulation are accepted.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct GeneratorOptions {
+    #[serde(rename = "disableNameSuffixHash")]
+    _hash: IgnoredAny,
+    #[serde(rename = "immutable")]
+    _immutable: IgnoredAny,
+    #[serde(rename = "labels", alias = "annotations")]
+    _labels: LeftToKustomize,
+}
+
+/// Returns `path` if it is a kustomization file, or else the kustomization file in that directory.
+pub(super) fn find_file(path: &str) -> Option<String> {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    if FILES.contains(&name) {
+        return Some(path.to_owned());
+    }
+    FILES.iter().map(|name| format!("{path}/{name}")).find(|file| Path::new(file).is_file())
+}
+
+/// Reads all objects that a kustomization lists or generates.
+pub(super) fn read(file: &str, reading: &mut ManifestReader) {
+    descend(file, None, DEPTH_MAX, reading);
+}
+
+fn descend(file: &str, namespace: Option<String>, depth: usize, reading: &mut ManifestReader) {
+    let mut problems = FileProblems::new(file);
+    let text = reading.source.read_text(file);
+    let text = text.map_err(|message| Diagnostic::at(Origin::new(file, 0), message));
+    let root = problems.take(text.and_then(|text| squall_yaml::parse(file, &text)));
+    if root.as_ref().is_some_and(|root| root.value == YamlValue::Null) {
+        problems.add(0, "the file is empty");
+    }
+    let read = root.and_then(|root| problems.read::<KustomizationFile>(&root));
+    if let Err(Diagnostics(wrong)) = problems.finish(Some(())) {
+        reading.notes.problems.borrow_mut().extend(wrong);
+    }
+    let Some(own) = read else { return };
+    let mut kustomization = Kustomization {
+        file: file.into(),
+        directory: BaseDirectory::from_file(file),
+        namespace: namespace.or(own.namespace),
+        depth,
+        reading,
+    };
+    own.resources.iter().for_each(|path| kustomization.resource(path));
+    for one in own.config_map_generator {
+        kustomization.generate("configMapGenerator", "ConfigMap", "data", one);
+    }
+    for one in own.secret_generator {
+        kustomization.generate("secretGenerator", "Secret", "stringData", one);
+    }
+}
+
+struct Kustomization<'r> {
+    file: Arc<str>,
+    directory: BaseDirectory,
+    /// The namespace for every object. An outer kustomization takes precedence.
+    namespace: Option<String>,
+    depth: usize,
+    reading: &'r mut ManifestReader,
+}
+
+impl Kustomization<'_> {
+    fn problem(&mut self, line: u32, message: impl Into<String>, help: &str) {
+        let origin = Origin::new(self.file.clone(), line);
+        self.reading.notes.report_error(&origin, message, help);
+    }
+
+    fn resource(&mut self, item: &Located<String>) {
+        let path = &item.value;
+        if path.contains("://") || path.starts_with("github.com/") {
+            let help = "download it and list the local file";
+            let message = format!("resources: `{path}` is not a local path");
+            return self.problem(item.line, message, help);
+        }
+        let shown = self.directory.resolve(path);
+        if Path::new(&shown).is_dir() {
+            let Some(inner) = find_file(&shown) else {
+                let help = "list its files, or add a kustomization.yaml to it";
+                let message = format!("resources: the directory {shown} has no kustomization");
+                return self.problem(item.line, message, help);
+            };
+            if self.depth == 0 {
+                let message = format!("resources: {inner}: kustomizations are nested too deeply");
+                return self.problem(item.line, message, "");
+            }
+            return descend(&inner, self.namespace.clone(), self.depth - 1, self.reading);
+        }
+        if !Path::new(&shown).exists() {
+            let message = format!("resources: {shown}: no such file");
+            return self.problem(item.line, message, "");
+        }
+        self.reading.within(self.namespace.clone(), |reading| {
+            reading.file(&shown);
+        });
+    }
+}

@@ -1,0 +1,408 @@
+//! The validated form of the manifests, with all files read, programs loaded and references
+//! resolved.
+//!
+//! Out of scope: state that changes at run time.
+
+mod placement;
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::machine::SharedDirectory;
+use squall_host::launch::{ImageFiles, MountedFile, ProgramLoader, ServiceTopology, SourceFile};
+use squall_host::{Diagnostic, Origin};
+use squall_record::ContainerInfo;
+
+use super::source::SourceObject;
+
+pub use super::convert::plan;
+pub use placement::PodPlacement;
+pub(super) use placement::{AffinityTerm, ResourceRequests, SpreadConstraint};
+
+/// Returns true if `labels` match `selector`.
+pub(super) fn selects(
+    selector: &BTreeMap<String, String>,
+    labels: &BTreeMap<String, String>,
+) -> bool {
+    let mut wanted = selector.iter();
+    wanted.all(|(key, value)| labels.get(key) == Some(value))
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct KubePlan {
+    /// Deployments, StatefulSets, Jobs and single pods, in the order of the manifests.
+    pub workloads: Vec<Arc<WorkloadPlan>>,
+    /// Services, with their cluster IPs assigned.
+    pub services: Vec<Arc<KubeService>>,
+    pub budgets: Vec<DisruptionBudget>,
+    /// The objects to apply when running on a real cluster.
+    pub objects: Vec<Arc<SourceObject>>,
+    /// Fields that are accepted but ignored in simulation.
+    pub ignored: Vec<(String, Origin)>,
+    pub warnings: Vec<Diagnostic>,
+    /// The implementation of each container, in manifest order.
+    pub container_info: Vec<ContainerInfo>,
+}
+
+/// A Deployment, StatefulSet, Job or standalone pod.
+#[derive(Clone, Debug)]
+pub struct WorkloadPlan {
+    /// The workload's kind and kind-specific settings.
+    pub kind: WorkloadKind,
+    pub namespace: String,
+    pub name: String,
+    pub origin: Origin,
+    pub replicas: u32,
+    pub template: Arc<PodTemplate>,
+    /// Pod templates for the scenario's `kubectl set image` steps, keyed by image.
+    pub revisions: BTreeMap<String, Arc<PodTemplate>>,
+}
+
+impl WorkloadPlan {
+    /// Parses the ordinal from the name of a StatefulSet pod.
+    pub(super) fn ordinal(&self, pod: &str) -> Option<u32> {
+        let is_numbered = matches!(self.kind, WorkloadKind::StatefulSet(_));
+        let number = pod.strip_prefix(&self.name).filter(|_| is_numbered)?;
+        number.strip_prefix('-')?.parse().ok()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub enum WorkloadKind {
+    /// A Deployment, which manages pods through ReplicaSets.
+    Deployment(RolloutPolicy),
+    /// A StatefulSet, whose pods have stable names and volumes.
+    StatefulSet(StatefulPolicy),
+    Job(JobCompletion),
+    Pod,
+}
+
+impl WorkloadKind {
+    /// Returns the index by which scenarios refer to the first pod: 0 for a StatefulSet (its
+    /// ordinal), otherwise 1.
+    pub fn first_number(&self) -> u32 {
+        match self {
+            Self::StatefulSet(_) => 0,
+            Self::Deployment(_) | Self::Job(_) | Self::Pod => 1,
+        }
+    }
+}
+
+/// How a Deployment replaces its pods (apps/v1 DeploymentSpec).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RolloutPolicy {
+    /// Rolling update limits, or `None` for the Recreate strategy.
+    pub rolling: Option<RollingStrategy>,
+    /// `minReadySeconds`: how long a pod must be ready to count as available.
+    pub min_ready: Duration,
+    /// `progressDeadlineSeconds`: time without progress after which a rollout fails.
+    pub progress_deadline: Duration,
+}
+
+/// A Deployment's `strategy.rollingUpdate`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RollingStrategy {
+    /// Maximum number of pods above the desired count.
+    pub max_surge: CountOrPercent,
+    /// Maximum number of unavailable pods.
+    pub max_unavailable: CountOrPercent,
+}
+
+/// An absolute count or a percentage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CountOrPercent {
+    Count(u32),
+    Percent(u32),
+}
+
+/// How a StatefulSet manages its pods (apps/v1 StatefulSetSpec).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatefulPolicy {
+    /// The headless Service that provides the pods' DNS names.
+    pub service: String,
+    /// `podManagementPolicy: Parallel`: pods do not wait for each other.
+    pub parallel: bool,
+    /// `updateStrategy: OnDelete`: a new template applies only to pods that are deleted manually.
+    pub on_delete: bool,
+    /// `updateStrategy.rollingUpdate.partition`: pods below this ordinal keep the old template.
+    pub partition: u32,
+    pub min_ready: Duration,
+    /// `volumeClaimTemplates`: names of volumes that outlive their pods.
+    pub claims: Vec<String>,
+}
+
+/// The completion and failure criteria of a Job (batch/v1 JobSpec).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JobCompletion {
+    pub completions: u32,
+    pub parallelism: u32,
+    /// Number of pod failures after which the Job fails.
+    pub backoff_limit: u32,
+    pub active_deadline: Option<Duration>,
+}
+
+/// A pod template (core/v1 PodTemplateSpec).
+#[derive(Clone, Debug)]
+pub struct PodTemplate {
+    pub labels: BTreeMap<String, String>,
+    /// Annotations, for the downward API.
+    pub annotations: BTreeMap<String, String>,
+    /// Init containers. They run sequentially to completion before the main containers start.
+    pub init: Vec<PodContainer>,
+    /// The main containers (at least one). They run concurrently in one network namespace.
+    pub containers: Vec<PodContainer>,
+    /// The restart policy for the pod's containers.
+    pub restart: PodRestartPolicy,
+    /// The termination grace period before SIGKILL, including the preStop hook.
+    pub grace: Duration,
+    /// `hostname`: overrides the pod name as the host name.
+    pub hostname: Option<String>,
+    /// `subdomain`: the headless Service under which the pod has its own DNS name.
+    pub subdomain: Option<String>,
+    /// The node required by `nodeName` or by a `nodeSelector` on `kubernetes.io/hostname`.
+    pub node: Option<String>,
+    /// Additional scheduling constraints.
+    pub placement: PodPlacement,
+    /// PersistentVolumeClaim names, keyed by volume name. Excludes a StatefulSet's `claims`.
+    pub claims: BTreeMap<String, String>,
+}
+
+impl PodTemplate {
+    /// Resolves a Service's target port. A named port is looked up in the main containers and
+    /// sidecars.
+    pub(super) fn port(&self, target: &TargetPort) -> Option<u16> {
+        let name = match target {
+            TargetPort::Number(port) => return Some(*port),
+            TargetPort::Name(name) => name,
+        };
+        let sidecars = self.init.iter().filter(|init| init.sidecar);
+        let mut ports = self.containers.iter().chain(sidecars).flat_map(|it| &it.ports);
+        let found = ports.find(|(known, _)| known.as_ref() == Some(name));
+        found.map(|(_, port)| *port)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PodRestartPolicy {
+    Always,
+    OnFailure,
+    Never,
+}
+
+#[derive(Clone, Debug)]
+pub struct PodContainer {
+    pub name: String,
+    pub origin: Origin,
+    pub image: String,
+    /// The program that implements the image.
+    pub program: String,
+    /// The program's arguments, before `$(VAR)` expansion.
+    pub args: Vec<String>,
+    /// The command line from the manifest, with scripts inlined.
+    pub command: String,
+    /// Whether the image's entrypoint script renders nginx configuration templates.
+    pub fills_templates: bool,
+    /// Service discovery variables, then the manifest's variables in order. A later entry overrides
+    /// an earlier one of the same name, and values may reference earlier entries as `$(VAR)`.
+    pub env: Vec<(String, EnvValue)>,
+    /// Files from the image, ConfigMaps, Secrets and the downward API, keyed by path in the
+    /// container.
+    pub files: BTreeMap<String, FileValue>,
+    /// Directories whose image contents are hidden by a mount.
+    pub covered: Vec<String>,
+    /// Volume names and their mount points.
+    pub mounts: Vec<PodMount>,
+    /// `ports[].name` and `containerPort`.
+    pub ports: Vec<(Option<String>, u16)>,
+    /// CPU limit in cores, from `resources.limits.cpu`.
+    pub cpu_limit: Option<f64>,
+    /// Memory limit, from `resources.limits.memory`. Enforced only for real programs.
+    pub memory_limit_bytes: Option<u64>,
+    /// The startup probe. Readiness and liveness probes do not run until it succeeds.
+    pub startup: Option<ContainerProbe>,
+    pub readiness: Option<ContainerProbe>,
+    pub liveness: Option<ContainerProbe>,
+    /// The hook that runs before SIGTERM.
+    pub pre_stop: Option<LifecycleHook>,
+    /// The hook that runs concurrently with startup. The container is not Running until it
+    /// completes.
+    pub post_start: Option<LifecycleHook>,
+    /// Whether this is an init container with `restartPolicy: Always`, which keeps running with the
+    /// main containers.
+    pub sidecar: bool,
+    /// Parses the program's arguments and configuration.
+    pub load: ProgramLoader,
+    /// See [`ProcessSpec::settings`](squall_host::ProcessSpec::settings).
+    pub settings: Option<SourceFile>,
+    /// Image settings, if the container runs from its real image.
+    pub deployed: Option<DeployedContainer>,
+    /// See [`ProcessSpec::topology`](squall_host::ProcessSpec::topology).
+    pub topology: Arc<ServiceTopology>,
+}
+
+/// The startup settings that a container takes from its real image rather than from the manifest.
+#[derive(Clone, Debug)]
+pub struct DeployedContainer {
+    pub(super) files: Arc<ImageFiles>,
+    pub(super) working_dir: String,
+    pub(super) stop_signal: Option<String>,
+    /// Directories that persist across container restarts within the pod.
+    pub(super) volumes: Vec<String>,
+}
+
+/// The value of an environment variable.
+#[derive(Clone, Debug)]
+pub enum EnvValue {
+    /// A value before `$(VAR)` expansion.
+    Text(String),
+    /// A value from a ConfigMap or Secret, which is not expanded.
+    Literal(String),
+    Field(PodField),
+}
+
+#[derive(Clone, Debug)]
+pub enum FileValue {
+    Text(MountedFile),
+    Field(PodField),
+}
+
+/// A pod field exposed through the downward API (core/v1 ObjectFieldSelector).
+#[derive(Clone, Debug)]
+pub struct PodField {
+    pub(super) read: fn(&PodIdentity, &str) -> String,
+    /// The key of the selected label or annotation.
+    pub(super) key: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PodMount {
+    pub volume: String,
+    pub directory: String,
+    /// The backing directory, if other pods can mount the volume concurrently.
+    pub shared: Option<SharedDirectory>,
+}
+
+/// A check that the kubelet runs periodically on a container (core/v1 Probe).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContainerProbe {
+    pub check: ProbeCheck,
+    pub initial_delay: Duration,
+    pub period: Duration,
+    pub timeout: Duration,
+    /// `successThreshold`
+    pub successes: u32,
+    /// `failureThreshold`
+    pub failures: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProbeCheck {
+    Http {
+        port: u16,
+        path: String,
+        headers: Vec<(String, String)>,
+    },
+    /// Succeeds if a TCP connection can be established.
+    Tcp {
+        port: u16,
+    },
+    Exec(Vec<String>),
+    /// Succeeds if the gRPC health check returns SERVING.
+    Grpc {
+        port: u16,
+        service: String,
+    },
+}
+
+/// A postStart or preStop hook (core/v1 LifecycleHandler).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LifecycleHook {
+    /// Runs a command in the container, or sends a request to it.
+    Run(ProbeCheck),
+    Sleep(Duration),
+}
+
+/// A service (core/v1 Service).
+#[derive(Clone, Debug)]
+pub struct KubeService {
+    pub namespace: String,
+    pub name: String,
+    pub origin: Origin,
+    pub address: ServiceAddress,
+    /// The pod selector. An empty selector matches no pods.
+    pub selector: BTreeMap<String, String>,
+    pub ports: Vec<PortPlan>,
+    /// `publishNotReadyAddresses`: DNS also returns pods that are not ready.
+    pub publish_not_ready: bool,
+}
+
+impl KubeService {
+    pub(super) fn full_name(&self) -> String {
+        format!("{}.{}.svc.cluster.local", self.name, self.namespace)
+    }
+
+    /// Returns true if the Service selects a pod with this namespace and these labels.
+    pub fn selects_pod(&self, namespace: &str, labels: &BTreeMap<String, String>) -> bool {
+        self.namespace == namespace && !self.selector.is_empty() && selects(&self.selector, labels)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ServiceAddress {
+    Virtual(Ipv4Addr),
+    /// `clusterIP: None`: the name resolves to pod addresses.
+    Headless,
+    /// `ExternalName`: an alias for another DNS name.
+    External(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PortPlan {
+    pub name: Option<String>,
+    pub port: u16,
+    /// The target port on the pods, by number or container port name.
+    pub target: TargetPort,
+    pub node_port: Option<u16>,
+    pub udp: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TargetPort {
+    Number(u16),
+    Name(String),
+}
+
+/// A PodDisruptionBudget (policy/v1).
+#[derive(Clone, Debug)]
+pub struct DisruptionBudget {
+    pub namespace: String,
+    pub name: String,
+    /// Selects the pods that the budget covers.
+    pub selector: BTreeMap<String, String>,
+    pub limit: DisruptionLimit,
+}
+
+/// The `minAvailable` or `maxUnavailable` of a PodDisruptionBudget.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DisruptionLimit {
+    Available(CountOrPercent),
+    Unavailable(CountOrPercent),
+}
+
+/// The pod metadata needed to start its containers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PodIdentity {
+    pub name: String,
+    pub namespace: String,
+    pub uid: String,
+    /// The result of `gethostname(2)` in the pod.
+    pub hostname: String,
+    pub address: Ipv4Addr,
+    pub node: String,
+    pub node_address: Ipv4Addr,
+    /// The pod's labels, including those added by its controller.
+    pub labels: BTreeMap<String, String>,
+    pub annotations: BTreeMap<String, String>,
+}

@@ -1,0 +1,395 @@
+//! API server validation of individual values and required fields, including fields that the
+//! simulation ignores.
+//!
+//! The rules are in `rules.txt`; this module implements their keywords. Checks across objects, and
+//! most checks across fields, happen during planning.
+
+use std::collections::BTreeSet;
+
+use squall_yaml::{YamlKey, YamlNode, YamlValue, nearest};
+
+use super::field_path::FieldPath;
+use super::names;
+use super::quantity::ResourceQuantity;
+
+const TABLE: &str = include_str!("rules.txt");
+
+pub(super) struct ApiRules(Vec<Type>);
+
+impl Default for ApiRules {
+    fn default() -> Self {
+        Self(Type::all(TABLE))
+    }
+}
+
+struct Type {
+    name: &'static str,
+    denies_unknown_fields: bool,
+    /// Cross-field rules (`one`, `order`, `when`), each split into tokens.
+    between: Vec<Vec<&'static str>>,
+    fields: Vec<Field>,
+}
+
+struct Field {
+    name: &'static str,
+    is_required: bool,
+    rule: &'static str,
+    /// Comma-separated keys whose combined values must be unique among the list's items.
+    unique: Option<&'static str>,
+}
+
+impl Type {
+    fn all(table: &'static str) -> Vec<Self> {
+        let mut types: Vec<Self> = Vec::new();
+        let lines = table.lines().filter(|line| !line.starts_with('#'));
+        for line in lines.filter(|line| !line.trim().is_empty()) {
+            let mut words = line.split_whitespace();
+            let name = words.next().unwrap_or_default();
+            let Some(last) = types.last_mut().filter(|_| line.starts_with(' ')) else {
+                types.push(Self {
+                    name,
+                    denies_unknown_fields: false,
+                    between: Vec::new(),
+                    fields: Vec::new(),
+                });
+                continue;
+            };
+            match name {
+                "only" => last.denies_unknown_fields = true,
+                "one" | "order" | "when" => last.between.push(line.split_whitespace().collect()),
+                name => last.fields.push(Field {
+                    name: name.trim_end_matches('!'),
+                    is_required: name.ends_with('!'),
+                    rule: words.next().unwrap_or_default(),
+                    unique: words.nth(1),
+                }),
+            }
+        }
+        types
+    }
+
+    fn check(&self, rules: &ApiRules, place: &FieldPath<'_>, entries: &[(YamlKey, YamlNode)]) {
+        for field in &self.fields {
+            let inner = place.key(field.name);
+            match inner.node().filter(|node| !is_empty(node)) {
+                Some(_) => {
+                    rules.value(field.rule, &inner);
+                    field.check_unique(&inner);
+                }
+                None if field.is_required => inner.report_error("is required"),
+                None => {}
+            }
+        }
+        self.between.iter().for_each(|words| between(words, place));
+        if !self.denies_unknown_fields {
+            return;
+        }
+        let known = || self.fields.iter().map(|field| field.name);
+        for (key, _) in entries.iter().filter(|(key, _)| !known().any(|name| name == key.text)) {
+            let help = nearest(&key.text, known()).map(|near| format!("did you mean `{near}`?"));
+            place.key(&key.text).report_error_with("unknown field", help.unwrap_or_default());
+        }
+    }
+}
+
+/// Checks one cross-field rule on an object.
+fn between(words: &[&str], place: &FieldPath<'_>) {
+    // `FIELD`, or `FIELD=VALUE`
+    let is_so = |what: &str| {
+        let (name, wanted) = what.split_once('=').unwrap_or((what, ""));
+        let found = place.key(name).node().filter(|node| node.value != YamlValue::Null);
+        found.is_some_and(|node| wanted.is_empty() || node.text() == Some(wanted))
+    };
+    let named = |what: &str| place.key(what.split('=').next().unwrap_or_default());
+    let number = |name: &str| place.key(name).node()?.text()?.parse::<i64>().ok();
+    match words {
+        ["one", names @ ..] => {
+            let there: Vec<&&str> = names.iter().filter(|name| is_so(name)).collect();
+            if let [first, second, ..] = there[..] {
+                let message = format!("conflicts with `{first}`: specify only one");
+                place.key(second).report_error(message);
+            }
+        }
+        ["order", least, most] if number(most).is_some_and(|most| number(least) > Some(most)) => {
+            place.key(least).report_error(format!("must not be greater than `{most}`"));
+        }
+        ["when", condition, "need", other] if is_so(condition) && !is_so(other) => {
+            match other.split_once('=') {
+                Some((name, value)) => {
+                    named(condition).report_error(format!("requires `{name}: {value}`"));
+                }
+                None => place.key(other).report_error(format!("is required with `{condition}`")),
+            }
+        }
+        ["when", condition, "never", other] if is_so(condition) && is_so(other) => {
+            named(other).report_error(format!("is not allowed with `{condition}`"));
+        }
+        _ => {}
+    }
+}
+
+impl Field {
+    fn check_unique(&self, list: &FieldPath<'_>) {
+        let (Some(keys), Some(YamlValue::List(items))) =
+            (self.unique, list.node().map(|it| &it.value))
+        else {
+            return;
+        };
+        let mut seen = BTreeSet::new();
+        for at in 0..items.len() {
+            let item = list.item(at);
+            let text = |key| item.key(key).node().and_then(YamlNode::text);
+            let texts: Option<Vec<&str>> = keys.split(',').map(text).collect();
+            if let Some(texts) = texts
+                && !seen.insert(texts.clone())
+            {
+                let place = item.key(keys.split(',').next().unwrap_or_default());
+                place.report_error(format!("duplicate value `{}`", texts.join("` with `")));
+            }
+        }
+    }
+}
+
+fn is_empty(node: &YamlNode) -> bool {
+    match &node.value {
+        YamlValue::Null => true,
+        YamlValue::Text(text) => text.is_empty(),
+        YamlValue::List(items) => items.is_empty(),
+        _ => false,
+    }
+}
+
+impl ApiRules {
+    /// Reports every value in an object that the API server would reject.
+    pub(super) fn check(&self, kind: &str, place: &FieldPath<'_>) {
+        self.object("ObjectMeta", &place.key("metadata"));
+        self.object(kind, place);
+    }
+
+    /// Validates an object against the rules of its type. Most types have no rules.
+    fn object(&self, name: &str, place: &FieldPath<'_>) {
+        let known = self.0.iter().find(|known| known.name == name);
+        let value = place.node().map(|node| &node.value);
+        if let (Some(known), Some(YamlValue::Map(entries))) = (known, value) {
+            known.check(self, place, entries);
+        }
+    }
+
+    fn value(&self, rule: &str, place: &FieldPath<'_>) {
+        let Some(node) = place.node() else { return };
+        let item = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));
+        if let Some(rule) = item {
+            match &node.value {
+                YamlValue::List(items) => {
+                    (0..items.len()).for_each(|at| self.value(rule, &place.item(at)));
+                }
+                _ => expected("a list", place),
+            }
+        } else if rule.contains('|') {
+            let text = node.text().unwrap_or_default();
+            if !rule.split('|').any(|good| good == text) {
+                let help = format!("expected one of {}", rule.replace('|', ", "));
+                place.report_error_with(format!("invalid value `{text}`"), help);
+            }
+        } else if let Some((least, most)) = rule.split_once("..") {
+            number(place, least.parse().ok(), most.parse().ok());
+        } else if rule.starts_with(|c: char| c.is_ascii_uppercase()) {
+            match node.value {
+                YamlValue::Map(_) => self.object(rule, place),
+                _ => expected("a mapping", place),
+            }
+        } else {
+            check_keyword(rule, place, node);
+        }
+    }
+}
+
+fn expected(what: &str, place: &FieldPath<'_>) {
+    if let Some(node) = place.node() {
+        place.report_error(format!("expected {what}, found {}", node.value.kind()));
+    }
+}
+
+fn number(place: &FieldPath<'_>, least: Option<i64>, most: Option<i64>) {
+    let number = match place.node().map(|node| &node.value) {
+        Some(YamlValue::Number(text)) => text.parse::<i64>().ok(),
+        _ => None,
+    };
+    match (number, least, most) {
+        (None, ..) => expected("a whole number", place),
+        (Some(number), Some(least), _) if number < least => {
+            place.report_error(format!("invalid value {number}: must be at least {least}"));
+        }
+        (Some(number), _, Some(most)) if number > most => {
+            place.report_error(format!("invalid value {number}: must be at most {most}"));
+        }
+        _ => {}
+    }
+}
+
+/// Checks a value against a keyword rule such as `bool` or `quantity`.
+fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
+    let keys = || match &node.value {
+        YamlValue::Map(entries) => entries.iter().map(|(key, _)| key.text.as_str()).collect(),
+        _ => Vec::new(),
+    };
+    let text = node.text().unwrap_or_default();
+    let refused = match rule {
+        "any" => None,
+        "number" => return number(place, None, None),
+        "bool" => {
+            return match node.value {
+                YamlValue::Bool(_) => {}
+                _ => expected("true or false", place),
+            };
+        }
+        "labels" | "annotations" => {
+            for key in keys() {
+                let place = place.key(key);
+                report_if(names::qualified(key), &place);
+                if let Some(value) =
+                    place.node().and_then(YamlNode::text).filter(|_| rule == "labels")
+                {
+                    report_if(names::label_value(value), &place);
+                }
+            }
+            None
+        }
+        "keys" => {
+            for key in keys() {
+                report_if(names::file_key(key), &place.key(key));
+            }
+            None
+        }
+        "quantities" => {
+            for key in keys() {
+                let place = place.key(key);
+                report_if(
+                    quantity(place.node().and_then(YamlNode::text).unwrap_or_default()),
+                    &place,
+                );
+            }
+            None
+        }
+        "target" if matches!(node.value, YamlValue::Number(_)) => None,
+        "port-name" | "target" => names::port(text),
+        "share" if matches!(node.value, YamlValue::Number(_)) => None,
+        _ if !matches!(node.value, YamlValue::Text(_)) && !["quantity", "size"].contains(&rule) => {
+            return expected("a string", place);
+        }
+        "text" => None,
+        "quantity" => quantity(text),
+        "size" => {
+            quantity(text).or_else(|| (text == "0").then(|| "must be greater than 0".to_owned()))
+        }
+        "key" => names::file_key(text),
+        "qualified" => names::qualified(text),
+        "label-value" => names::label_value(text),
+        "subdomain" => names::subdomain(text),
+        "image" => {
+            (text != text.trim()).then(|| format!("`{text}` has leading or trailing whitespace"))
+        }
+        "share" => {
+            let percent = text.strip_suffix('%').and_then(|percent| percent.parse::<u32>().ok());
+            let is_more = percent.is_some_and(|percent| percent > 100);
+            is_more.then(|| format!("{text} is greater than 100%"))
+        }
+        "absolute" => {
+            (!text.starts_with('/')).then(|| format!("`{text}` must be an absolute path"))
+        }
+        "relative" => {
+            let leaves = text.starts_with('/') || text.split('/').any(|part| part == "..");
+            leaves.then(|| format!("`{text}` must be a relative path without `..`"))
+        }
+        "cron-name" => {
+            const MOST: usize = 52; // Job names append 11 characters
+            (text.len() > MOST).then(|| format!("`{text}` is longer than {MOST} characters"))
+        }
+        "no-colon" => text.contains(':').then(|| format!("`{text}` must not contain `:`")),
+        "cron" => {
+            (!is_schedule(text)).then(|| format!("`{text}` is not a schedule such as `0 3 * * *`"))
+        }
+        other => unreachable!("unknown keyword in rules.txt: `{other}`"),
+    };
+    report_if(refused, place);
+}
+
+fn report_if(refused: Option<String>, place: &FieldPath<'_>) {
+    if let Some(message) = refused {
+        place.report_error(message);
+    }
+}
+
+fn quantity(text: &str) -> Option<String> {
+    let is_bad = ResourceQuantity::parse(text).is_none();
+    is_bad.then(|| format!("`{text}` is not a quantity such as 500m, 0.5 or 64Mi"))
+}
+
+/// Returns true for a five-field cron schedule or a shorthand such as `@daily` (robfig/cron,
+/// `ParseStandard`).
+fn is_schedule(text: &str) -> bool {
+    const SHORT: [&str; 7] =
+        ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
+    const MOST: [u32; 5] = [59, 23, 31, 12, 7];
+    let text = text
+        .split_once(' ')
+        .filter(|(zone, _)| zone.contains("TZ="))
+        .map_or(text, |(_, rest)| rest);
+    let fields: Vec<&str> = text.split_whitespace().collect();
+    let is_field = |(field, most): (&&str, u32)| {
+        let is_number = |part: &str| match part.parse::<u32>() {
+            Ok(number) => number <= most,
+            Err(_) => {
+                ["*", "?"].contains(&part)
+                    || (part.len() == 3 && part.chars().all(|c| c.is_ascii_alphabetic()))
+            }
+        };
+        field.split(',').all(|range| {
+            let (range, step) = range.split_once('/').unwrap_or((range, "1"));
+            step.parse::<u32>().is_ok_and(|step| step > 0) && range.split('-').all(is_number)
+        })
+    };
+    SHORT.contains(&text)
+        || text.starts_with("@every ")
+        || (fields.len() == MOST.len() && fields.iter().zip(MOST).all(is_field))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_manifest_validation_rule_is_implemented() {
+        let node = YamlNode { line: 1, value: YamlValue::Text("a".into()) };
+        let notes = squall_container::notes::PlanningNotes::default();
+        let file = "f".into();
+        let rules = ApiRules::default();
+        let fields = rules.0.iter().flat_map(|known| &known.fields);
+        for rule in fields.map(|field| field.rule) {
+            let rule = rule.trim_matches(['[', ']']);
+            let is_type = rule.starts_with(|c: char| c.is_ascii_uppercase()) && !rule.contains('|');
+            if is_type {
+                assert!(rules.0.iter().any(|known| known.name == rule), "{rule}")
+            } else {
+                // Panics on an unknown keyword.
+                rules.value(rule, &FieldPath::root(&file, "", &node, &notes))
+            }
+        }
+    }
+
+    #[test]
+    fn cron_schedules_are_validated() {
+        for (text, is_good) in [
+            ("*/5 0-6 1,15 * MON", true),
+            ("@daily", true),
+            ("CRON_TZ=UTC 0 3 * * *", true),
+            ("* * * *", false),
+            ("61 * * * *", false),
+            ("*/0 * * * *", false),
+            ("0-30/10,45 * * * *", true),
+            ("every day", false),
+        ] {
+            assert_eq!(is_schedule(text), is_good, "{text}");
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Builds a container's process specification once its pod has a name and an address.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use squall_container::notes::with_default_origin;
+use squall_container::{images, scripts};
+use squall_host::launch::MountedFile;
+use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program};
+
+use super::expand::expand;
+use super::plan::{EnvValue, FileValue, PodContainer, PodIdentity, ProbeCheck};
+
+impl PodContainer {
+    /// Returns the container's process specification in this pod, and the program loaded from it.
+    ///
+    /// # Errors
+    /// Fails if the program rejects its arguments, environment or files.
+    pub fn start(&self, pod: &PodIdentity) -> Result<(ProcessSpec, Program), Diagnostics> {
+        let env = self.environment(pod);
+        let args = self.args.iter().map(|arg| {
+            // The container runtime sets HOSTNAME, not the kubelet, so `$(HOSTNAME)` is not
+            // expanded.
+            expand(arg, |name| env.get(name).cloned())
+        });
+        let mut args = args.collect();
+        let files = self.files.iter().map(|(path, value)| {
+            let file = match value {
+                FileValue::Text(file) => file.clone(),
+                FileValue::Field(field) => MountedFile {
+                    shown_as: path.as_str().into(),
+                    content: (field.read)(pod, &field.key).into(),
+                },
+            };
+            (path.clone(), file)
+        });
+        let mut files = files.collect();
+        let mut env = env;
+        env.entry("HOSTNAME".to_owned()).or_insert_with(|| pod.hostname.clone());
+        if self.deployed.is_none() {
+            let reported = images::bitnami::translate(&self.image, &mut env, &mut args);
+            reported.map_err(|(why, help)| Diagnostic::at(self.origin.clone(), why).help(help))?;
+        }
+        if self.fills_templates {
+            images::render_templates(&mut files, &env);
+        }
+        let directories = self.mounts.iter().map(|mount| mount.directory.clone());
+        let of_image: Vec<String> = match &self.deployed {
+            Some(deployed) => deployed.volumes.clone(),
+            None => {
+                let known = images::known(&self.image).into_iter();
+                known.flat_map(|image| image.volumes).map(ToString::to_string).collect()
+            }
+        };
+        let deployed = self.deployed.as_ref();
+        let launch = ProcessSpec {
+            image: deployed.map(|deployed| deployed.files.clone()),
+            working_dir: match deployed {
+                Some(deployed) => Some(deployed.working_dir.clone()),
+                None => images::known(&self.image).and_then(|it| it.workdir).map(str::to_owned),
+            },
+            stop_signal: deployed.and_then(|deployed| deployed.stop_signal.clone()),
+            args,
+            env,
+            files: Files::mounted(files).covering(self.covered.clone()),
+            settings: self.settings.clone(),
+            directories: directories.chain(of_image).collect(),
+            topology: self.topology.clone(),
+            memory_limit_bytes: self.memory_limit_bytes,
+            ..ProcessSpec::default()
+        };
+        let loaded = self.load.load(&launch).map_err(|Diagnostics(list)| {
+            let name = format!("container {}", self.name);
+            let list = list.into_iter();
+            Diagnostics(list.map(|one| with_default_origin(one, &self.origin, &name)).collect())
+        })?;
+        Ok((launch, loaded))
+    }
+
+    /// Builds the environment. A value can reference earlier variables (kubelet,
+    /// `makeEnvironmentVariables`).
+    fn environment(&self, pod: &PodIdentity) -> BTreeMap<String, String> {
+        let mut env: BTreeMap<String, String> = BTreeMap::new();
+        for (name, value) in &self.env {
+            let value = match value {
+                EnvValue::Literal(text) => text.clone(),
+                EnvValue::Field(field) => (field.read)(pod, &field.key),
+                EnvValue::Text(text) => expand(text, |name| env.get(name).cloned()),
+            };
+            env.insert(name.clone(), value);
+        }
+        env
+    }
+}
+
+impl fmt::Display for ProbeCheck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Http { port, path, .. } => write!(f, "GET {path} on port {port}"),
+            Self::Tcp { port } => write!(f, "a connection to port {port}"),
+            Self::Grpc { port, .. } => write!(f, "a gRPC health check on port {port}"),
+            Self::Exec(command) => write!(f, "`{}`", scripts::display_command(command)),
+        }
+    }
+}
+
+impl ProbeCheck {
+    /// Returns a command that performs this probe against a pod and exits with 0 on success.
+    /// Redirects are not followed: any status from 200 to 399 is a success.
+    pub fn command(&self, address: Ipv4Addr, timeout: Duration) -> Vec<String> {
+        let seconds = timeout.as_secs_f64().to_string();
+        let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
+        match self {
+            Self::Http { port, path, headers } => {
+                let mut command: Vec<String> =
+                    words(&["curl", "-fsS", "-o", "/dev/null", "-m", &seconds]);
+                let names = |(name, _): &(String, String)| name.eq_ignore_ascii_case("user-agent");
+                if !headers.iter().any(names) {
+                    command.extend(["-A".to_owned(), USER_AGENT.to_owned()]);
+                }
+                for (name, value) in headers {
+                    command.extend(["-H".to_owned(), format!("{name}: {value}")]);
+                }
+                command.push(format!("http://{address}:{port}{path}"));
+                command
+            }
+            Self::Tcp { port } => {
+                let (address, port) = (address.to_string(), port.to_string());
+                words(&["nc", "-z", "-w", &seconds, &address, &port])
+            }
+            Self::Exec(command) => command.clone(),
+            Self::Grpc { port, service } => {
+                let mut command =
+                    vec!["grpc_health_probe".to_owned(), format!("-addr={address}:{port}")];
+                if !service.is_empty() {
+                    command.push(format!("-service={service}"));
+                }
+                command
+            }
+        }
+    }
+}
+
+/// The User-Agent header of HTTP probes (kubelet, `prober`). It contains the emulated Kubernetes
+/// version.
+const USER_AGENT: &str = "kube-probe/1.33";

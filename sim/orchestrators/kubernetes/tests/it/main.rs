@@ -1,0 +1,16 @@
+//! Integration tests for Kubernetes orchestration on a fake machine.
+#![allow(clippy::unwrap_used)]
+
+mod apiserver;
+mod common;
+mod kube;
+mod kube_nodes;
+mod kube_pods;
+mod kube_property;
+mod kube_workloads;
+mod kubernetes;
+mod kubernetes_errors;
+mod kubernetes_ingress;
+mod kubernetes_placement;
+mod kustomize;
+mod topology;

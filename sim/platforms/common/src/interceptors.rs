@@ -1,0 +1,185 @@
+//! HTTP and DNS fault injection proxies that run in a container's network namespace.
+//!
+//! A socket belongs to the network namespace of the thread that opens it, so each proxy has a
+//! thread that enters the container's namespace. No cleanup is needed: the sockets and packet rules
+//! disappear with this process and the container.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use squall_container::dns::DnsZone;
+use squall_fault::{SeededRandom, dns, http};
+use squall_host::launch::BoxError;
+use squall_host::{Host, Mutex};
+use squall_runner::interceptor::Interceptor;
+use tokio::net::UdpSocket;
+use tokio::runtime::Builder;
+use tokio::sync::{oneshot, watch};
+
+use crate::namespace::ContainerNetwork;
+use crate::packets;
+
+/// A callback that receives a user-facing message when a fault cannot be applied.
+pub type ProblemListener = Arc<dyn Fn(String) + Send + Sync>;
+
+/// A thread that runs a proxy in a network namespace. Dropping it stops and joins the thread,
+/// because a later simulation may fork, which requires a single-threaded process.
+struct NamespaceThread {
+    stop: Option<oneshot::Sender<()>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for NamespaceThread {
+    fn drop(&mut self) {
+        drop(self.stop.take());
+        // The thread has already printed its panic, if any.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+impl NamespaceThread {
+    fn start<F>(
+        network: &ContainerNetwork,
+        on_problem: ProblemListener,
+        run: impl FnOnce() -> F + Send + 'static,
+    ) -> Result<Self, BoxError>
+    where
+        F: Future<Output = Result<(), BoxError>>,
+    {
+        let namespace = network.open()?;
+        let (stop, stopped) = oneshot::channel();
+        let serve = move || -> Result<(), BoxError> {
+            move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+            // An open descriptor would keep the namespace alive after the container exits.
+            drop(namespace);
+            let runtime = Builder::new_current_thread().enable_all().build()?;
+            runtime.block_on(async {
+                tokio::select! {
+                    _ = stopped => Ok(()),
+                    ended = run() => ended,
+                }
+            })
+        };
+        let thread = thread::Builder::new().name("interceptor".to_owned());
+        let thread =
+            thread.spawn(move || serve().unwrap_or_else(|error| on_problem(error.to_string())))?;
+        Ok(Self { stop: Some(stop), thread: Some(thread) })
+    }
+}
+
+/// Runs a proxy in front of a container's ports that applies HTTP fault rules.
+pub struct HttpInterceptor {
+    _thread: NamespaceThread,
+    rules: watch::Sender<Arc<Vec<http::HttpRule>>>,
+}
+
+impl HttpInterceptor {
+    pub fn start(
+        network: &ContainerNetwork,
+        random: SeededRandom,
+        on_problem: ProblemListener,
+    ) -> Result<Self, BoxError> {
+        let (rules, wanted) = watch::channel(Arc::default());
+        let report = on_problem.clone();
+        let thread = NamespaceThread::start(network, on_problem, move || {
+            let ports = Mutex::new(BTreeMap::new());
+            let redirect = move |port, to: Option<u16>| {
+                let mut ports = ports.lock();
+                match to {
+                    Some(to) => ports.insert(port, to),
+                    None => ports.remove(&port),
+                };
+                if let Err(error) = packets::redirect_ports(&ports) {
+                    report(error);
+                }
+            };
+            let interceptor = Interceptor {
+                redirect: Arc::new(redirect),
+                rules: wanted,
+                random: Arc::new(Mutex::new(random)),
+            };
+            interceptor.run(Host::real())
+        });
+        Ok(Self { _thread: thread?, rules })
+    }
+
+    pub fn set(&self, rules: Vec<http::HttpRule>) {
+        self.rules.send_replace(Arc::new(rules));
+    }
+}
+
+/// Runs a proxy in front of a container's DNS server that applies DNS fault rules.
+pub struct DnsInterceptor {
+    _thread: NamespaceThread,
+    /// An empty DNS zone, so that only names that match a fault rule are resolved here.
+    zone: Arc<DnsZone>,
+}
+
+impl DnsInterceptor {
+    /// Starts the proxy. `server` is the container's DNS server.
+    pub fn start(
+        network: &ContainerNetwork,
+        server: SocketAddr,
+        on_problem: ProblemListener,
+    ) -> Result<Self, BoxError> {
+        let zone = Arc::<DnsZone>::default();
+        let asked = zone.clone();
+        Ok(Self {
+            _thread: NamespaceThread::start(network, on_problem, move || serve_dns(asked, server))?,
+            zone,
+        })
+    }
+
+    pub fn set(&self, rules: Vec<dns::DnsRule>, mut random: SeededRandom) {
+        let draw = Box::new(move || random.next());
+        self.zone.set_faults(DNS_CLIENT, rules, draw);
+    }
+}
+
+const DNS_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+/// Maximum size in bytes of a forwarded DNS message.
+const MESSAGE_MAX: usize = 4096;
+
+async fn serve_dns(zone: Arc<DnsZone>, server: SocketAddr) -> Result<(), BoxError> {
+    let own = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let outside = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
+    packets::redirect_dns(server, own.local_addr()?.port(), outside.local_addr()?.port())?;
+    // The client address for each forwarded query, by query id.
+    let mut waiting: BTreeMap<[u8; 2], SocketAddr> = BTreeMap::new();
+    let (mut question, mut reported) = ([0; MESSAGE_MAX], [0; MESSAGE_MAX]);
+    loop {
+        tokio::select! {
+            asked = own.recv_from(&mut question) => {
+                let (length, from) = asked?;
+                let question = &question[..length];
+                match zone.answer(DNS_CLIENT, question) {
+                    Some(answer) if !is_nxdomain(&answer) => {
+                        own.send_to(&answer, from).await?;
+                    }
+                    _ => {
+                        if let Some(number) = question.first_chunk() {
+                            waiting.insert(*number, from);
+                            outside.send_to(question, server).await?;
+                        }
+                    }
+                }
+            }
+            answered = outside.recv_from(&mut reported) => {
+                let answer = &reported[..answered?.0];
+                if let Some(to) = answer.first_chunk().and_then(|number| waiting.remove(number)) {
+                    own.send_to(answer, to).await?;
+                }
+            }
+        }
+    }
+}
+
+/// Returns true if a DNS response is NXDOMAIN (RFC 1035, 4.1.1: RCODE 3).
+fn is_nxdomain(answer: &[u8]) -> bool {
+    answer.get(3).is_some_and(|flags| flags & 0x0f == 3)
+}

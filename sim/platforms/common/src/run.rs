@@ -1,0 +1,136 @@
+//! Runs a scenario plan in real time.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use futures::future::BoxFuture;
+use squall_fault::Link;
+use squall_record::{IgnoredSetting, PlatformKind, RunRecord};
+use squall_runner::journal::Journal;
+use squall_runner::platform::{Platform, SystemUnderTest};
+use squall_runner::runner::{RunMeasurements, run_check};
+use squall_runner::{ProgressListener, RunOptions, Runner};
+use squall_scenario::file::{StartMode, StepAction};
+use squall_scenario::{Scenario, ScenarioPlan};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, timeout};
+use tokio_util::task::TaskTracker;
+
+use crate::busy::{self, ThreadCpuTime};
+
+/// A real platform (Docker or Kubernetes) that also runs the system under test. Clones share their
+/// state.
+pub trait RealPlatform: Platform + SystemUnderTest + Clone {
+    /// Waits for pending operations and returns messages for those that failed.
+    fn failed(&self) -> BoxFuture<'_, Vec<String>>;
+}
+
+/// The context that a platform receives when a run starts.
+pub struct RunStart {
+    pub journal: Arc<Journal>,
+    pub at: Instant,
+    /// The start time, since the Unix epoch.
+    pub epoch: Duration,
+}
+
+/// Returns a link without faults, which adds no delay to the real network.
+pub fn healthy_link() -> Link {
+    Link { latency: Duration::ZERO, ..Link::default() }
+}
+
+/// Returns the effects of steps that Docker and Kubernetes cannot reproduce, such as losing
+/// unsynced writes on power-off.
+fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
+    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let dark = steps.filter(|step| matches!(step.action, StepAction::Power(_, false)));
+    dark.map(|step| IgnoredSetting {
+        file: scenario.file.to_string(),
+        line: step.line,
+        what: "power_off: unsynced writes are not lost".to_owned(),
+    })
+    .collect()
+}
+
+/// Runs a plan on the platform that `begin` creates. `kind` is stored in the record.
+pub async fn run_plan<W: RealPlatform>(
+    plan: &ScenarioPlan,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+    kind: PlatformKind,
+    begin: impl FnOnce(&RunStart) -> W,
+) -> RunRecord {
+    let journal = Arc::new(Journal::new());
+    if plan.scenario.system.start == StartMode::Warm {
+        journal.add_note(
+            "`start: warm` is not supported on this platform: the system starts cold".to_owned(),
+        );
+    }
+    let turns = ThreadCpuTime::now();
+    let epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let beginning = RunStart { journal: journal.clone(), at: Instant::now(), epoch };
+    let real = begin(&beginning);
+    let mut scenario = Scenario::clone(&plan.scenario);
+    // `network:` applies only to the simulation. Real links without a fault are left unchanged.
+    scenario.network = healthy_link();
+    let outcome = Runner {
+        scenario: Arc::new(scenario),
+        workloads: plan.workloads.clone(),
+        platform: Arc::new(real.clone()),
+        system: Arc::new(real.clone()),
+        journal: journal.clone(),
+        progress,
+        seed: options.seed,
+        may_miss: plan.allow_ineffective_faults,
+    }
+    .run()
+    .await;
+    let elapsed = beginning.at.elapsed();
+    let failed = real.failed().await;
+    let measured = RunMeasurements {
+        seed: options.seed,
+        virtual_time: elapsed,
+        wall_time: elapsed,
+        epoch,
+        ..RunMeasurements::default()
+    };
+    let mut record = outcome.into_record(measured, &journal);
+    record.summary.platform = kind;
+    record.summary.ignored = ignored_settings(&plan.scenario);
+    busy::discount_failures_if_overloaded(&mut record.summary, &turns);
+    if !failed.is_empty() {
+        let missing = run_check("all-faults-applied", None, failed.join("; "));
+        record.summary.invariants.push(missing);
+        record.summary.verdict = record.summary.compute_verdict();
+    }
+    record
+}
+
+/// Time that pending operations on the system get to finish after the scenario ends.
+const DONE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Waits for pending operations on the system. Returns a user-facing message on timeout.
+pub async fn wait_for_pending(doing: &TaskTracker) -> Option<String> {
+    doing.close();
+    let late = timeout(DONE_TIMEOUT, doing.wait()).await.is_err();
+    late.then(|| {
+        format!(
+            "a fault is still being injected or healed {DONE_TIMEOUT:?} after the scenario ended"
+        )
+    })
+}
+
+/// Runs `work` until it completes. Returns `None` on Ctrl-C or SIGTERM.
+///
+/// # Errors
+/// Fails if the signal handlers cannot be installed.
+pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> io::Result<Option<T>> {
+    let (mut interrupt, mut terminate) =
+        (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    Ok(tokio::select! {
+        biased;
+        _ = interrupt.recv() => None,
+        _ = terminate.recv() => None,
+        output = work => Some(output),
+    })
+}

@@ -1,0 +1,58 @@
+//! Gives each client its own source address on every network of the run, so that a fault can target
+//! one client.
+//!
+//! They are additional addresses of the local machine on Docker's bridges, and disappear with the
+//! networks. Without root, or with a remote daemon, all clients share one address.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fmt::Write;
+use std::path::Path;
+
+use bollard::Docker;
+use bollard::query_parameters::ListNetworksOptionsBuilder;
+use squall_host::launch::BoxError;
+
+use crate::containers::{DockerContainer, PROJECT};
+use crate::preflight;
+use squall_platform_common::tool;
+
+/// Assigns an address to each client on each Docker network, and returns the ids of those networks.
+/// The error is a user-facing message.
+pub(crate) async fn assign<'a>(
+    docker: &Docker,
+    project: &str,
+    containers: impl Iterator<Item = &'a DockerContainer>,
+    clients: u32,
+) -> Result<BTreeSet<String>, BoxError> {
+    if preflight::missing(&["ip"]).is_some() {
+        return Ok(BTreeSet::new());
+    }
+    let filters = HashMap::from([("label", vec![format!("{PROJECT}={project}")])]);
+    let options = ListNetworksOptionsBuilder::default().filters(&filters);
+    let networks = docker.list_networks(Some(options.build())).await?;
+    let networks = networks.into_iter();
+    let bridges: BTreeMap<String, String> = networks
+        .filter_map(|network| {
+            let id = network.id?;
+            let mut options = network.options.unwrap_or_default();
+            let named = options.remove("com.docker.network.bridge.name");
+            let bridge = named.unwrap_or_else(|| format!("br-{}", id.get(..12).unwrap_or(&id)));
+            let is_here = Path::new("/sys/class/net").join(&bridge).is_dir();
+            is_here.then_some((id, bridge))
+        })
+        .collect();
+    let ends = containers.flat_map(|container| &container.networks);
+    let ends: BTreeMap<_, _> = ends.map(|end| (&end.network, end)).collect();
+    let (mut commands, mut seats) = (String::new(), BTreeSet::new());
+    for (network, end) in ends {
+        let Some(bridge) = bridges.get(network) else {
+            continue;
+        };
+        for seat in (0..clients).filter_map(|number| end.client_address(number)) {
+            let _ = writeln!(commands, "addr replace {seat}/32 dev {bridge}");
+        }
+        seats.insert(network.clone());
+    }
+    tool::run_async("ip", &["-batch", "-"], &commands).await?;
+    Ok(seats)
+}

@@ -1,0 +1,48 @@
+//! Runs commands in containers, like `docker exec`.
+
+use bollard::Docker;
+use bollard::container::LogOutput;
+use bollard::errors::Error;
+use bollard::exec::{CreateExecOptions, StartExecResults};
+use futures::StreamExt;
+use squall_host::command::CommandOutput;
+
+pub(crate) async fn run(
+    docker: &Docker,
+    container: &str,
+    command: Vec<String>,
+) -> Result<CommandOutput, Error> {
+    let options = CreateExecOptions {
+        attach_stdout: Some(true),
+        attach_stderr: Some(true),
+        cmd: Some(command),
+        ..CreateExecOptions::default()
+    };
+    let id = docker.create_exec(container, options).await?.id;
+    let mut ran = CommandOutput::default();
+    if let StartExecResults::Attached { mut output, .. } = docker.start_exec(&id, None).await? {
+        while let Some(part) = output.next().await {
+            let part = part?;
+            match part {
+                LogOutput::StdErr { .. } => ran.stderr += &part.to_string(),
+                _ => ran.stdout += &part.to_string(),
+            }
+        }
+    }
+    let status = docker.inspect_exec(&id).await?.exit_code;
+    let status = status.and_then(|status| status.try_into().ok());
+    ran.status = status.unwrap_or_default();
+    Ok(ran)
+}
+
+/// Runs a script with the container's `sh`. Returns its stdout, or a user-facing error message.
+pub(crate) async fn shell(
+    docker: &Docker,
+    container: &str,
+    script: String,
+) -> Result<String, String> {
+    let command = vec!["sh".to_owned(), "-c".to_owned(), script];
+    let ran = run(docker, container, command).await.map_err(|error| error.to_string())?;
+    // If the daemon cannot start the program, its error also arrives as output.
+    if ran.status == 0 { Ok(ran.stdout) } else { Err((ran.stdout + &ran.stderr).trim().to_owned()) }
+}

@@ -1,0 +1,701 @@
+//! Implements host, link and control plane operations on Docker.
+//!
+//! One value is both the platform and the system under test. It caches container state and
+//! refreshes it on every daemon event. Faults are stored as desired state, and a task reconciles
+//! each container with it, including after a restart.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use bollard::Docker;
+use bollard::query_parameters::{EventsOptionsBuilder, StopContainerOptionsBuilder};
+use futures::StreamExt;
+use futures::future::{BoxFuture, join_all};
+use squall_compose::daemon::ContainerPhase;
+use squall_container::machine::{MachineExit, NodeId};
+use squall_fault::clock::ClockSkew;
+use squall_fault::{Link, MachineFault};
+use squall_host::command::CommandOutput;
+use squall_host::launch::BoxError;
+use squall_host::{Mutex, Program};
+use squall_platform_common::{ClientView, RealPlatform, RunStart, RunningClient};
+use squall_record::{Event, State as Seen};
+use squall_runner::journal::Journal;
+use squall_runner::platform::{Platform, PodHosts, SystemUnderTest};
+use squall_scenario::file::ProcessAction;
+use squall_scenario::{PlannedSystem, ScenarioPlan, members};
+use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use crate::containers::{self, DockerContainer, NetworkAttachment, PROJECT};
+use crate::reconcile::{AppliedFaults, ContainerFaults};
+use crate::stack::ComposeStack;
+use crate::{client_addresses, exec, logs};
+use squall_platform_common::interceptors::ProblemListener;
+use squall_platform_common::namespace::ContainerNetwork;
+use squall_platform_common::packets::{self, TrafficBlock};
+
+/// Interval for polling whether all containers are up, and whether an exited container has
+/// restarted.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Exit codes for success, SIGKILL and SIGTERM. For any other code, the container's last log lines
+/// are recorded.
+const EXPECTED_EXIT_CODES: [&str; 3] = ["0", "137", "143"];
+
+/// Timeout for a command in a container, so that a hung command cannot block the scenario.
+const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A Compose project on Docker. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct DockerPlatform(Arc<Inner>);
+
+struct Inner {
+    docker: Docker,
+    stack: Arc<ComposeStack>,
+    journal: Arc<Journal>,
+    /// The run's start time, as an `Instant` and since the Unix epoch.
+    began: (Instant, Duration),
+    /// Service names in file order, each with its stop grace period.
+    services: Vec<(String, Duration)>,
+    added: Arc<Notify>,
+    /// Queue of containers to reconcile.
+    reconcile_queue: UnboundedSender<(NodeId, TaskTrackerToken)>,
+    /// Pending operations on containers.
+    pending: TaskTracker,
+    seed: u64,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    numbers: BTreeMap<String, NodeId>,
+    containers: BTreeMap<NodeId, DockerContainer>,
+    clients: BTreeMap<NodeId, Client>,
+    /// The networks on which each client has its own address.
+    client_networks: BTreeSet<String>,
+    /// Links with a non-default configuration.
+    links: BTreeMap<(NodeId, NodeId), Link>,
+    /// The desired faults of each container, excluding link faults.
+    faults: BTreeMap<NodeId, ContainerFaults>,
+    /// Containers that are paused and refuse connections, to emulate that their processes have
+    /// exited.
+    processless: BTreeSet<NodeId>,
+    /// A lock per container id, so that a start waits for a preceding stop, as it would in a shell.
+    lifecycle_locks: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
+    failed: Vec<String>,
+}
+
+impl State {
+    fn node_id(&mut self, name: &str) -> NodeId {
+        let next = NodeId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
+        *self.numbers.entry(name.to_owned()).or_insert(next)
+    }
+
+    /// Returns the source addresses with which traffic from `other` reaches `container`.
+    fn source_addresses(&self, container: &DockerContainer, other: NodeId) -> Vec<IpAddr> {
+        if let Some(other) = self.containers.get(&other) {
+            return other.addresses().collect();
+        }
+        let Some(client) = self.clients.get(&other) else {
+            return Vec::new();
+        };
+        let own = |end: &NetworkAttachment| {
+            let seat = end.client_address(client.number)?;
+            self.client_networks.contains(&end.network).then_some(seat.into())
+        };
+        let ends = container.networks.iter();
+        ends.filter_map(|end| own(end).or(end.gateway)).collect()
+    }
+
+    fn running(&self, client: NodeId) -> Option<&RunningClient> {
+        self.clients.get(&client)?.running.as_ref()
+    }
+
+    fn wanted(&self, node: NodeId, container: &DockerContainer) -> ContainerFaults {
+        let mut wrong = self.faults.get(&node).cloned().unwrap_or_default();
+        for ((from, to), link) in &self.links {
+            let (ends, other) = if *to == node {
+                (&mut wrong.network.links.from, from)
+            } else if *from == node && self.clients.contains_key(to) {
+                (&mut wrong.network.links.to, to)
+            } else {
+                continue;
+            };
+            let seen = self.source_addresses(container, *other).into_iter();
+            ends.extend(seen.map(|at| (at, *link)));
+        }
+        wrong
+    }
+}
+
+struct Client {
+    number: u32,
+    running: Option<RunningClient>,
+}
+
+impl DockerPlatform {
+    pub(crate) fn new(
+        docker: Docker,
+        stack: Arc<ComposeStack>,
+        plan: &ScenarioPlan,
+        run: &RunStart,
+        seed: u64,
+    ) -> Self {
+        let services = match &plan.cluster {
+            PlannedSystem::Compose(plan) => {
+                let services = plan.services.iter();
+                services.map(|service| (service.name.clone(), service.stop_grace)).collect()
+            }
+            PlannedSystem::Kubernetes(..) => Vec::new(),
+        };
+        let (unsettled, to_settle) = unbounded_channel();
+        let real = Self(Arc::new(Inner {
+            docker,
+            stack,
+            journal: run.journal.clone(),
+            began: (run.at, run.epoch),
+            services,
+            added: Arc::default(),
+            reconcile_queue: unsettled,
+            pending: TaskTracker::new(),
+            seed,
+            state: Mutex::default(),
+        }));
+        tokio::spawn(real.clone().reconcile_loop(to_settle));
+        tokio::spawn(real.clone().watch_events());
+        real
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock()
+    }
+
+    fn record_event(&self, name: &str, event: Event) {
+        self.0.journal.record_event(self.now(), name, event);
+    }
+
+    fn fail(&self, what: String) {
+        self.record_event("scenario", Event::Note(what.clone()));
+        self.lock().failed.push(what);
+    }
+
+    /// Processes the daemon's events for this project's containers.
+    async fn watch_events(self) {
+        let label = format!("{PROJECT}={}", self.0.stack.project);
+        let filters = [("type", vec!["container".to_owned()]), ("label", vec![label])].into();
+        let options = EventsOptionsBuilder::default().filters(&filters).build();
+        let mut events = std::pin::pin!(self.0.docker.events(Some(options)));
+        while let Some(Ok(event)) = events.next().await {
+            let attributes = event.actor.and_then(|actor| actor.attributes);
+            let attributes = attributes.unwrap_or_default();
+            let name = attributes.get("name").cloned().unwrap_or_default();
+            let mut has_failed = false;
+            match event.action.as_deref() {
+                Some("start") => self.record_event(&name, Event::ContainerStarted),
+                Some("die") => {
+                    let status = attributes.get("exitCode").cloned().unwrap_or_default();
+                    has_failed = !EXPECTED_EXIT_CODES.contains(&&*status);
+                    self.record_event(&name, Event::ContainerExited(status.parse().unwrap_or(1)));
+                }
+                // Ignore the events of health checks and `exec` steps.
+                Some(action) if action.starts_with("exec_") => continue,
+                _ => {}
+            }
+            self.refresh().await;
+            if has_failed {
+                let output = self.0.journal.last_output(&name);
+                self.record_event(&name, Event::Note(format!("last output: {output}")));
+            }
+        }
+        self.fail("the Docker event stream ended".to_owned());
+    }
+
+    /// Queries the state of all containers and records the changes.
+    async fn refresh(&self) {
+        let now = match containers::list(&self.0.docker, &self.0.stack.project).await {
+            Ok(now) => now,
+            Err(error) => {
+                return self.fail(format!("cannot list containers: {error}"));
+            }
+        };
+        let at = self.now();
+        let mut state = self.lock();
+        let mut gone: Vec<NodeId> = state.containers.keys().copied().collect();
+        let mut has_changed = false;
+        for container in now {
+            let node = state.node_id(&container.name);
+            gone.retain(|other| *other != node);
+            let before = state.containers.get(&node);
+            if before == Some(&container) {
+                continue;
+            }
+            has_changed = true;
+            if before.is_none_or(|before| before.id != container.id) {
+                tokio::spawn(self.clone().read_logs(node, container.clone()));
+                self.0.added.notify_one();
+            }
+            if before.map(DockerContainer::pod) != Some(container.pod()) {
+                self.0.journal.record_state(at, Seen::Pod(container.pod()));
+            }
+            state.containers.insert(node, container);
+        }
+        for node in gone {
+            has_changed = true;
+            if let Some(container) = state.containers.remove(&node) {
+                let name = container.name.as_str().into();
+                self.0.journal.record_state(at, Seen::PodGone { name });
+            }
+            self.queue_reconcile(node);
+        }
+        if has_changed {
+            // Addresses and pids may have changed.
+            for node in state.containers.keys() {
+                self.queue_reconcile(*node);
+            }
+        }
+    }
+
+    async fn read_logs(self, node: NodeId, container: DockerContainer) {
+        let mut last = Duration::ZERO;
+        loop {
+            let names = (container.id.as_str(), container.name.as_str());
+            let inner = &self.0;
+            last = logs::follow(&inner.docker, &inner.journal, names, inner.began.1, last).await;
+            loop {
+                sleep(POLL_INTERVAL).await;
+                match self.lock().containers.get(&node) {
+                    Some(now) if now.id == container.id && now.phase == ContainerPhase::Running => {
+                        break;
+                    }
+                    Some(now) if now.id == container.id => {}
+                    _ => return,
+                }
+            }
+        }
+    }
+
+    /// Queues a container for reconciliation.
+    fn queue_reconcile(&self, node: NodeId) {
+        // The receiver lives as long as `self`.
+        let _ = self.0.reconcile_queue.send((node, self.0.pending.token()));
+    }
+
+    /// Reconciles the queued containers, one at a time.
+    async fn reconcile_loop(self, mut unsettled: UnboundedReceiver<(NodeId, TaskTrackerToken)>) {
+        let mut settled: BTreeMap<NodeId, AppliedFaults> = BTreeMap::new();
+        let real = self.clone();
+        let on_problem: ProblemListener = Arc::new(move |why| real.fail(why));
+        while let Some((node, _doing)) = unsettled.recv().await {
+            let (container, wanted) = {
+                let state = self.lock();
+                let Some(container) = state.containers.get(&node) else {
+                    settled.remove(&node);
+                    continue;
+                };
+                (container.clone(), state.wanted(node, container))
+            };
+            let Inner { docker, stack, .. } = &*self.0;
+            let volumes = container.volumes.iter();
+            let disks = volumes.filter(|(name, _)| stack.is_disk(name));
+            let disks: Vec<&str> = disks.map(|(_, mounted)| mounted.as_str()).collect();
+            let is = settled.entry(node).or_default();
+            is.reconcile(docker, &container, wanted, &disks, self.0.seed, &on_problem).await;
+        }
+    }
+
+    /// Modifies a container's desired faults.
+    fn change_faults(&self, node: NodeId, change: impl FnOnce(&mut ContainerFaults)) {
+        change(self.lock().faults.entry(node).or_default());
+        self.queue_reconcile(node);
+    }
+
+    /// Spawns an operation on a container, if it is running.
+    fn spawn_operation<F>(
+        &self,
+        node: NodeId,
+        treat: impl FnOnce(Docker, DockerContainer, i32) -> F,
+    ) where
+        F: Future<Output = Result<(), BoxError>> + Send + 'static,
+    {
+        let container = self.lock().containers.get(&node).cloned();
+        let Some((container, pid)) = container.and_then(|one| Some((one.clone(), one.pid?))) else {
+            return;
+        };
+        let (real, name) = (self.clone(), container.name.clone());
+        let treated = treat(self.0.docker.clone(), container, pid);
+        self.0.pending.spawn(async move {
+            if let Err(why) = treated.await {
+                real.fail(format!("{name}: {why}"));
+            }
+        });
+    }
+
+    /// Returns the containers that match a step's target.
+    fn matching(&self, target: &str) -> Vec<DockerContainer> {
+        let state = self.lock();
+        let all = state.containers.values();
+        all.filter(|one| one.matches_name(target)).cloned().collect()
+    }
+
+    async fn act_on(
+        &self,
+        container: &DockerContainer,
+        process: ProcessAction,
+    ) -> Result<(), BoxError> {
+        let (docker, id) = (&self.0.docker, container.id.as_str());
+        let mut services = self.0.services.iter();
+        let service = services.find(|(name, _)| *name == container.service);
+        let grace = service.map_or(10, |(_, grace)| grace.as_secs());
+        let grace = i32::try_from(grace).unwrap_or(i32::MAX);
+        let stop = StopContainerOptionsBuilder::default().t(grace).build();
+        let _turn = match process {
+            ProcessAction::Stop | ProcessAction::Start | ProcessAction::Restart => {
+                let turn = self.lock().lifecycle_locks.entry(id.to_owned()).or_default().clone();
+                Some(turn.lock_owned().await)
+            }
+            _ => None,
+        };
+        match process {
+            ProcessAction::Kill => docker.kill_container(id, None).await?,
+            ProcessAction::Stop => docker.stop_container(id, Some(stop)).await?,
+            ProcessAction::Start => {
+                if self.clear_processless(container) {
+                    docker.kill_container(id, None).await?;
+                }
+                docker.start_container(id, None).await?;
+            }
+            ProcessAction::Restart => {
+                docker.stop_container(id, Some(stop)).await?;
+                docker.start_container(id, None).await?;
+            }
+            ProcessAction::Pause => docker.pause_container(id).await?,
+            ProcessAction::Unpause => docker.unpause_container(id).await?,
+            ProcessAction::Recreate => self.0.stack.recreate(&container.service).await?,
+        }
+        Ok(())
+    }
+
+    /// Clears the mark that a container has no processes. Returns true if it was set.
+    fn clear_processless(&self, container: &DockerContainer) -> bool {
+        let mut state = self.lock();
+        let node = state.node_id(&container.name);
+        state.processless.remove(&node)
+    }
+
+    async fn act_on_target(self, target: String, process: ProcessAction) -> Result<(), BoxError> {
+        let mut containers = self.matching(&target);
+        if containers.is_empty() {
+            return Err(format!("unknown container `{target}`").into());
+        }
+        if process == ProcessAction::Recreate {
+            containers.dedup_by(|a, b| a.service == b.service);
+        }
+        let done = join_all(containers.iter().map(|one| self.act_on(one, process))).await;
+        self.refresh().await;
+        done.into_iter().collect()
+    }
+
+    async fn bring_up(self) -> Result<(), BoxError> {
+        self.0.stack.up().await?;
+        loop {
+            self.refresh().await;
+            let containers: Vec<DockerContainer> =
+                self.lock().containers.values().cloned().collect();
+            let mut is_up = !containers.is_empty();
+            for container in containers {
+                is_up &= container.is_up().map_err(|why| {
+                    match self.0.journal.last_output(&container.name) {
+                        words if words.is_empty() => why,
+                        words => format!("{why}: {words}"),
+                    }
+                })?;
+            }
+            if is_up {
+                break;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        let (containers, clients) = {
+            let state = self.lock();
+            let containers: Vec<DockerContainer> = state.containers.values().cloned().collect();
+            (containers, state.clients.len())
+        };
+        let Inner { docker, stack, .. } = &*self.0;
+        let clients = u32::try_from(clients).unwrap_or(u32::MAX);
+        let seats =
+            client_addresses::assign(docker, &stack.project, containers.iter(), clients).await;
+        self.lock().client_networks =
+            seats.map_err(|why| format!("cannot assign client addresses: {why}"))?;
+        Ok(())
+    }
+
+    /// Returns a client's route to an address; see
+    /// [`ClientRoute`](squall_platform_common::clients::ClientRoute).
+    fn client_route(&self, client: NodeId, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
+        let state = self.lock();
+        let number = state.clients.get(&client)?.number;
+        let seat = |end: &NetworkAttachment| {
+            let is_taken = state.client_networks.contains(&end.network);
+            end.client_address(number).filter(|_| is_taken)
+        };
+        let mut containers = state.containers.values();
+        if to.ip().is_loopback() {
+            // A port published on all addresses is also reachable at the client's own address.
+            let leads = |one: &&DockerContainer| one.published.contains(&to.port());
+            let own = containers.find(leads)?.networks.iter().find_map(seat)?;
+            return Some((own, SocketAddr::new(own.into(), to.port())));
+        }
+        let mut ends = containers.flat_map(|container| &container.networks);
+        Some((seat(ends.find(|end| end.address == to.ip())?)?, to))
+    }
+}
+
+impl RealPlatform for DockerPlatform {
+    fn failed(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async {
+            if let Some(why) = squall_platform_common::wait_for_pending(&self.0.pending).await {
+                self.fail(why);
+            }
+            self.lock().failed.clone()
+        })
+    }
+}
+
+impl Platform for DockerPlatform {
+    fn now(&self) -> Duration {
+        self.0.began.0.elapsed()
+    }
+
+    fn add_client(&self, name: &str) -> NodeId {
+        let mut state = self.lock();
+        let node = state.node_id(name);
+        let client = Client {
+            number: u32::try_from(state.clients.len()).unwrap_or(u32::MAX),
+            running: None,
+        };
+        state.clients.insert(node, client);
+        node
+    }
+
+    fn start_client(&self, client: NodeId, program: &Program) {
+        let names = self.clone();
+        let lookup = Arc::new(move |name: &str| {
+            let found = names.matching(name);
+            found.iter().flat_map(DockerContainer::addresses).collect()
+        });
+        let ways = self.clone();
+        let way = Arc::new(move |to| ways.client_route(client, to));
+        let path = Arc::new(|_| None);
+        let running = RunningClient::start(program, ClientView { lookup, route: way, path });
+        if let Some(client) = self.lock().clients.get_mut(&client) {
+            client.running = Some(running);
+        }
+    }
+
+    fn stop_client(&self, client: NodeId) {
+        let state = self.lock();
+        if let Some(running) = state.running(client) {
+            running.stop();
+        }
+    }
+
+    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+        match self.lock().running(client) {
+            Some(running) => running.exit(),
+            None => Box::pin(std::future::ready(MachineExit::Killed)),
+        }
+    }
+
+    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+        let added = self.0.added.clone();
+        Box::pin(async move { added.notified().await })
+    }
+
+    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+        self.lock().links.insert((from, to), link);
+        self.queue_reconcile(from);
+        self.queue_reconcile(to);
+    }
+
+    fn network_of(&self, node: NodeId) -> NodeId {
+        let state = self.lock();
+        let guest = state.containers.get(&node);
+        let Some(of) = guest.and_then(|one| one.network_container.as_ref()) else {
+            return node;
+        };
+        let mut all = state.containers.iter();
+        all.find(|(_, one)| one.id == *of).map_or(node, |(host, _)| *host)
+    }
+
+    fn reset(&self, a: NodeId, b: NodeId) {
+        let (near, others) = {
+            let state = self.lock();
+            let (near, far) = if state.containers.contains_key(&a) { (a, b) } else { (b, a) };
+            let container = state.containers.get(&near);
+            let others = container.map(|container| state.source_addresses(container, far));
+            (near, others.unwrap_or_default())
+        };
+        self.spawn_operation(near, |_, _, pid| async move {
+            Ok(packets::reset(&ContainerNetwork::Local(pid), &others).await?)
+        });
+    }
+
+    /// Powers a container off or on. Unsynced writes are not lost, because the local machine keeps
+    /// running.
+    fn set_power(&self, node: NodeId, on: bool) {
+        if on {
+            return; // The container is started separately.
+        }
+        self.spawn_operation(node, |docker, container, pid| async move {
+            // Drop all packets first, so that peers receive no FIN or RST.
+            packets::block_traffic(&ContainerNetwork::Local(pid), TrafficBlock::DropAll).await?;
+            Ok(docker.kill_container(&container.id, None).await?)
+        });
+    }
+
+    /// Applies a host fault. Clock faults, and disk faults other than `full`, never reach this
+    /// point because the preflight check rejects them.
+    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+        match fault {
+            MachineFault::Stress(stressors) => {
+                self.change_faults(node, |wrong| wrong.stress = stressors)
+            }
+            MachineFault::Disk(rules) => {
+                self.change_faults(node, |wrong| wrong.is_full = !rules.is_empty())
+            }
+            MachineFault::Http(rules) => {
+                self.change_faults(node, |wrong| wrong.network.http = rules)
+            }
+            MachineFault::Dns(rules) => {
+                self.change_faults(node, |wrong| wrong.network.names = rules)
+            }
+            // Healing resets the clock even if it had no fault.
+            MachineFault::Clock(skew) if skew == ClockSkew::default() => {}
+            MachineFault::Clock(_) => {
+                self.fail("clock faults are not supported on Docker".to_owned())
+            }
+        }
+    }
+}
+
+/// Converts the error of an operation to a user-facing message for the runner.
+fn stringify_error<T>(
+    done: impl Future<Output = Result<T, BoxError>> + Send + 'static,
+) -> BoxFuture<'static, Result<T, String>> {
+    Box::pin(async move { done.await.map_err(|error| error.to_string()) })
+}
+
+impl SystemUnderTest for DockerPlatform {
+    fn up(&self) -> BoxFuture<'static, Result<(), String>> {
+        stringify_error(self.clone().bring_up())
+    }
+
+    fn services(&self) -> Vec<String> {
+        let services = self.0.services.iter();
+        services.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn nodes(&self, target: &str) -> Vec<NodeId> {
+        let state = self.lock();
+        let all = state.containers.iter();
+        let called = all.filter(|(_, container)| container.matches_name(target));
+        called.map(|(node, _)| *node).collect()
+    }
+
+    fn service_at(&self, address: IpAddr) -> Option<String> {
+        let state = self.lock();
+        let mut all = state.containers.values();
+        let found = all.find(|container| container.addresses().any(|own| own == address))?;
+        Some(found.service.clone())
+    }
+
+    fn act(&self, target: &str, process: ProcessAction) -> BoxFuture<'static, Result<(), String>> {
+        stringify_error(self.clone().act_on_target(target.to_owned(), process))
+    }
+
+    fn members(&self) -> Vec<PodHosts> {
+        let state = self.lock();
+        let project = &self.0.stack.project;
+        let pod = |(node, one): (&NodeId, &DockerContainer)| {
+            let member = members::member(
+                &one.name,
+                one.number,
+                &one.service,
+                &one.labels,
+                project,
+                one.phase,
+            );
+            let containers = member.containers.iter();
+            PodHosts {
+                name: member.name.clone(),
+                node: *node,
+                containers: containers.map(|name| (name.clone(), *node)).collect(),
+                member,
+            }
+        };
+        state.containers.iter().map(pod).collect()
+    }
+
+    fn kill_pod(&self, pod: &str, grace: Duration) -> BoxFuture<'static, Result<(), String>> {
+        let (real, pod) = (self.clone(), pod.to_owned());
+        let end = if grace.is_zero() { ProcessAction::Kill } else { ProcessAction::Stop };
+        stringify_error(async move {
+            real.clone().act_on_target(pod.clone(), end).await?;
+            real.act_on_target(pod, ProcessAction::Start).await
+        })
+    }
+
+    fn kill_containers(&self, pod: &str, _: &[String]) -> BoxFuture<'static, Result<(), String>> {
+        self.kill_pod(pod, Duration::ZERO)
+    }
+
+    /// Pauses the target's processes and refuses all connections, which is indistinguishable from a
+    /// container without processes.
+    fn stop_without_restart(&self, target: &str) -> BoxFuture<'static, Result<(), String>> {
+        let (real, containers) = (self.clone(), self.matching(target));
+        stringify_error(async move {
+            for container in containers {
+                let Some(pid) = container.pid else { continue };
+                let network = ContainerNetwork::Local(pid);
+                packets::block_traffic(&network, TrafficBlock::Reject).await?;
+                real.0.docker.pause_container(&container.id).await?;
+                packets::reset_all(&network).await?;
+                let mut state = real.lock();
+                let node = state.node_id(&container.name);
+                state.processless.insert(node);
+            }
+            Ok(())
+        })
+    }
+
+    fn exec(
+        &self,
+        target: &str,
+        command: Vec<String>,
+    ) -> BoxFuture<'static, Result<CommandOutput, String>> {
+        let mut called = self.matching(target).into_iter();
+        let first = called.find(|one| one.phase == ContainerPhase::Running);
+        let (docker, target) = (self.0.docker.clone(), target.to_owned());
+        stringify_error(async move {
+            let container = first.ok_or_else(|| format!("{target} is not running"))?;
+            let run = exec::run(&docker, &container.id, command);
+            let late = |_| format!("command timed out after {EXEC_TIMEOUT:?}");
+            Ok(timeout(EXEC_TIMEOUT, run).await.map_err(late)??)
+        })
+    }
+
+    fn scale(&self, service: &str, replicas: u32) -> BoxFuture<'static, Result<(), String>> {
+        let (real, service) = (self.clone(), service.to_owned());
+        stringify_error(async move {
+            let scaled = real.0.stack.scale(&service, replicas).await;
+            real.refresh().await;
+            Ok(scaled?)
+        })
+    }
+}

@@ -1,0 +1,206 @@
+//! Preflight checks: rejects scenario steps that this machine cannot perform on Docker, before
+//! anything starts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_chaos::{ChaosExperiment, ChaosFault};
+use squall_compose::plan as compose;
+use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
+use squall_fault::{LinkFault, MachineFault};
+use squall_host::{Diagnostic, Origin};
+use squall_platform_common::needs::{self, NetworkRequirement};
+use squall_scenario::file::{ScenarioStep, StepAction};
+use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
+
+/// Returns a diagnostic for every step that the local Docker setup does not support.
+pub(crate) fn unsupported_steps(plan: &ScenarioPlan) -> Vec<Diagnostic> {
+    let scenario = &plan.scenario;
+    let at = |line| Origin::new(scenario.file.clone(), line);
+    if let PlannedSystem::Kubernetes(..) = plan.cluster {
+        let line = scenario.system.manifests.line();
+        let message =
+            "the system is defined by Kubernetes manifests, but Docker requires Compose files";
+        let help = "specify a Compose file for the same system";
+        return vec![Diagnostic::at(at(line), message).help(help)];
+    }
+    let mut found = Vec::new();
+    for normal in &scenario.links {
+        let message = "`links:` sets baseline link properties, which Docker does not support";
+        let help = "omit it in a variant for Docker";
+        found.push(Diagnostic::at(at(normal.line), message).help(help));
+    }
+    let mut missing: BTreeMap<Requirement, Option<String>> = BTreeMap::new();
+    for step in scenario.phases.iter().flat_map(|phase| &phase.steps) {
+        for (what, needs) in step_requirements(step) {
+            let lacks = missing.entry(needs).or_insert_with(|| needs.missing());
+            if let Some(lacks) = lacks {
+                let message = format!("this step {what}, which is not supported here");
+                found.push(Diagnostic::at(at(step.line), message).help(lacks.clone()));
+            }
+        }
+    }
+    found
+}
+
+/// Returns the services whose disk is filled by a step.
+pub(crate) fn services_with_full_disk<'a>(
+    scenario: &'a Scenario,
+    plan: &'a compose::ComposePlan,
+) -> BTreeSet<&'a str> {
+    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let full = steps.filter_map(|step| match &step.action {
+        StepAction::Machine(of, MachineFault::Disk(_)) => Some(of),
+        _ => None,
+    });
+    let services = full.flatten().flat_map(|name| {
+        let containers = plan.containers.iter();
+        let meant = containers.filter(|one| one.matches_target(&name.value));
+        meant.map(|one| one.service.name.as_str())
+    });
+    services.collect()
+}
+
+/// Returns true if a disk rule does nothing but make the whole disk full.
+fn is_full(rule: &DiskRule) -> bool {
+    let is_all = rule.path.is_none() && rule.probability >= 1.0;
+    is_all && rule.operations == [DiskOperation::Append] && rule.effect == DiskEffect::Errno(ENOSPC)
+}
+
+const ENOSPC: i32 = 28;
+
+/// A description of what a step does, and its requirement.
+type StepRequirement = (String, Requirement);
+
+/// What a step requires in addition to Docker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Requirement {
+    Nothing,
+    Network(NetworkRequirement),
+    Port,
+    /// A Kubernetes cluster, for a `kubectl` step.
+    Kubernetes,
+    Clock,
+    Volume,
+    Disk,
+}
+
+impl Requirement {
+    /// Returns a user-facing message if this requirement is not met.
+    fn missing(self) -> Option<String> {
+        let help = |text: &str| Some(text.to_owned());
+        match self {
+            Self::Nothing => None,
+            Self::Network(need) => remote_daemon_error().or_else(|| need.missing()),
+            Self::Port => {
+                help("set `port`: the listening ports of a container cannot be determined")
+            }
+            Self::Kubernetes => help("on Docker, the closest equivalent is `recreate`"),
+            Self::Clock => help("Linux has one clock for all containers"),
+            Self::Volume => missing(&["mkfs.ext4", "debugfs", "losetup"]),
+            Self::Disk => help(
+                "containers share this machine's disk; the only supported disk fault is `full` for a whole volume",
+            ),
+        }
+    }
+}
+
+/// Returns a user-facing message if the daemon is remote, this process is not root, or one of
+/// `tools` is not installed.
+pub(crate) fn missing(tools: &[&str]) -> Option<String> {
+    remote_daemon_error().or_else(|| needs::missing(tools))
+}
+
+fn remote_daemon_error() -> Option<String> {
+    let daemon = std::env::var("DOCKER_HOST").unwrap_or_default();
+    let is_here = daemon.is_empty() || daemon.starts_with("unix:");
+    (!is_here).then(|| format!("the containers are on another machine, {daemon}"))
+}
+
+fn step_requirements(step: &ScenarioStep) -> Vec<StepRequirement> {
+    let wish = |what: &str, needs| vec![(what.to_owned(), needs)];
+    match &step.action {
+        StepAction::Link(_, fault) => vec![link_requirement(fault)],
+        StepAction::Machine(_, fault) => vec![machine_requirement(fault)],
+        StepAction::Reset(_) => {
+            wish("resets connections", Requirement::Network(NetworkRequirement::Reset))
+        }
+        StepAction::Power(..) => {
+            wish("powers a host off or on", Requirement::Network(NetworkRequirement::Packets))
+        }
+        StepAction::Kubectl(_) => wish("runs kubectl", Requirement::Kubernetes),
+        StepAction::Chaos(applied) => {
+            applied.experiments().flat_map(|one| chaos_requirements(&one)).collect()
+        }
+        StepAction::Process(..)
+        | StepAction::Scale(..)
+        | StepAction::Exec(_)
+        | StepAction::Heal(_)
+        | StepAction::Load(_) => vec![],
+    }
+}
+
+fn chaos_requirements(chaos: &ChaosExperiment) -> Vec<StepRequirement> {
+    match &chaos.fault {
+        ChaosFault::Kill { .. } | ChaosFault::KillContainer => vec![],
+        ChaosFault::Fail => {
+            let what = "stops a container's processes but not its network";
+            vec![(what.to_owned(), Requirement::Network(NetworkRequirement::Reset))]
+        }
+        ChaosFault::Links { faults, .. } => faults.iter().map(link_requirement).collect(),
+        // The target, and therefore its volume, is not known before the run.
+        ChaosFault::Machine(fault @ MachineFault::Disk(_)) => {
+            vec![(machine_requirement(fault).0, Requirement::Disk)]
+        }
+        ChaosFault::Machine(fault) => vec![machine_requirement(fault)],
+    }
+}
+
+fn link_requirement(fault: &LinkFault) -> StepRequirement {
+    (
+        format!("injects `{}`", fault.kind().name()),
+        Requirement::Network(NetworkRequirement::for_fault(fault)),
+    )
+}
+
+fn machine_requirement(fault: &MachineFault) -> StepRequirement {
+    let needs = match fault {
+        MachineFault::Stress(_) => Requirement::Nothing,
+        MachineFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => {
+            Requirement::Port
+        }
+        MachineFault::Http(_) | MachineFault::Dns(_) => {
+            Requirement::Network(NetworkRequirement::Packets)
+        }
+        MachineFault::Clock(_) => Requirement::Clock,
+        MachineFault::Disk(rules) if rules.iter().all(is_full) => Requirement::Volume,
+        MachineFault::Disk(_) => Requirement::Disk,
+    };
+    (format!("injects `{}`", fault.kind().name()), needs)
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_fault::clock::ClockSkew;
+
+    use super::*;
+
+    #[test]
+    fn host_fault_requires_only_the_capability_it_uses() {
+        let full = DiskRule {
+            path: None,
+            operations: vec![DiskOperation::Append],
+            probability: 1.0,
+            effect: DiskEffect::Errno(ENOSPC),
+            hit: Default::default(),
+        };
+        let of_a_file = DiskRule { path: Some("/data/log".to_owned()), ..full.clone() };
+        for (fault, needs) in [
+            (MachineFault::Disk(vec![full]), Requirement::Volume),
+            (MachineFault::Disk(vec![of_a_file]), Requirement::Disk),
+            (MachineFault::Clock(ClockSkew::default()), Requirement::Clock),
+            (MachineFault::Stress(vec![]), Requirement::Nothing),
+        ] {
+            assert_eq!(machine_requirement(&fault).1, needs, "{fault}");
+        }
+    }
+}

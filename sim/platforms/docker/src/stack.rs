@@ -1,0 +1,594 @@
+//! Prepares and runs a scenario's Compose files.
+//!
+//! Compose merges the files (`config`), and the result is adapted so that a run is isolated from
+//! the user's resources and leaves nothing behind:
+//!
+//! - every resource gets Squall's label, and volumes and networks get names specific to the run;
+//! - writable bind mounts are replaced by copies, so that killing a database cannot damage the
+//!   user's data.
+//!
+//! Compose runs as a subprocess. Its output is shown if it fails.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use bollard::Docker;
+use bollard::models::ContainerInspectResponse;
+use serde_json::Value;
+use squall_compose::plan::ComposePlan;
+use squall_compose::{self as files, ComposeOptions};
+use squall_platform_common::{LABEL, RunOwner};
+use squall_scenario::Scenario;
+use squall_scenario::file::SystemManifests;
+use tokio::process::Command;
+
+use crate::clean::COMPOSE;
+use crate::containers::is_gone;
+use crate::disks::LoopDisk;
+use crate::preflight;
+
+/// Maximum number of bytes copied for one bind mount.
+const COPY_BYTES_MAX: u64 = 1 << 30;
+
+/// Environment variables that Compose inherits so that it can find executables and the Docker
+/// daemon. All other variables come from the scenario, as in the simulation.
+const INHERITED_ENV: [&str; 10] = [
+    "PATH",
+    "HOME",
+    "USER",
+    "TMPDIR",
+    "XDG_RUNTIME_DIR",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+    "SSL_CERT_FILE",
+    "TERM",
+];
+
+/// A Compose project that can be started and removed.
+#[derive(Debug)]
+pub(crate) struct ComposeStack {
+    /// The project name, which is unique to this run.
+    pub(crate) project: String,
+    program: Vec<&'static str>,
+    file: PathBuf,
+    directory: PathBuf,
+    _lock: File,
+    /// The `--scale` arguments for Compose.
+    scale: Vec<String>,
+    /// The loop devices of services whose disk a step fills, by full volume name.
+    disks: BTreeMap<String, LoopDisk>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum StackError {
+    #[error(
+        "cannot run `docker compose` or `docker-compose`; install the Debian package `docker-compose`"
+    )]
+    NoCompose,
+    /// A Compose command failed.
+    #[error("`{command}` failed{}", output_suffix(.output))]
+    CommandFailed { command: String, output: String },
+    #[error("{}", path.display())]
+    File { path: PathBuf, source: io::Error },
+    /// A writable bind mount is too large to copy.
+    #[error("{}: containers write to this directory, but it is too large to copy", path.display())]
+    TooLarge { path: PathBuf },
+    /// A step fills the disk of a service that has no volume.
+    #[error(
+        "`{service}` has no volume in the Compose file, and only volumes can be filled on Docker"
+    )]
+    NoVolume { service: String },
+    /// A `container_name` in the file is already used by another container.
+    #[error(
+        "`container_name: {name}` of `{service}` is taken by an existing container; remove \
+         or rename it, or give the scenario `system: {{override: {{services: {{{service}: {{container_name: ANOTHER}}}}}}}}`"
+    )]
+    NameTaken { service: String, name: String },
+    /// The daemon failed while checking container names.
+    #[error("Docker request failed")]
+    Daemon(#[from] bollard::errors::Error),
+    #[error("cannot create a loop device: {0}")]
+    Disk(String),
+    /// Compose's output could not be parsed.
+    #[error("cannot parse the output of Compose: {0}")]
+    Unreadable(String),
+}
+
+impl StackError {
+    fn for_path(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        let path = path.into();
+        |source| Self::File { path, source }
+    }
+}
+
+fn output_suffix(output: &str) -> String {
+    match output.trim() {
+        "" => String::new(),
+        output => format!(": {output}"),
+    }
+}
+
+impl ComposeStack {
+    /// Prepares a scenario's Compose files for one run, with only the services in `plan`.
+    pub(crate) async fn prepare(
+        docker: &Docker,
+        scenario: &Scenario,
+        plan: &ComposePlan,
+        owner: &RunOwner,
+    ) -> Result<Self, StackError> {
+        let program = program().await?;
+        let directory = owner.directory();
+        let lock = owner.make_directory().map_err(StackError::for_path(&directory))?;
+        let scale = scenario.system.scale.iter();
+        let mut stack = Self {
+            project: format!("squall-{owner}"),
+            program,
+            file: directory.join(COMPOSE),
+            directory,
+            _lock: lock,
+            scale: scale
+                .flat_map(|(name, of)| ["--scale".to_owned(), format!("{name}={}", of.value)])
+                .collect(),
+            disks: BTreeMap::new(),
+        };
+        let mut root = stack.merge_files(scenario).await?;
+        stack.adapt(&mut root, plan, owner)?;
+        check_container_names(docker, &mut root).await?;
+        for service in preflight::services_with_full_disk(scenario, plan) {
+            stack.attach_loop_disks(&mut root, service)?;
+        }
+        stack.write(&stack.file, &root)?;
+        Ok(stack)
+    }
+
+    async fn merge_files(&self, scenario: &Scenario) -> Result<Value, StackError> {
+        let system = &scenario.system;
+        let SystemManifests::Compose(named) = &system.manifests else {
+            let why = "the system is not described by Compose files";
+            return Err(StackError::Unreadable(why.to_owned()));
+        };
+        let directory = Path::new(&*scenario.file).parent().unwrap_or(Path::new(""));
+        let paths = named.iter().map(|path| directory.join(&path.value));
+        let mut paths: Vec<String> = paths.map(|path| path.display().to_string()).collect();
+        let options =
+            ComposeOptions { override_files: paths.split_off(1), ..ComposeOptions::default() };
+        let mut command = self.compose();
+        for file in files::files(&paths.concat(), &options) {
+            command.args(["--file", &file]);
+        }
+        if let Some(over) = &system.over {
+            let path = self.directory.join("override.yaml");
+            self.write(&path, &Value::from(over))?;
+            command.arg("--file").arg(path);
+        }
+        // Relative paths in all files are resolved against the directory of the first file.
+        let here = Path::new(".");
+        let home = here.join(Path::new(&paths[0]).parent().unwrap_or(here));
+        let home = std::path::absolute(home).map_err(StackError::for_path(&paths[0]))?;
+        command.arg("--project-directory").arg(home);
+        for profile in &system.profiles {
+            command.args(["--profile", profile]);
+        }
+        command.arg("config").envs(&system.environment);
+        let text = self.run(command, "config").await?;
+        let root = squall_yaml::parse("compose.yaml", &text);
+        root.map(|root| Value::from(&root))
+            .map_err(|error| StackError::Unreadable(error.to_string()))
+    }
+
+    /// Adapts the merged Compose file to this run.
+    fn adapt(
+        &self,
+        root: &mut Value,
+        plan: &ComposePlan,
+        owner: &RunOwner,
+    ) -> Result<(), StackError> {
+        let is_planned = |name: &str| plan.services.iter().any(|service| service.name == name);
+        // Rename built images, or they would replace the user's image of the same name, such as
+        // `postgres:15`. The new names are the same for all runs, so nothing is built twice.
+        let ours = |service: &str| format!("squall-built/{}-{service}", plan.project);
+        let built: BTreeMap<String, String> = entries(root, "services")
+            .filter(|(_, service)| service.get("build").is_some())
+            .filter_map(|(name, service)| Some((image(service)?, ours(name))))
+            .collect();
+        for (name, service) in entries(root, "services") {
+            add_label(service, owner);
+            // Profiles have already been applied, and a pull could replace the user's image.
+            retain(Some(service), |key| !["profiles", "pull_policy"].contains(&key));
+            for key in ["depends_on", "links"] {
+                retain(service.get_mut(key), is_planned);
+            }
+            let image = match image(service) {
+                Some(image) => built.get(&image).cloned().unwrap_or(image),
+                None => ours(name),
+            };
+            service["image"] = image.into();
+            if let Some(build) = service.get_mut("build").and_then(Value::as_object_mut) {
+                build.remove("tags");
+            }
+            let mounts = service.get_mut("volumes").and_then(Value::as_array_mut);
+            for (number, mount) in mounts.into_iter().flatten().enumerate() {
+                self.copy_bind_mount(mount, &format!("{name}-{number}"))?;
+            }
+        }
+        retain(root.get_mut("services"), is_planned);
+        // The default network is implicit. Declare it so that it can be labelled.
+        let _: &Value = &mut root["networks"]["default"];
+        for kind in ["networks", "volumes"] {
+            for (_, one) in entries(root, kind) {
+                let external = one.get("external");
+                if external.is_none_or(|external| *external == false || *external == "false") {
+                    add_label(one, owner);
+                    // An explicit name could refer to an existing resource of the user.
+                    retain(Some(one), |key| !["name", "external"].contains(&key));
+                }
+            }
+        }
+        root.as_object_mut().and_then(|keys| keys.remove("name"));
+        Ok(())
+    }
+
+    /// Replaces a service's volumes with loop devices that can be filled.
+    fn attach_loop_disks(&mut self, root: &mut Value, service: &str) -> Result<(), StackError> {
+        let mounts = root["services"][service]["volumes"].as_array();
+        let mounts: Vec<String> = mounts.into_iter().flatten().filter_map(source).collect();
+        let mut has_one = false;
+        for (name, volume) in entries(root, "volumes") {
+            if !mounts.contains(name) || volume.get("external").is_some() {
+                continue;
+            }
+            has_one = true;
+            let full_name = format!("{}_{name}", self.project);
+            if self.disks.contains_key(&full_name) {
+                continue; // Another service shares it.
+            }
+            let disk = LoopDisk::new(&self.directory.join(&full_name)).map_err(StackError::Disk)?;
+            volume["driver"] = "local".into();
+            volume["driver_opts"]["type"] = "ext4".into();
+            volume["driver_opts"]["device"] = disk.device.as_str().into();
+            self.disks.insert(full_name, disk);
+        }
+        if has_one { Ok(()) } else { Err(StackError::NoVolume { service: service.to_owned() }) }
+    }
+
+    /// Returns true if a volume is a loop device that can be filled.
+    pub(crate) fn is_disk(&self, volume: &str) -> bool {
+        self.disks.contains_key(volume)
+    }
+
+    /// Replaces the source of a writable bind mount with a copy.
+    fn copy_bind_mount(&self, mount: &mut Value, name: &str) -> Result<(), StackError> {
+        let Some(source) = writable_bind_source(mount) else {
+            return Ok(());
+        };
+        let path = PathBuf::from(&source);
+        let copy = self.directory.join(name);
+        let mut left = COPY_BYTES_MAX;
+        copy_recursive(&path, &copy, &mut left).map_err(|error| match error.kind() {
+            io::ErrorKind::FileTooLarge => StackError::TooLarge { path },
+            _ => StackError::for_path(path)(error),
+        })?;
+        let copy = copy.display().to_string();
+        match mount {
+            Value::String(short) => *short = short.replacen(&source, &copy, 1),
+            _ => mount["source"] = copy.into(),
+        }
+        Ok(())
+    }
+
+    /// Writes a Compose file as JSON, which is valid YAML. Older Compose versions would read an
+    /// unquoted `on` as `true`.
+    fn write(&self, path: &Path, root: &Value) -> Result<(), StackError> {
+        std::fs::write(path, root.to_string()).map_err(StackError::for_path(path))
+    }
+
+    /// Starts all services in dependency order.
+    pub(crate) async fn up(&self) -> Result<(), StackError> {
+        let scale = self.scale.iter().map(String::as_str);
+        self.run_compose(["up", "--detach"].into_iter().chain(scale)).await
+    }
+
+    /// Pulls images, builds those with `build:` from the current sources, and creates the
+    /// containers without starting them.
+    pub(crate) async fn create(&self) -> Result<(), StackError> {
+        let scale = self.scale.iter().map(String::as_str);
+        self.run_compose(["up", "--no-start", "--build"].into_iter().chain(scale)).await
+    }
+
+    /// Scales a service to `replicas` containers.
+    pub(crate) async fn scale(&self, service: &str, replicas: u32) -> Result<(), StackError> {
+        let scale = format!("{service}={replicas}");
+        self.run_compose([
+            "up",
+            "--detach",
+            "--no-deps",
+            "--no-recreate",
+            "--scale",
+            &scale,
+            service,
+        ])
+        .await
+    }
+
+    /// Recreates all containers of a service.
+    pub(crate) async fn recreate(&self, service: &str) -> Result<(), StackError> {
+        self.run_compose(["up", "--detach", "--no-deps", "--force-recreate", service]).await
+    }
+
+    /// Removes containers, networks and volumes.
+    pub(crate) async fn down(&self) -> Result<(), StackError> {
+        self.run_compose(["down", "--volumes", "--remove-orphans", "--timeout", "2"]).await
+    }
+
+    /// Runs Compose on the files of this run.
+    async fn run_compose<'a>(
+        &self,
+        args: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), StackError> {
+        let args: Vec<&str> = args.into_iter().collect();
+        let mut command = self.compose();
+        command.args(["--project-name", &self.project]);
+        command.arg("--file").arg(&self.file);
+        // Compose v1 applies CPU limits only with this flag.
+        if self.program.len() == 1 {
+            command.arg("--compatibility");
+        }
+        command.args(&args);
+        self.run(command, args[0]).await.map(drop)
+    }
+
+    /// Runs a Compose command to completion and returns its stdout.
+    async fn run(&self, mut command: Command, what: &str) -> Result<String, StackError> {
+        let ended = command.stdin(Stdio::null()).output().await;
+        let output = ended.map_err(StackError::for_path(self.program[0]))?;
+        if output.status.success() {
+            Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        } else {
+            Err(StackError::CommandFailed {
+                command: format!("{} {what}", self.program.join(" ")),
+                output: last_lines(&String::from_utf8_lossy(&output.stderr)),
+            })
+        }
+    }
+
+    fn compose(&self) -> Command {
+        let mut command = Command::new(self.program[0]);
+        command.args(&self.program[1..]).kill_on_drop(true);
+        command.env_clear().envs(inherited_env());
+        // Use a separate process group, so that Ctrl-C in the terminal does not reach Compose.
+        command.process_group(0);
+        command
+    }
+}
+
+impl Drop for ComposeStack {
+    fn drop(&mut self) {
+        // Whatever cannot be removed now is removed by a later cleanup.
+        drop(std::fs::remove_dir_all(&self.directory));
+    }
+}
+
+/// Number of trailing stderr lines included in a Compose error.
+const LINES_MAX: usize = 12;
+
+fn last_lines(text: &str) -> String {
+    let lines = text.lines().map(str::trim_end);
+    let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
+    lines[lines.len().saturating_sub(LINES_MAX)..].join("\n")
+}
+
+fn inherited_env() -> impl Iterator<Item = (OsString, OsString)> {
+    std::env::vars_os().filter(|(name, _)| {
+        let name = name.to_string_lossy();
+        INHERITED_ENV.contains(&&*name) || name.starts_with("DOCKER_") || name.starts_with("LC_")
+    })
+}
+
+async fn program() -> Result<Vec<&'static str>, StackError> {
+    for program in [vec!["docker", "compose"], vec!["docker-compose"]] {
+        let mut command = Command::new(program[0]);
+        command.args(&program[1..]).arg("version").stdin(Stdio::null());
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        if command.status().await.is_ok_and(|status| status.success()) {
+            return Ok(program);
+        }
+    }
+    Err(StackError::NoCompose)
+}
+
+/// Fails if a `container_name` is already used by another container.
+async fn check_container_names(docker: &Docker, root: &mut Value) -> Result<(), StackError> {
+    for (service, keys) in entries(root, "services") {
+        let Some(name) = keys["container_name"].as_str() else {
+            continue;
+        };
+        // The daemon also matches a name against id prefixes.
+        let is_it = |found: ContainerInspectResponse| {
+            found.name.is_some_and(|found| found.trim_start_matches('/') == name)
+        };
+        match docker.inspect_container(name, None).await.map(is_it) {
+            Ok(true) => {
+                return Err(StackError::NameTaken {
+                    service: service.clone(),
+                    name: name.to_owned(),
+                });
+            }
+            Ok(false) => {}
+            Err(error) if is_gone(&error) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+fn image(service: &Value) -> Option<String> {
+    service["image"].as_str().map(str::to_owned)
+}
+
+/// Returns the entries of a top-level mapping, such as `services`.
+fn entries<'a>(
+    root: &'a mut Value,
+    key: &str,
+) -> impl Iterator<Item = (&'a String, &'a mut Value)> {
+    let entries = root.get_mut(key).and_then(Value::as_object_mut);
+    entries.into_iter().flatten()
+}
+
+/// Adds the run's label. Labels may be a mapping or a list.
+fn add_label(node: &mut Value, owner: &RunOwner) {
+    match &mut node["labels"] {
+        Value::Array(labels) => labels.push(format!("{LABEL}={owner}").into()),
+        labels => labels[LABEL] = owner.to_string().into(),
+    }
+}
+
+/// Retains the entries of a mapping or list whose name satisfies `is_kept`. An `:alias` suffix, as
+/// in `links`, is ignored.
+fn retain(named: Option<&mut Value>, is_kept: impl Fn(&str) -> bool) {
+    let is_kept = |name: &str| is_kept(name.split(':').next().unwrap_or(name));
+    match named {
+        Some(Value::Object(all)) => all.retain(|name, _| is_kept(name)),
+        Some(Value::Array(all)) => all.retain(|name| name.as_str().is_some_and(is_kept)),
+        _ => {}
+    }
+}
+
+/// Returns a mount's source: a volume name or a path.
+fn source(mount: &Value) -> Option<String> {
+    let source = match mount {
+        Value::String(short) => short.split(':').next()?,
+        _ => mount["source"].as_str()?,
+    };
+    Some(source.to_owned())
+}
+
+/// Returns the host path of a mount if it is a writable bind mount.
+fn writable_bind_source(mount: &Value) -> Option<String> {
+    let is_read_only = match mount {
+        Value::String(short) => {
+            let mode = short.split(':').nth(2).unwrap_or_default();
+            mode.split(',').any(|word| word == "ro")
+        }
+        _ => mount["read_only"] == true || mount["read_only"] == "true",
+    };
+    let source = source(mount)?;
+    let path = Path::new(&source);
+    // Skip named volumes, sockets and paths that do not exist.
+    let is_ours = path.is_absolute() && (path.is_dir() || path.is_file());
+    (is_ours && !is_read_only).then_some(source)
+}
+
+/// Copies a file or directory recursively. Fails once more than `left` bytes would be copied.
+fn copy_recursive(from: &Path, to: &Path, left: &mut u64) -> io::Result<()> {
+    let kind = std::fs::symlink_metadata(from)?;
+    if kind.is_dir() {
+        std::fs::create_dir_all(to)?;
+        for entry in std::fs::read_dir(from)? {
+            let entry = entry?;
+            copy_recursive(&entry.path(), &to.join(entry.file_name()), left)?;
+        }
+        std::fs::set_permissions(to, kind.permissions())?;
+    } else if kind.is_symlink() {
+        std::os::unix::fs::symlink(std::fs::read_link(from)?, to)?;
+    } else if kind.is_file() {
+        let after = left.checked_sub(kind.len());
+        *left = after.ok_or(io::ErrorKind::FileTooLarge)?;
+        std::fs::copy(from, to)?;
+    }
+    use std::os::unix::fs::MetadataExt;
+    let owner = std::os::unix::fs::lchown(to, Some(kind.uid()), Some(kind.gid()));
+    // Without root, the copies belong to the current user.
+    owner.or_else(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied | io::ErrorKind::NotFound => Ok(()),
+        _ => Err(error),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILES: &str = "
+name: theirs
+services:
+  api:
+    build: {context: /src, tags: ['theirs:1']}
+    depends_on: {db: {condition: service_healthy}, cache: {condition: service_started}}
+  db:
+    image: postgres:15
+    build: /db
+    labels: [a=b]
+    volumes: ['data:/var/lib/postgresql/data', 'OWN:/import', 'OWN:/read:ro']
+  other: {image: 'postgres:15', pull_policy: always}
+  cache: {image: 'redis:7', volumes: [{type: bind, source: OWN, target: /data}]}
+networks: {theirs: {external: true, name: shared}, back: {name: back}}
+volumes: {data: {name: precious}}
+";
+
+    /// Returns a plan with all services except `cache`.
+    fn plan() -> ComposePlan {
+        let text = "services: {api: {image: a}, db: {image: b}, other: {image: b}}";
+        let options =
+            ComposeOptions { project_name: Some("shop".to_owned()), ..ComposeOptions::default() };
+        let project = files::read_text("x", text, &Default::default(), &options).unwrap();
+        let programs = squall_scenario::ProgramRegistry::for_real_platform();
+        let planned = programs.with_context(programs.own(), &[], |around| {
+            squall_compose::plan::plan(&project, around)
+        });
+        planned.unwrap()
+    }
+
+    #[test]
+    fn rewritten_compose_project_is_isolated_from_user_resources() {
+        let directory = tempfile::tempdir().unwrap();
+        let own = directory.path();
+        std::fs::create_dir_all(own.join("inner")).unwrap();
+        std::fs::write(own.join("inner/rows"), "1").unwrap();
+        let owner = RunOwner::generate();
+        let lock = owner.make_directory().unwrap();
+        let stack = ComposeStack {
+            project: "p".to_owned(),
+            program: vec!["docker-compose"],
+            file: owner.directory().join("compose.yaml"),
+            directory: owner.directory(),
+            _lock: lock,
+            scale: vec![],
+            disks: BTreeMap::new(),
+        };
+        let text = FILES.replace("OWN", &own.display().to_string());
+        let mut root = Value::from(&squall_yaml::parse("x", &text).unwrap());
+        stack.adapt(&mut root, &plan(), &owner).unwrap();
+
+        let at = |path: &str| path.split('/').try_fold(&root, |node, key| node.get(key));
+        let text = |path: &str| at(path)?.as_str().map(str::to_owned);
+        let label = Some(owner.to_string());
+        assert!(at("name").is_none(), "the project has our name");
+        assert!(at("services/cache").is_none() && at("services/api/depends_on/cache").is_none());
+        assert!(at("services/api/depends_on/db").is_some());
+        for (service, image) in [("api", "api"), ("db", "db"), ("other", "db")] {
+            let image = format!("squall-built/shop-{image}");
+            assert_eq!(text(&format!("services/{service}/image")), Some(image));
+        }
+        assert!(at("services/api/build/tags").is_none());
+        assert!(at("services/other/pull_policy").is_none());
+        for ours in ["services/api", "networks/default", "networks/back", "volumes/data"] {
+            assert_eq!(text(&format!("{ours}/labels/dev.squall.run")), label, "{ours}");
+            assert_eq!(text(&format!("{ours}/name")), None, "{ours}");
+        }
+        assert_eq!(text("networks/theirs/name").as_deref(), Some("shared"));
+        assert!(at("networks/theirs/labels").is_none(), "an external network is not labelled");
+        let mounts = at("services/db/volumes").unwrap();
+        let copy = stack.directory.join("db-1");
+        assert_eq!(mounts[0], "data:/var/lib/postgresql/data");
+        assert_eq!(mounts[1], format!("{}:/import", copy.display()));
+        assert_eq!(mounts[2], format!("{}:/read:ro", own.display()));
+        assert_eq!(std::fs::read_to_string(copy.join("inner/rows")).unwrap(), "1");
+        drop(stack);
+        assert!(!copy.exists(), "the copy is removed with the run");
+    }
+}

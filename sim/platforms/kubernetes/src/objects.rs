@@ -1,0 +1,230 @@
+//! Adapts the manifests for a run and creates their objects, with Squall's label and in namespaces
+//! that the run owns.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use squall_host::Diagnostic;
+use squall_kubernetes::{KubePlan, SourceObject};
+use squall_platform_common::{LABEL, RunOwner};
+
+use crate::kubectl::Kubectl;
+
+/// Kinds that are not namespaced.
+pub(crate) const CLUSTER_WIDE: [&str; 7] = [
+    "Namespace",
+    "PersistentVolume",
+    "StorageClass",
+    "PriorityClass",
+    "RuntimeClass",
+    "ClusterRole",
+    "ClusterRoleBinding",
+];
+
+/// JSON pointers to the pod spec in the kinds that have one.
+const POD_SPECS: [&str; 3] =
+    ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec", "/spec"];
+
+/// The flag that makes the API server validate objects without creating them.
+pub(crate) const DRY_RUN: &str = "--dry-run=server";
+
+/// Number of polls for a new namespace's default service account. Each takes about 100 ms.
+const ACCOUNT_TRIES: u32 = 100;
+
+/// Maps a manifest's namespace to the one used on the cluster. `default` is replaced, because it
+/// may hold the user's own objects.
+pub(crate) fn namespace(named: &str) -> &str {
+    if named == "default" { "squall" } else { named }
+}
+
+/// Maps a cluster namespace back to its name in the scenario.
+pub(crate) fn scenario_namespace(namespace: &str) -> &str {
+    if namespace == "squall" { "default" } else { namespace }
+}
+
+/// The objects of a plan, ready to be created.
+pub(crate) struct AppliedObjects<'a> {
+    kubectl: &'a Kubectl,
+    objects: Vec<(&'a SourceObject, Value)>,
+    pub(crate) namespaces: BTreeSet<String>,
+    label: Value,
+}
+
+impl<'a> AppliedObjects<'a> {
+    /// Prepares the objects for the API versions that the cluster supports. The error is a
+    /// user-facing message.
+    pub(crate) async fn prepare(
+        plan: &'a KubePlan,
+        kubectl: &'a Kubectl,
+        owner: &RunOwner,
+    ) -> Result<Self, String> {
+        let versions = kubectl.run("api-versions").await?;
+        let versions: BTreeSet<&str> = versions.lines().collect();
+        let label = owner.to_string().into();
+        let objects = plan.objects.iter().filter_map(|object| {
+            let object = &**object;
+            Some((object, prepared(object, plan, &versions, &label)?))
+        });
+        let objects: Vec<_> = objects.collect();
+        let namespaces = objects.iter().filter_map(|(object, value)| {
+            let metadata = &value["metadata"];
+            let is_one = object.kind == "Namespace";
+            let name = if is_one { &metadata["name"] } else { &metadata["namespace"] };
+            name.as_str().map(str::to_owned)
+        });
+        Ok(Self { kubectl, namespaces: namespaces.collect(), objects, label })
+    }
+
+    /// Returns the images of all containers.
+    pub(crate) fn images(&self) -> BTreeSet<String> {
+        let pods = self
+            .objects
+            .iter()
+            .flat_map(|(_, value)| POD_SPECS.iter().filter_map(|path| value.pointer(path)));
+        let containers = pods.flat_map(|pod| {
+            let lists = ["initContainers", "containers"].map(|key| pod[key].as_array());
+            lists.into_iter().flatten().flatten()
+        });
+        containers.filter_map(|one| Some(one["image"].as_str()?.to_owned())).collect()
+    }
+
+    /// Creates the namespaces, using their manifests if they have any. The error is a user-facing
+    /// message.
+    pub(crate) async fn make_namespaces(&self) -> Result<(), String> {
+        let bare = |name: &String| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: self.label}}});
+        let described = |name: &String| {
+            let mut all = self.objects.iter().filter(|(object, _)| object.kind == "Namespace");
+            let found = all.find(|(_, value)| value["metadata"]["name"] == **name);
+            found.map(|(_, value)| value.clone())
+        };
+        let all = self.namespaces.iter().map(|name| described(name).unwrap_or_else(|| bare(name)));
+        create(self.kubectl, all.collect(), "").await?;
+        // Pods cannot be created until their service account exists.
+        for name in &self.namespaces {
+            let account = format!("get serviceaccount default --namespace {name}");
+            let mut tries = 0;
+            while let Err(why) = self.kubectl.run(&account).await {
+                tries += 1;
+                if tries == ACCOUNT_TRIES {
+                    return Err(why);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Dry-runs the objects and returns a diagnostic for each one that the API server rejects.
+    pub(crate) async fn rejected(&self) -> Vec<Diagnostic> {
+        if create(self.kubectl, self.all(), DRY_RUN).await.is_ok() {
+            return Vec::new();
+        }
+        let mut refused = Vec::new();
+        for (object, value) in self.objects.iter().filter(|(object, _)| object.kind != "Namespace")
+        {
+            if let Err(output) = create(self.kubectl, vec![value.clone()], DRY_RUN).await {
+                refused.push(rejection(object, &output));
+            }
+        }
+        refused
+    }
+
+    /// Returns all objects except the namespaces.
+    pub(crate) fn all(&self) -> Vec<Value> {
+        let others = self.objects.iter().filter(|(object, _)| object.kind != "Namespace");
+        others.map(|(_, value)| value.clone()).collect()
+    }
+}
+
+/// Creates objects. The error is the API server's message.
+///
+/// All objects are new, so `apply --server-side` is unnecessary; on older servers it requires a
+/// `protocol` for each port.
+pub(crate) async fn create(
+    kubectl: &Kubectl,
+    objects: Vec<Value>,
+    option: &str,
+) -> Result<(), String> {
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": objects}).to_string();
+    kubectl.run_with_input(&format!("create --filename=- {option}"), &list).await.map(drop)
+}
+
+/// Returns an object adapted for this run, or `None` if the scenario excludes it.
+fn prepared(
+    object: &SourceObject,
+    plan: &KubePlan,
+    versions: &BTreeSet<&str>,
+    label: &Value,
+) -> Option<Value> {
+    let mut value = Value::from(&object.node);
+    value["apiVersion"] = version(object.api_version, versions).into();
+    value["kind"] = object.kind.into();
+    let metadata = &mut value["metadata"];
+    metadata["name"] = object.name.as_str().into();
+    metadata["labels"][LABEL] = label.clone();
+    if !CLUSTER_WIDE.contains(&object.kind) {
+        metadata["namespace"] = namespace(&object.namespace).into();
+    }
+    if ["Deployment", "StatefulSet", "Job", "Pod"].contains(&object.kind) {
+        let mut all = plan.workloads.iter();
+        let workload =
+            all.find(|one| (&one.namespace, &one.name) == (&object.namespace, &object.name))?;
+        if ["Deployment", "StatefulSet"].contains(&object.kind) {
+            value["spec"]["replicas"] = workload.replicas.into();
+        }
+    }
+    for path in POD_SPECS {
+        let Some(pod) = value.pointer_mut(path) else { continue };
+        for key in ["initContainers", "containers"] {
+            let containers = pod.get_mut(key).and_then(Value::as_array_mut);
+            for container in containers.into_iter().flatten() {
+                // By default, a `latest` image is pulled from a registry even if the node has it.
+                if container.get("imagePullPolicy").is_none() {
+                    container["imagePullPolicy"] = "IfNotPresent".into();
+                }
+            }
+        }
+    }
+    Some(value)
+}
+
+/// Returns the API version that the cluster supports, falling back to beta versions, which have the
+/// same fields.
+fn version(newest: &str, known: &BTreeSet<&str>) -> String {
+    let older = ["", "beta2", "beta1"].map(|stage| format!("{newest}{stage}"));
+    let found = older.iter().find(|version| known.contains(version.as_str()));
+    found.cloned().unwrap_or_else(|| newest.to_owned())
+}
+
+fn rejection(object: &SourceObject, output: &str) -> Diagnostic {
+    // `spec.ports[0].port: Required value`, `ValidationError(Service.spec): unknown field "x"`
+    let mut words = output.split([' ', '\n', '(', ')', ':']).map(|word| {
+        word.strip_prefix(object.kind).and_then(|word| word.strip_prefix('.')).unwrap_or(word)
+    });
+    let is_path = |word: &&str| {
+        let key = word.split(['.', '[']).next().unwrap_or_default();
+        !key.is_empty() && object.node.get(key).is_some()
+    };
+    let place = object.field_origin(words.find(is_path).unwrap_or_default());
+    let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    let message = format!("{} {}: rejected by the cluster: {output}", object.kind, object.name);
+    Diagnostic::at(place, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn api_version_falls_back_to_beta_on_older_clusters() {
+        let known = BTreeSet::from(["policy/v1beta1", "apps/v1", "autoscaling/v2beta2"]);
+        let wanted = [
+            ("policy/v1", "policy/v1beta1"),
+            ("apps/v1", "apps/v1"),
+            ("autoscaling/v2", "autoscaling/v2beta2"),
+            ("node.k8s.io/v1", "node.k8s.io/v1"),
+        ];
+        for (newest, version_of_it) in wanted {
+            assert_eq!(version(newest, &known), version_of_it);
+        }
+    }
+}

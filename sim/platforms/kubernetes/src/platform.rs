@@ -1,0 +1,651 @@
+//! Implements clients and steps on Kubernetes. Pod watches are in `watchers`.
+//!
+//! One value is both the platform and the system under test. It caches pod state from the API
+//! server, and performs each step with the `kubectl` command that a user would run.
+
+mod watchers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use futures::future::{BoxFuture, ready, try_join_all};
+use itertools::Itertools;
+use rustix::process::Signal;
+use serde_json::Value;
+use squall_container::machine::{MachineExit, NodeId};
+use squall_fault::{Link, MachineFault, SeededRandom};
+use squall_host::command::CommandOutput;
+use squall_host::{Mutex, Program};
+use squall_kubernetes::KubePlan;
+use squall_kubernetes::plan::{KubeService, WorkloadKind, WorkloadPlan};
+use squall_platform_common::interceptors::ProblemListener;
+use squall_platform_common::packets;
+use squall_platform_common::path::ClientPath;
+use squall_platform_common::{ClientView, LABEL, RealPlatform, RunOwner, RunStart, RunningClient};
+use squall_record::{Event, Name};
+use squall_runner::journal::Journal;
+use squall_runner::platform::{Platform, PodHosts, SystemFuture, SystemUnderTest};
+use squall_scenario::file::{KubectlCommand, KubectlVerb, KubernetesManifests, ProcessAction};
+use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::TaskTracker;
+
+use crate::kubectl::{Kubectl, PodShell};
+use crate::links::{AppliedPodFaults, PodFaults};
+use crate::nodes::NodeAccess;
+use crate::objects::{create, namespace};
+use crate::pods::{ClusterPod, PodContainer};
+use crate::{claims, power};
+
+/// Interval for polling whether a pod is stuck or has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A system running on a cluster. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct ClusterPlatform(Arc<Inner>);
+
+/// The configuration and objects of a run on a cluster.
+pub(crate) struct ClusterSystem {
+    pub(crate) kubectl: Kubectl,
+    pub(crate) owner: RunOwner,
+    pub(crate) access: NodeAccess,
+    pub(crate) plan: KubePlan,
+    pub(crate) manifests: KubernetesManifests,
+    pub(crate) objects: Vec<Value>,
+    pub(crate) namespaces: BTreeSet<String>,
+    /// The StorageClass whose claims Squall provisions, if any.
+    pub(crate) class: Option<String>,
+    /// The seed for the randomness in faults.
+    pub(crate) seed: u64,
+    /// True if any step affects the links of clients.
+    pub(crate) has_disturbed_clients: bool,
+    /// The startup timeout.
+    pub(crate) startup_timeout: Duration,
+    /// The address of one node, used to reach NodePorts.
+    pub(crate) node: Option<IpAddr>,
+}
+
+struct Inner {
+    system: ClusterSystem,
+    failures: Arc<Failures>,
+    journal: Arc<Journal>,
+    /// The run's start time, as an `Instant` and since the Unix epoch.
+    began: (Instant, Duration),
+    added: Arc<Notify>,
+    /// Serializes commands, as if a user typed them in order.
+    command_lock: tokio::sync::Mutex<()>,
+    /// Notified when the link faults between clients and pods change.
+    paths_changed: watch::Sender<()>,
+    /// Randomness for packet loss on client paths.
+    losses: Mutex<SeededRandom>,
+    /// Pending operations on pods.
+    pending: TaskTracker,
+    applied: tokio::sync::Mutex<AppliedPodFaults>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    numbers: BTreeMap<String, NodeId>,
+    pods: BTreeMap<NodeId, ClusterPod>,
+    /// The pod that most recently had each IP address.
+    addresses: BTreeMap<IpAddr, String>,
+    clients: BTreeMap<NodeId, RunningClient>,
+    /// The pod behind each forwarded port.
+    forwarded: BTreeMap<u16, NodeId>,
+    faults: PodFaults,
+    /// The ready endpoints of each service.
+    slices: BTreeMap<Name, Vec<Name>>,
+    /// Ids of the containers whose logs are being followed.
+    followed_logs: BTreeSet<String>,
+    /// Uids of the Kubernetes events that have been recorded.
+    recorded_events: BTreeSet<String>,
+}
+
+/// Messages for operations that failed. A separate type, so that proxy threads can report failures
+/// without holding the platform.
+struct Failures {
+    journal: Arc<Journal>,
+    began: Instant,
+    all: Mutex<Vec<String>>,
+}
+
+impl Failures {
+    fn add(&self, what: String) {
+        self.journal.record_event(self.began.elapsed(), "scenario", Event::Note(what.clone()));
+        self.all.lock().push(what);
+    }
+}
+
+impl State {
+    fn node_id(&mut self, name: &str) -> NodeId {
+        let next = NodeId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
+        *self.numbers.entry(name.to_owned()).or_insert(next)
+    }
+}
+
+impl ClusterPlatform {
+    pub(crate) fn new(system: ClusterSystem, run: &RunStart) -> Self {
+        let namespaces = system.namespaces.clone();
+        let (journal, began) = (run.journal.clone(), run.at);
+        let losses = SeededRandom::new(system.seed, "ways of clients");
+        let real = Self(Arc::new(Inner {
+            system,
+            failures: Arc::new(Failures { journal, began, all: Mutex::default() }),
+            journal: run.journal.clone(),
+            began: (run.at, run.epoch),
+            added: Arc::default(),
+            command_lock: tokio::sync::Mutex::default(),
+            paths_changed: watch::Sender::new(()),
+            losses: Mutex::new(losses),
+            pending: TaskTracker::new(),
+            applied: tokio::sync::Mutex::default(),
+            state: Mutex::default(),
+        }));
+        for namespace in namespaces {
+            for kind in ["pods", "endpointslices", "events"] {
+                tokio::spawn(real.clone().watch_objects(kind, namespace.clone()));
+            }
+        }
+        tokio::spawn(real.clone().provision_claims());
+        real
+    }
+
+    async fn provision_claims(self) {
+        let ClusterSystem { kubectl, owner, class, .. } = self.system();
+        if let Some(class) = class {
+            claims::provision(kubectl, owner, class, |why| self.fail(why)).await;
+        }
+    }
+
+    pub(crate) fn system(&self) -> &ClusterSystem {
+        &self.0.system
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock()
+    }
+
+    fn record_event(&self, name: &str, event: Event) {
+        self.0.journal.record_event(self.now(), name, event);
+    }
+
+    pub(crate) fn fail(&self, what: String) {
+        self.0.failures.add(what);
+    }
+
+    /// Spawns a task that reconciles a pod's faults.
+    fn reconcile(&self, node: NodeId) {
+        let real = self.clone();
+        self.0.pending.spawn(async move {
+            let mut settled = real.0.applied.lock().await;
+            let wanted = {
+                let state = real.lock();
+                state.faults.wanted(node, &state.pods)
+            };
+            let Some((pod, wanted)) = wanted else { return };
+            let (failures, name) = (real.0.failures.clone(), pod.name.clone());
+            let on_problem: ProblemListener =
+                Arc::new(move |why| failures.add(format!("{name}: {why}")));
+            if let Err(why) = settled.reconcile(&pod, wanted, real.system(), &on_problem).await {
+                on_problem(why);
+            }
+        });
+    }
+
+    pub(crate) fn pods(&self) -> Vec<ClusterPod> {
+        self.lock().pods.values().cloned().collect()
+    }
+
+    /// Returns the pods that match a target: a pod name, a workload (all its pods), `WORKLOAD-N`
+    /// (its Nth oldest pod, from 1) or a node (all pods on it). The first three accept a
+    /// `namespace/` prefix.
+    pub(crate) fn targets(&self, target: &str) -> Vec<ClusterPod> {
+        let (space, name) = target.split_once('/').unzip();
+        let name = name.unwrap_or(target);
+        let mut pods = self.pods();
+        pods.retain(|pod| {
+            !pod.has_terminated() && space.is_none_or(|space| pod.namespace == namespace(space))
+        });
+        pods.sort_by(|a, b| (&a.created, &a.name).cmp(&(&b.created, &b.name)));
+        let (workload, number) = name.rsplit_once('-').unwrap_or_default();
+        let number = number.parse::<usize>().unwrap_or_default();
+        let living = pods.iter().filter(|pod| pod.workload == workload && !pod.is_terminating);
+        let numbered = living.skip(number.wrapping_sub(1)).take(1).cloned().collect();
+        let is: [fn(&ClusterPod, &str) -> bool; 3] = [
+            |pod, name| pod.name == name,
+            |pod, name| pod.workload == name,
+            |pod, name| pod.node.as_deref() == Some(name),
+        ];
+        let meant = is.map(|is| pods.iter().filter(|pod| is(pod, name)).cloned().collect());
+        let mut meant = meant.into_iter().chain([numbered]);
+        meant.find(|pods: &Vec<_>| !pods.is_empty()).unwrap_or_default()
+    }
+
+    /// Returns the workload with this name, preferring the scenario's namespace. The error is a
+    /// user-facing message.
+    fn workload(&self, target: &str) -> Result<&WorkloadPlan, String> {
+        let (plan, home) = (&self.system().plan, self.system().manifests.namespace());
+        let name = |one: &WorkloadPlan| format!("{}/{}", one.namespace, one.name);
+        let names = [target.to_owned(), format!("{home}/{target}")];
+        let mut all = plan.workloads.iter();
+        let found = all.find(|one| names.contains(&name(one)));
+        let found = found.or_else(|| plan.workloads.iter().find(|one| one.name == target));
+        found.map(|one| &**one).ok_or_else(|| format!("unknown workload `{target}`"))
+    }
+
+    /// Runs `kubectl` commands after all previously submitted ones.
+    async fn run_in_order(&self, commands: &[String]) -> Result<(), String> {
+        let _turn = self.0.command_lock.lock().await;
+        for command in commands {
+            self.system().kubectl.run(command).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs a `kubectl` command in which `{}` is replaced by the target workload.
+    fn command(&self, target: &str, command: &str) -> SystemFuture {
+        let (real, workload) = (self.clone(), self.workload(target).map(resource));
+        let command = workload.map(|workload| command.replace("{}", &workload));
+        Box::pin(async move { real.run_in_order(&[command?]).await })
+    }
+
+    /// Deletes a target's pods and waits until their containers have exited. `grace` overrides
+    /// their grace period. With kubelets before 1.27, the pod objects can remain for another 30 s.
+    async fn delete(self, target: String, grace: Option<Duration>) -> Result<(), String> {
+        let pods = self.targets(&target);
+        if pods.is_empty() {
+            return Err(format!("no pod matches `{target}`"));
+        }
+        let mut options = "--ignore-not-found --wait=false".to_owned();
+        if let Some(grace) = grace {
+            let force = if grace.is_zero() { " --force" } else { "" };
+            options += &format!(" --grace-period={}{force}", grace.as_secs());
+        }
+        let spaces = pods.iter().map(|pod| (&pod.namespace, &pod.name)).into_group_map();
+        let delete = |(namespace, names): (&String, Vec<&String>)| {
+            format!("delete pod {} --namespace {namespace} {options}", names.iter().join(" "))
+        };
+        self.run_in_order(&spaces.into_iter().sorted().map(delete).collect::<Vec<_>>()).await?;
+        let runs = |pod: &ClusterPod| pods.iter().any(|one| one.uid == pod.uid) && pod.is_running();
+        let ended = async {
+            while self.pods().iter().any(runs) {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        let within = self.system().startup_timeout;
+        timeout(within, ended)
+            .await
+            .map_err(|_| format!("{target} is still running after {within:?}"))
+    }
+
+    /// Sends a signal to all processes of the target's containers that match a predicate.
+    async fn signal(
+        self,
+        target: String,
+        signal: Signal,
+        is_meant: impl Fn(&PodContainer) -> bool,
+    ) -> Result<(), String> {
+        let _turn = self.0.command_lock.lock().await;
+        let access = &self.system().access;
+        let pods = self.targets(&target);
+        let sent = pods.iter().map(async |pod| {
+            let containers = pod.running().filter(|one| is_meant(one));
+            access.signal(pod, &containers.collect::<Vec<_>>(), signal).await
+        });
+        let sent = try_join_all(sent).await?;
+        if sent.contains(&true) { Ok(()) } else { Err(format!("{target} has no process")) }
+    }
+
+    /// Returns the command that labels a node, so that cleanup restores it.
+    fn label_node_command(&self, node: &str) -> String {
+        format!("label node {node} --overwrite {LABEL}={}", self.system().owner)
+    }
+
+    /// Waits until a workload is rolled out, complete or ready, depending on its kind.
+    async fn wait_for_workload(&self, workload: &WorkloadPlan) -> Result<(), String> {
+        let wait = |condition| {
+            let limit_s = self.system().startup_timeout.as_secs();
+            format!("wait {{}} --for=condition={condition} --timeout={limit_s}s")
+        };
+        let command = match workload.kind {
+            WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => {
+                "rollout status {}".into()
+            }
+            WorkloadKind::Job(_) => wait("complete"),
+            WorkloadKind::Pod => wait("ready"),
+        };
+        // This is slow, so it does not take the command lock.
+        self.system().kubectl.run(&command.replace("{}", &resource(workload))).await.map(drop)
+    }
+
+    async fn bring_up(self) -> Result<(), String> {
+        let system = self.system();
+        create(&system.kubectl, system.objects.clone(), "").await?;
+        let all = try_join_all(system.plan.workloads.iter().map(|one| self.wait_for_workload(one)));
+        let stuck = async {
+            loop {
+                sleep(POLL_INTERVAL).await;
+                if let Some(why) = self.pods().iter().find_map(ClusterPod::stuck_reason) {
+                    break why;
+                }
+            }
+        };
+        let there = async {
+            tokio::select! {
+                all = all => all.map(drop),
+                why = stuck => Err(why),
+            }
+        };
+        timeout(system.startup_timeout, there).await.unwrap_or_else(|_| {
+            let pods =
+                self.pods().into_iter().filter(|pod| !pod.is_ready() && !pod.has_terminated());
+            let missing = pods.map(|pod| format!("{} ({})", pod.name, pod.status)).join(", ");
+            Err(format!("not ready after {:?}: {missing}", system.startup_timeout))
+        })?;
+        for one in system.manifests.forward.clone() {
+            let (open, is_open) = oneshot::channel();
+            tokio::spawn(self.clone().forward(one, open));
+            is_open.await.unwrap_or_else(|_| Err("cannot run kubectl".to_owned()))?;
+        }
+        for service in &system.plan.services {
+            for port in service.ports.iter().filter_map(|port| port.node_port) {
+                let note = format!("clients reach it as localhost:{port}, through its NodePort");
+                self.record_event(&service.name, Event::Note(note));
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the pod to which a port is now forwarded.
+    pub(crate) fn record_forward(&self, port: u16, pod: &ClusterPod) {
+        let mut state = self.lock();
+        let node = state.node_id(&pod.name);
+        let is_new = state.forwarded.insert(port, node) != Some(node);
+        drop(state);
+        if is_new {
+            let note =
+                format!("clients reach it as localhost:{port}, through `kubectl port-forward`");
+            self.record_event(&pod.name, Event::Note(note));
+        }
+        self.0.paths_changed.send_replace(());
+    }
+
+    /// Returns the pods behind a `localhost` port.
+    fn pods_behind_port(&self, port: u16) -> Vec<NodeId> {
+        if let Some(pod) = self.lock().forwarded.get(&port) {
+            return vec![*pod];
+        }
+        let mut services = self.system().plan.services.iter();
+        let leads = |one: &KubeService| one.ports.iter().any(|one| one.node_port == Some(port));
+        let pods = services.find(|one| leads(one)).map(|one| self.behind_service(one));
+        let mut state = self.lock();
+        pods.iter().flatten().map(|pod| state.node_id(&pod.name)).collect()
+    }
+
+    /// Returns the fault-injecting path from a client to an address, if any step affects client
+    /// links.
+    fn path(&self, client: NodeId, to: SocketAddr) -> Option<ClientPath> {
+        let real = self.clone();
+        let state = move || {
+            let pods = real.pods_behind_port(to.port());
+            real.lock().faults.path(client, &pods)
+        };
+        (self.system().has_disturbed_clients && to.ip().is_loopback()).then(|| ClientPath {
+            state: Arc::new(state),
+            changed: self.0.paths_changed.subscribe(),
+            random: self.0.losses.lock().branch(),
+        })
+    }
+
+    /// Routes a connection to a NodePort on `localhost` to one of the nodes.
+    fn client_route(&self, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
+        let ports = self.system().plan.services.iter().flat_map(|service| &service.ports);
+        let mut node_ports = ports.filter_map(|port| port.node_port);
+        let is_one = to.ip().is_loopback() && node_ports.any(|port| port == to.port());
+        let node = self.system().node.filter(|_| is_one)?;
+        Some((Ipv4Addr::UNSPECIFIED, SocketAddr::new(node, to.port())))
+    }
+}
+
+/// Returns the `kubectl` arguments that identify a workload.
+fn resource(workload: &WorkloadPlan) -> String {
+    let kind = match workload.kind {
+        WorkloadKind::Deployment(_) => "deployment",
+        WorkloadKind::StatefulSet(_) => "statefulset",
+        WorkloadKind::Job(_) => "job",
+        WorkloadKind::Pod => "pod",
+    };
+    format!("{kind}/{} --namespace {}", workload.name, namespace(&workload.namespace))
+}
+
+/// Message for operations that the preflight check should have rejected.
+const UNSUPPORTED: &str = "this operation is not supported on a cluster";
+
+impl RealPlatform for ClusterPlatform {
+    fn failed(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async {
+            if let Some(why) = squall_platform_common::wait_for_pending(&self.0.pending).await {
+                self.fail(why);
+            }
+            self.0.failures.all.lock().clone()
+        })
+    }
+}
+
+impl Platform for ClusterPlatform {
+    fn now(&self) -> Duration {
+        self.0.began.0.elapsed()
+    }
+
+    fn add_client(&self, name: &str) -> NodeId {
+        self.lock().node_id(name)
+    }
+
+    fn start_client(&self, client: NodeId, program: &Program) {
+        let (ways, paths) = (self.clone(), self.clone());
+        let view = ClientView {
+            // Cluster DNS names do not resolve outside the cluster.
+            lookup: Arc::new(|_| vec![]),
+            route: Arc::new(move |to| ways.client_route(to)),
+            path: Arc::new(move |to| paths.path(client, to)),
+        };
+        let running = RunningClient::start(program, view);
+        self.lock().clients.insert(client, running);
+    }
+
+    fn stop_client(&self, client: NodeId) {
+        if let Some(running) = self.lock().clients.get(&client) {
+            running.stop();
+        }
+    }
+
+    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+        match self.lock().clients.get(&client) {
+            Some(running) => running.exit(),
+            None => Box::pin(ready(MachineExit::Killed)),
+        }
+    }
+
+    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+        let added = self.0.added.clone();
+        Box::pin(async move { added.notified().await })
+    }
+
+    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+        self.lock().faults.set_link(from, to, link);
+        self.0.paths_changed.send_replace(());
+        self.reconcile(to);
+    }
+
+    fn reset(&self, a: NodeId, b: NodeId) {
+        let mut state = self.lock();
+        if let Some((client, pod)) =
+            [(a, b), (b, a)].into_iter().find(|(one, _)| state.clients.contains_key(one))
+        {
+            state.faults.reset(client, pod);
+            drop(state);
+            self.0.paths_changed.send_replace(());
+            return;
+        }
+        let [near, far] = [a, b].map(|node| state.pods.get(&node).cloned());
+        let Some((near, far)) = near.zip(far.and_then(|far| far.address)) else {
+            return; // one of the pods no longer exists, so there are no connections
+        };
+        let real = self.clone();
+        self.0.pending.spawn(async move {
+            let closed = async {
+                let Some(network) = real.system().access.network(&near)? else { return Ok(()) };
+                packets::reset(&network, &[far]).await
+            };
+            if let Err(why) = closed.await {
+                real.fail(format!("{}: {why}", near.name));
+            }
+        });
+    }
+
+    /// Does nothing, because power is handled per node rather than per pod. See `on_power_lost`.
+    fn set_power(&self, _: NodeId, _: bool) {}
+
+    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+        if self.lock().faults.set(node, fault) {
+            self.reconcile(node);
+        } else {
+            self.fail(UNSUPPORTED.to_owned());
+        }
+    }
+}
+
+impl SystemUnderTest for ClusterPlatform {
+    fn up(&self) -> SystemFuture {
+        Box::pin(self.clone().bring_up())
+    }
+
+    fn services(&self) -> Vec<String> {
+        self.system().plan.workloads.iter().map(|one| one.name.clone()).collect()
+    }
+
+    fn nodes(&self, target: &str) -> Vec<NodeId> {
+        let pods = self.targets(target);
+        let mut state = self.lock();
+        pods.iter().map(|pod| state.node_id(&pod.name)).collect()
+    }
+
+    /// Returns the name of the pod at an address, rather than its workload, because scenarios check
+    /// which replica responds.
+    fn service_at(&self, address: IpAddr) -> Option<String> {
+        self.lock().addresses.get(&address).cloned()
+    }
+
+    fn act(&self, target: &str, process: ProcessAction) -> SystemFuture {
+        let signal = |signal| -> SystemFuture {
+            Box::pin(self.clone().signal(target.to_owned(), signal, |_| true))
+        };
+        match process {
+            ProcessAction::Kill => signal(Signal::KILL),
+            ProcessAction::Pause => signal(Signal::STOP),
+            ProcessAction::Unpause => signal(Signal::CONT),
+            // The kubelet restarts killed containers, so it only has to be resumed if its node was
+            // powered off.
+            ProcessAction::Start => {
+                let node = target.to_owned();
+                Box::pin(async move { power::power_on(&node).await })
+            }
+            // A graceful stop, like `docker stop`. The controller creates a replacement pod.
+            ProcessAction::Stop => Box::pin(self.clone().delete(target.to_owned(), None)),
+            // Both actions replace the workload's pods.
+            ProcessAction::Restart | ProcessAction::Recreate => {
+                self.command(target, "rollout restart {}")
+            }
+        }
+    }
+
+    fn members(&self) -> Vec<PodHosts> {
+        let state = self.lock();
+        let pods = state.pods.iter().map(|(node, pod)| PodHosts {
+            name: pod.name.clone(),
+            node: *node,
+            containers: pod.containers.iter().map(|one| (one.name.clone(), *node)).collect(),
+            member: pod.selectable(),
+        });
+        pods.collect()
+    }
+
+    fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
+        Box::pin(self.clone().delete(pod.to_owned(), Some(grace)))
+    }
+
+    fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
+        let containers = containers.to_vec();
+        let is_meant =
+            move |one: &PodContainer| containers.is_empty() || containers.contains(&one.name);
+        Box::pin(self.clone().signal(pod.to_owned(), Signal::KILL, is_meant))
+    }
+
+    fn stop_without_restart(&self, _: &str) -> SystemFuture {
+        Box::pin(ready(Err(UNSUPPORTED.to_owned())))
+    }
+
+    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
+        let (real, target) = (self.clone(), target.to_owned());
+        Box::pin(async move {
+            let pods = real.targets(&target);
+            let running = pods.iter().find_map(|pod| Some((pod, pod.running().next()?)));
+            let (pod, container) = running.ok_or_else(|| format!("{target} is not running"))?;
+            let kubectl = &real.system().kubectl;
+            let shell = PodShell::new(kubectl, &pod.namespace, &pod.name, &container.name);
+            shell.output(&command, "").await
+        })
+    }
+
+    fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
+        self.command(workload, &format!("scale {{}} --replicas={replicas}"))
+    }
+
+    fn kubectl(&self, KubectlCommand { verb, target }: KubectlCommand) -> SystemFuture {
+        let of_node = |verb: &'static str| -> SystemFuture {
+            let (real, node) = (self.clone(), target.clone());
+            Box::pin(async move {
+                real.run_in_order(&[real.label_node_command(&node), format!("{verb} {node}")]).await
+            })
+        };
+        match verb {
+            KubectlVerb::DeletePod => Box::pin(self.clone().delete(target, None)),
+            KubectlVerb::RolloutRestart => self.command(&target, "rollout restart {}"),
+            KubectlVerb::SetImage(image) => {
+                self.command(&target, &format!("set image {{}} *={image}"))
+            }
+            KubectlVerb::Drain => {
+                let (real, node, closed) = (self.clone(), target.clone(), of_node("cordon"));
+                Box::pin(async move {
+                    closed.await?;
+                    // This is slow, so it does not take the command lock.
+                    let drain = "drain --ignore-daemonsets --delete-emptydir-data --force";
+                    real.system().kubectl.run(&format!("{drain} {node}")).await.map(drop)
+                })
+            }
+            KubectlVerb::Cordon => of_node("cordon"),
+            KubectlVerb::Uncordon => of_node("uncordon"),
+        }
+    }
+
+    fn wait_for_rollout(&self, target: &str) -> SystemFuture {
+        let (real, target) = (self.clone(), target.to_owned());
+        Box::pin(async move { real.wait_for_workload(real.workload(&target)?).await })
+    }
+
+    fn on_power_lost(&self, node: &str) {
+        let (real, node) = (self.clone(), node.to_owned());
+        self.0.pending.spawn(async move {
+            let taken = async {
+                real.run_in_order(&[real.label_node_command(&node)]).await?;
+                power::power_off(&real.system().kubectl, &node).await
+            };
+            if let Err(why) = taken.await {
+                real.fail(format!("{node}: {why}"));
+            }
+        });
+    }
+}

@@ -1,0 +1,131 @@
+//! Watches pods, EndpointSlices and events, and appends them to the run record.
+
+use itertools::Itertools;
+use serde_json::Value;
+use squall_platform_common::split_timestamp;
+use squall_record::{Event, Name, State as Seen};
+use squall_runner::platform::Platform;
+
+use super::{ClusterPlatform, State};
+use crate::pods::{ClusterPod, PodContainer};
+
+impl ClusterPlatform {
+    pub(super) async fn watch_objects(self, kind: &str, namespace: String) {
+        let what = format!("{kind} --namespace {namespace}");
+        let on_event = |object: &Value, is_gone| match kind {
+            "pods" => self.on_pod(object, is_gone),
+            "endpointslices" => self.on_endpoint_slice(object, is_gone),
+            _ => self.on_cluster_event(object),
+        };
+        self.system().kubectl.watch(&what, on_event).await;
+    }
+
+    /// Handles the creation, update or deletion of a pod.
+    fn on_pod(&self, object: &Value, is_gone: bool) {
+        let (pod, at) = (ClusterPod::from_json(object), self.now());
+        let mut state = self.lock();
+        let node = state.node_id(&pod.name);
+        let before = state.pods.get(&node).cloned();
+        if is_gone {
+            if before.is_some_and(|before| before.uid == pod.uid) {
+                state.pods.remove(&node);
+                let name = pod.name.as_str().into();
+                self.0.journal.record_state(at, Seen::PodGone { name });
+            }
+            return;
+        }
+        let before = before.filter(|before| before.uid == pod.uid);
+        if before.is_none() {
+            self.0.added.notify_one();
+        }
+        if before.as_ref().map(ClusterPod::to_record) != Some(pod.to_record()) {
+            self.0.journal.record_state(at, Seen::Pod(pod.to_record()));
+        }
+        if let Some(address) = pod.address.filter(|_| !pod.has_terminated()) {
+            state.addresses.insert(address, pod.name.clone());
+        }
+        for container in &pod.containers {
+            let mut known = before.iter().flat_map(|before| &before.containers);
+            let known = known.find(|known| known.name == container.name);
+            self.on_container(&mut state, &pod, container, known);
+        }
+        let ids = |pod: &ClusterPod| pod.running().map(|one| one.id.clone()).collect::<Vec<_>>();
+        let has_moved =
+            before.is_none_or(|before| (before.address, ids(&before)) != (pod.address, ids(&pod)));
+        state.pods.insert(node, pod);
+        if has_moved && !state.faults.is_empty() {
+            // An address may now belong to another pod.
+            state.pods.keys().for_each(|node| self.reconcile(*node));
+        }
+    }
+
+    /// Records a container's state changes since `known`, and starts following its logs.
+    fn on_container(
+        &self,
+        state: &mut State,
+        pod: &ClusterPod,
+        now: &PodContainer,
+        known: Option<&PodContainer>,
+    ) {
+        let host = pod.host(now);
+        let was_running = known.is_some_and(|known| known.is_running);
+        let is_new = known.is_none_or(|known| known.id != now.id);
+        if was_running && (is_new || !now.is_running) {
+            let exit = now.exit.filter(|_| !is_new).or(now.last_exit).unwrap_or(1);
+            self.record_event(&host, Event::ContainerExited(exit));
+        }
+        if now.is_running && (is_new || !was_running) {
+            self.record_event(&host, Event::ContainerStarted);
+        }
+        if !now.id.is_empty() && state.followed_logs.insert(now.id.clone()) {
+            let whose =
+                format!("{} --container {} --namespace {}", pod.name, now.name, pod.namespace);
+            tokio::spawn(self.clone().read_logs(host, whose));
+        }
+    }
+
+    async fn read_logs(self, host: String, whose: String) {
+        let command = format!("logs --follow --timestamps {whose}");
+        let Ok(mut running) = self.system().kubectl.start(&command) else {
+            return self.fail(format!("{host}: cannot read its logs"));
+        };
+        while let Some(line) = running.line().await {
+            if let Some((at, text)) = split_timestamp(&line) {
+                self.0.journal.record_line(at.saturating_sub(self.0.began.1), &host, text);
+            }
+        }
+    }
+
+    /// Handles a change in a service's ready endpoints. An EndpointSlice holds up to 100 endpoints,
+    /// so each service is assumed to have a single slice.
+    fn on_endpoint_slice(&self, slice: &Value, is_gone: bool) {
+        let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
+        let service = slice["metadata"]["labels"]["kubernetes.io/service-name"].as_str();
+        let service = Name::from(service.unwrap_or_default());
+        let ready = list(&slice["endpoints"]).into_iter();
+        let ready = ready.filter(|one| !is_gone && one["conditions"]["ready"] != false);
+        let addresses: Vec<Value> = ready.flat_map(|one| list(&one["addresses"])).collect();
+        let ports = list(&slice["ports"]);
+        let ready = addresses.iter().cartesian_product(&ports).filter_map(|(address, port)| {
+            Some(Name::from(format!("{}:{}", address.as_str()?, port["port"])))
+        });
+        let ready: Vec<Name> = ready.sorted().collect();
+        if self.lock().slices.insert(service.clone(), ready.clone()) != Some(ready.clone()) {
+            self.0.journal.record_state(self.now(), Seen::Endpoints { service, ready });
+        }
+    }
+
+    /// Records a Kubernetes warning event, or a restart caused by a failed probe.
+    fn on_cluster_event(&self, event: &Value) {
+        let [reason, message] =
+            ["reason", "message"].map(|key| event[key].as_str().unwrap_or_default());
+        let of = event["involvedObject"]["name"].as_str().unwrap_or_default();
+        let is_killed = reason == "Killing" && message.contains(" probe, will be restarted");
+        if (is_killed || event["type"] == "Warning")
+            && self.lock().recorded_events.insert(event["metadata"]["uid"].to_string())
+        {
+            let note = || Event::Note(format!("{reason}: {message}"));
+            self.record_event(of, if is_killed { Event::Unhealthy } else { note() });
+        }
+    }
+}

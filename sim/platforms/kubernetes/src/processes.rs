@@ -1,0 +1,85 @@
+//! Finds and signals the processes of pods and nodes that run on the local machine.
+
+use std::fs;
+use std::process::Command;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+/// Process names of kubelets.
+const KUBELETS: [&str; 3] = ["kubelet", "k3s-server", "k3s-agent"];
+const API_SERVERS: [&str; 2] = ["kube-apiserver", "k3s-server"];
+
+/// Returns the reason if pod processes are not accessible locally.
+pub(crate) fn missing() -> Option<&'static str> {
+    if !rustix::process::geteuid().is_root() {
+        return Some("run squall as root: pod processes belong to other users");
+    }
+    (running(&KUBELETS).next().is_none())
+        .then_some("the nodes must run on this machine, as with kind and k3d")
+}
+
+/// Returns the pid of a node's kubelet. The node name is the hostname unless a flag overrides it.
+pub(crate) fn kubelet(node: &str) -> Option<i32> {
+    running(&KUBELETS).find(|pid| {
+        let args = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        let mut words = args.split(['\0', '=']);
+        match words.find(|word| ["--hostname-override", "--node-name"].contains(word)) {
+            Some(_) => words.next() == Some(node),
+            None => machine_name(*pid).as_deref() == Some(node),
+        }
+    })
+}
+
+fn machine_name(pid: i32) -> Option<String> {
+    let mut command = Command::new("nsenter");
+    let output =
+        command.args(["--uts", "--target", &pid.to_string(), "uname", "--nodename"]).output();
+    Some(String::from_utf8_lossy(&output.ok()?.stdout).trim().to_owned())
+}
+
+/// Returns true if an API server runs on the same node as `kubelet`.
+pub(crate) fn has_api_server(kubelet: i32) -> bool {
+    let network = |pid: i32| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
+    running(&API_SERVERS).any(|pid| network(pid) == network(kubelet))
+}
+
+/// Returns true if a process is stopped by SIGSTOP.
+pub(crate) fn is_stopped(pid: i32) -> bool {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('T'))
+}
+
+fn running(names: &[&str]) -> impl Iterator<Item = i32> {
+    all().filter(|pid| {
+        let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+        names.contains(&name.trim())
+    })
+}
+
+/// Sends a signal to all processes of a container id or pod uid. Returns true if there were any.
+pub(crate) fn signal(whose: &str, signal: Signal) -> bool {
+    in_cgroup(whose).map(|pid| send(pid, signal)).count() > 0
+}
+
+pub(crate) fn send(pid: i32, signal: Signal) {
+    // The process may have just exited.
+    let _ = Pid::from_raw(pid).map(|pid| kill_process(pid, signal));
+}
+
+/// Returns the pid of any process in a container.
+pub(crate) fn first(container: &str) -> Option<i32> {
+    in_cgroup(container).next()
+}
+
+fn in_cgroup(whose: &str) -> impl Iterator<Item = i32> {
+    all().filter(move |pid| {
+        let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+        // systemd cgroup names use `_` instead of `-`.
+        !whose.is_empty() && groups.replace('_', "-").contains(whose)
+    })
+}
+
+fn all() -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}

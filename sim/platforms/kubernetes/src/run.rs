@@ -1,0 +1,162 @@
+//! Performs one run on a cluster, including setup and teardown.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use itertools::Itertools;
+use serde_json::Value;
+use squall_host::Diagnostics;
+use squall_platform_common::{RunOwner, RunStart, unless_interrupted};
+use squall_record::{PlatformKind, RunRecord};
+use squall_runner::{ProgressListener, RunOptions};
+use squall_scenario::ScenarioPlan;
+
+use crate::kubectl::Kubectl;
+use crate::nodes::NodeAccess;
+use crate::objects::AppliedObjects;
+use crate::platform::{ClusterPlatform, ClusterSystem};
+use crate::preflight::PlannedSteps;
+use crate::{ClusterContext, claims, clean, images};
+
+/// An error that prevented a run on a cluster from producing a record.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// Some steps are unsupported, or the cluster rejects some objects. Nothing was started.
+    #[error("{0}")]
+    Unsupported(Diagnostics),
+    /// An error from `kubectl`, or a missing prerequisite.
+    #[error("{0}")]
+    Cluster(String),
+    /// Some of the run's objects could not be removed.
+    #[error("the run left resources behind: {}; run `squall clean` to remove them", .0.iter().format(", "))]
+    Leftovers(Vec<String>),
+    /// The run received Ctrl-C or SIGTERM and removed its objects.
+    #[error("interrupted; all resources of the run were removed")]
+    Interrupted,
+    #[error("cannot run")]
+    Io(#[from] std::io::Error),
+}
+
+impl From<String> for Error {
+    fn from(sentence: String) -> Self {
+        Self::Cluster(sentence)
+    }
+}
+
+/// Runs a plan on a cluster: creates its objects in dedicated namespaces, runs the scenario, and
+/// deletes everything, even if interrupted. The plan must come from a
+/// [`ProgramRegistry`](squall_scenario::ProgramRegistry) for real platforms.
+///
+/// # Errors
+/// Unsupported steps and rejected objects are reported before anything starts.
+pub fn run(
+    plan: &ScenarioPlan,
+    context: &ClusterContext,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+) -> Result<RunRecord, Error> {
+    block_on(run_with_cleanup(plan, &context.kubectl(), options, progress))
+}
+
+/// Blocks on a future with a real-time runtime.
+pub(crate) fn block_on<T>(what: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(what)
+}
+
+async fn run_with_cleanup(
+    plan: &ScenarioPlan,
+    kubectl: &Kubectl,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+) -> Result<RunRecord, Error> {
+    let nodes = kubectl.get("nodes").await?;
+    let names =
+        nodes.iter().filter_map(|node| node["metadata"]["name"].as_str().map(str::to_owned));
+    let names: BTreeSet<String> = names.collect();
+    let steps = PlannedSteps::new(plan, &names).map_err(|one| Error::Unsupported(one.into()))?;
+    let access = NodeAccess::detect();
+    Diagnostics::check(steps.unsupported_steps(&access).await).map_err(Error::Unsupported)?;
+    clean::remove_dead(kubectl).await?;
+    let owner = RunOwner::generate();
+    let lock = owner.make_directory()?;
+    let work = async {
+        let system = prepare(plan, &steps, access, &nodes, kubectl, &owner, options.seed).await?;
+        let begin = |run: &RunStart| ClusterPlatform::new(system, run);
+        Ok(squall_platform_common::run_plan(
+            plan,
+            options,
+            progress,
+            PlatformKind::Kubernetes,
+            begin,
+        )
+        .await)
+    };
+    let work = async {
+        tokio::select! {
+            result = work => result,
+            () = clean::heartbeat_loop(kubectl, &owner) => unreachable!("the heartbeat loop never returns"),
+        }
+    };
+    let result = unless_interrupted(work).await?;
+    let left = clean::remove(kubectl, &owner).await?;
+    // The lock protects the run from concurrent cleanups until here.
+    drop(lock);
+    fs::remove_dir_all(owner.directory())?;
+    if !left.is_empty() {
+        return Err(Error::Leftovers(left));
+    }
+    result.ok_or(Error::Interrupted)?
+}
+
+/// Returns the first `InternalIP` of any node.
+fn address(nodes: &[Value]) -> Option<IpAddr> {
+    let addresses = nodes.iter().flat_map(|node| node["status"]["addresses"].as_array());
+    let mut addresses = addresses.flatten().filter(|one| one["type"] == "InternalIP");
+    addresses.find_map(|one| one["address"].as_str()?.parse().ok())
+}
+
+/// Performs all setup that precedes the start of the run's clock.
+async fn prepare(
+    plan: &ScenarioPlan,
+    steps: &PlannedSteps<'_>,
+    access: NodeAccess,
+    nodes: &[Value],
+    kubectl: &Kubectl,
+    owner: &RunOwner,
+    seed: u64,
+) -> Result<ClusterSystem, Error> {
+    let system = steps.system;
+    let objects = AppliedObjects::prepare(system, kubectl, owner).await?;
+    clean::check_free(kubectl, &objects.namespaces).await?;
+    objects.make_namespaces().await?;
+    let class = claims::ensure_default_class(kubectl, owner).await?;
+    Diagnostics::check(objects.rejected().await).map_err(Error::Unsupported)?;
+    let access = if matches!(access, NodeAccess::Unavailable(_)) && steps.need_nodes() {
+        let access = access.start_helpers(kubectl, owner).await?;
+        // The nodes' kernel features can be checked only through the helper pods.
+        Diagnostics::check(steps.unsupported_steps(&access).await).map_err(Error::Unsupported)?;
+        access
+    } else {
+        access
+    };
+    let mut images = objects.images();
+    images.extend(system.workloads.iter().flat_map(|one| one.revisions.keys().cloned()));
+    images::load(&kubectl.context, &images).await?;
+    Ok(ClusterSystem {
+        kubectl: kubectl.clone(),
+        owner: owner.clone(),
+        access,
+        plan: system.clone(),
+        manifests: steps.manifests.clone(),
+        objects: objects.all(),
+        namespaces: objects.namespaces,
+        class,
+        seed,
+        has_disturbed_clients: steps.affects_client_links(),
+        startup_timeout: plan.scenario.system.startup_timeout,
+        node: address(nodes),
+    })
+}

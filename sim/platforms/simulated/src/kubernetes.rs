@@ -1,0 +1,165 @@
+//! Implements the system under test on the simulated Kubernetes control plane.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use squall_chaos::ServiceRef;
+use squall_container::machine::{MachineSignal, NodeId};
+use squall_host::command::CommandOutput;
+use squall_kubernetes::{Kube, PodPhase};
+
+use squall_runner::platform::{PodHosts, ServiceBackend, SystemFuture, SystemUnderTest};
+use squall_scenario::file::{KubectlCommand, KubectlVerb};
+use squall_scenario::file::{KubernetesManifests, ProcessAction};
+use squall_scenario::members;
+
+pub(super) struct KubernetesSystem {
+    kube: Kube,
+    of: KubernetesManifests,
+    startup_timeout: Duration,
+}
+
+impl KubernetesSystem {
+    pub(super) fn new(kube: Kube, of: KubernetesManifests, startup_timeout: Duration) -> Self {
+        Self { kube, of, startup_timeout }
+    }
+
+    /// Qualifies a target with the scenario's namespace, because workloads in different namespaces
+    /// may share a name.
+    fn target(&self, name: &str) -> String {
+        let namespace = self.of.namespace.as_ref();
+        let namespaced = namespace.map(|of| format!("{}/{name}", of.value));
+        match namespaced.filter(|full| self.kube.workloads().contains(full)) {
+            Some(full) => full,
+            None => name.to_owned(),
+        }
+    }
+}
+
+impl SystemUnderTest for KubernetesSystem {
+    fn up(&self) -> SystemFuture {
+        let (kube, within) = (self.kube.clone(), self.startup_timeout);
+        let forward = self.of.forward.clone();
+        Box::pin(async move {
+            kube.up(within).await?;
+            for one in forward {
+                kube.forward(one.port, &one.to.value, one.to_port)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn services(&self) -> Vec<String> {
+        self.kube.workloads()
+    }
+
+    fn nodes(&self, target: &str) -> Vec<NodeId> {
+        self.kube.nodes(&self.target(target)).unwrap_or_default()
+    }
+
+    /// Returns the name of the pod at an address, rather than its workload, because scenarios check
+    /// which replica responds.
+    fn service_at(&self, address: IpAddr) -> Option<String> {
+        let pods = self.kube.pods().into_iter();
+        let is_over = |phase| matches!(phase, PodPhase::Succeeded | PodPhase::Failed);
+        let mut pods = pods.filter(|pod| {
+            // A terminated pod's address may have been reused.
+            pod.address.map(IpAddr::from) == Some(address) && !is_over(pod.phase)
+        });
+        let pod = pods.next().map(|pod| pod.name);
+        pod.or_else(|| self.kube.workload_at(address))
+    }
+
+    fn act(&self, target: &str, process: ProcessAction) -> SystemFuture {
+        let (kube, target) = (self.kube.clone(), self.target(target));
+        let is_node = self.of.parameters.nodes.contains(&target);
+        Box::pin(async move {
+            match process {
+                ProcessAction::Kill => kube.signal(&target, MachineSignal::Kill),
+                ProcessAction::Pause => kube.signal(&target, MachineSignal::Stop),
+                ProcessAction::Unpause => kube.signal(&target, MachineSignal::Continue),
+                ProcessAction::Start if is_node => kube.power_back(&target),
+                // The kubelet restarts killed containers, but not those disabled by `pod-failure`.
+                ProcessAction::Start => kube.set_pod_failure(&target, false),
+                // A graceful stop, like `docker stop`. The controller creates a replacement pod.
+                ProcessAction::Stop => kube.delete_pod(&target, None).await,
+                // Both actions replace the workload's pods.
+                ProcessAction::Restart | ProcessAction::Recreate => kube.rollout_restart(&target),
+            }
+        })
+    }
+
+    fn members(&self) -> Vec<PodHosts> {
+        let pods = self.kube.pods().into_iter();
+        pods.filter_map(|pod| {
+            let containers = pod.containers.iter();
+            Some(PodHosts {
+                name: pod.shown.clone(),
+                node: pod.machine?,
+                containers: containers
+                    .filter_map(|(name, machine)| Some((name.clone(), (*machine)?)))
+                    .collect(),
+                member: members::from_pod(pod),
+            })
+        })
+        .collect()
+    }
+
+    fn backends(&self, service: &ServiceRef) -> Vec<ServiceBackend> {
+        let home = self.of.namespace();
+        let namespace = service.namespace.as_deref().unwrap_or(home);
+        let behind = self.kube.service_backends(namespace, &service.name).into_iter();
+        let behind = behind.map(|(node, ports)| ServiceBackend { node, ports: Some(ports) });
+        behind.collect()
+    }
+
+    fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
+        let (kube, pod) = (self.kube.clone(), pod.to_owned());
+        Box::pin(async move { kube.delete_pod(&pod, Some(grace)).await })
+    }
+
+    fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
+        let (kube, pod, containers) = (self.kube.clone(), pod.to_owned(), containers.to_vec());
+        Box::pin(async move { kube.kill_containers(&pod, &containers).await })
+    }
+
+    fn stop_without_restart(&self, target: &str) -> SystemFuture {
+        let done = self.kube.set_pod_failure(&self.target(target), true);
+        Box::pin(async move { done })
+    }
+
+    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
+        let (kube, target) = (self.kube.clone(), self.target(target));
+        Box::pin(async move { kube.exec(&target, command).await })
+    }
+
+    fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {
+        let (kube, workload) = (self.kube.clone(), self.target(workload));
+        Box::pin(async move { kube.scale(&workload, replicas).await })
+    }
+
+    fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
+        let (kube, KubectlCommand { verb, target }) = (self.kube.clone(), command);
+        let target = if verb.targets_nodes() { target } else { self.target(&target) };
+        Box::pin(async move {
+            match verb {
+                KubectlVerb::DeletePod => kube.delete_pod(&target, None).await,
+                KubectlVerb::RolloutRestart => kube.rollout_restart(&target),
+                KubectlVerb::SetImage(image) => kube.set_image(&target, &image),
+                KubectlVerb::Drain => kube.drain(&target).await,
+                KubectlVerb::Cordon => kube.cordon(&target),
+                KubectlVerb::Uncordon => kube.uncordon(&target),
+            }
+        })
+    }
+
+    fn wait_for_rollout(&self, target: &str) -> SystemFuture {
+        let (kube, target) = (self.kube.clone(), self.target(target));
+        Box::pin(async move { kube.rollout_status(&target).await })
+    }
+
+    fn on_power_lost(&self, target: &str) {
+        // Planning has verified that the target is a node.
+        drop(self.kube.power_lost(target));
+    }
+}

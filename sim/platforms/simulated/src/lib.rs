@@ -1,0 +1,297 @@
+//! The simulated platform: runs a scenario plan on `squall_engine`.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `programs` | the program registry, including guests from the local machine |
+//! | `platform` | hosts, links and DNS, on top of the engine's `Control` |
+//! | `system` | the system under test on Compose |
+//! | `kubernetes` | the system under test on Kubernetes |
+//! | `pods` | pod faults applied to Compose containers |
+//! | `commands` | commands that a process spawns |
+//! | `shell` | an interactive shell on a simulated host |
+//! | `warm` | warm starts from cached files |
+//! | `http` | interceptors for HTTP faults |
+//! | `request_trace` | request tracing |
+//!
+//! DNS is served by a dedicated host outside the system. Every host has a route to it from the
+//! usual name server address: 127.0.0.11 on Docker, or 10.43.0.10 on Kubernetes.
+
+mod commands;
+mod http;
+mod kubernetes;
+mod platform;
+mod pods;
+mod programs;
+mod request_trace;
+mod shell;
+mod system;
+mod warm;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{BufWriter, Write};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use squall_compose::daemon::{Compose, DaemonTiming};
+use squall_container::Machine;
+use squall_container::dns::DnsCaching;
+use squall_engine::observe::NetworkObserver;
+use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
+use squall_host::Host;
+use squall_host::command::CommandOutput;
+use squall_host::preemption::PreemptionLedger;
+use squall_kubernetes::Kube;
+use squall_record::{IgnoredSetting, RunRecord};
+
+use squall_runner::journal::Journal;
+use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::file::{StartMode, StepAction};
+use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
+
+use kubernetes::KubernetesSystem;
+use platform::{NameResolution, SimulatedPlatform};
+pub use programs::{programs, user_program, with_versions};
+pub use request_trace::trace_requests;
+pub use shell::ShellSession;
+pub use squall_guest::{become_root, schema as settings_of_real_programs};
+use squall_runner::platform::SystemUnderTest;
+use system::ComposeSystem;
+use warm::WarmFiles;
+
+/// Runs a command in a container, with the container's environment.
+pub type ContainerExec = for<'a> fn(
+    &'a Host,
+    &'a BTreeMap<String, String>,
+    &'a [String],
+) -> BoxFuture<'a, CommandOutput>;
+
+/// The address of the cluster's DNS service. k3s uses the tenth address of the service range.
+const CLUSTER_DNS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 43, 0, 10)), 53);
+const CLUSTER_DNS_NAME: &str = "kube-dns.kube-system.svc.cluster.local";
+
+/// Virtual time allowed in addition to the phases, for startup and the last responses.
+const VIRTUAL_SLACK: Duration = Duration::from_secs(3_600);
+/// The extra virtual time, and the real-time idle limit, for a run with an interactive shell.
+const A_DAY: Duration = Duration::from_secs(24 * 3_600);
+
+/// Runs a plan in the simulation. `exec` runs a command in a container, like `docker exec`.
+pub fn run(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+) -> Result<RunRecord, RunError> {
+    run_plan(plan, exec, options, progress, None, None)
+}
+
+/// Like [`run`], with a shell on one of the hosts. The shell may stay open indefinitely, so the
+/// watchdog does not detect blocking programs.
+pub fn run_with_shell(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+    shell: ShellSession,
+) -> Result<RunRecord, RunError> {
+    run_plan(plan, exec, options, progress, None, Some(shell))
+}
+
+/// Runs a plan with an optional shell and an optional network observer. The observer does not
+/// affect the run.
+fn run_plan(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+    observer: Option<NetworkObserver>,
+    shell: Option<ShellSession>,
+) -> Result<RunRecord, RunError> {
+    let journal = Arc::new(Journal::new());
+    let written = journal.clone();
+    let usual = Config::default();
+    let (slack, stall_limit) = match shell {
+        Some(_) => (A_DAY, A_DAY),
+        None => (VIRTUAL_SLACK, usual.stall_limit),
+    };
+    // Real systems do not start on an exact second, which would affect programs with deadlines in
+    // whole seconds.
+    let fraction = SeededRandom::new(options.seed, "calendar").below(1_000_000_000);
+    let prefix = match &plan.cluster {
+        PlannedSystem::Compose(system) => system.prefix(),
+        PlannedSystem::Kubernetes(..) => String::new(),
+    };
+    let mut steps = plan.scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
+    let config = Config {
+        seed: options.seed,
+        may_lose_power: steps.any(|step| matches!(step.action, StepAction::Power(..))),
+        prefix,
+        epoch: usual.epoch + Duration::from_nanos(fraction),
+        link: plan.scenario.network,
+        virtual_limit: plan.timeline.end + slack,
+        stall_limit,
+        trace: options.trace.as_deref().map(open_trace).transpose()?,
+        observer,
+        preemptions: preemptions.clone(),
+        reader: Box::new(move |host, line| match line.stream {
+            LineStream::ReportNote => written.add_note(format!("{host}: {}", line.text)),
+            LineStream::Panic => {
+                written.record_panic(Duration::from_nanos(line.at_ns), host, &line.text)
+            }
+            _ => written.record_line(Duration::from_nanos(line.at_ns), host, &line.text),
+        }),
+        ..usual
+    };
+    let warm = match &plan.cluster {
+        PlannedSystem::Compose(system) if plan.scenario.system.start == StartMode::Warm => {
+            Some(warm::cached_files(&plan.scenario, system, exec))
+        }
+        _ => None,
+    };
+    let warm = warm.and_then(|kept| {
+        journal.add_note(match &kept {
+            Ok(_) => "warm start: the system's first startup is not tested".to_owned(),
+            Err(why) => format!(
+                "cold start, because the files of the first startup cannot be cached: {why}"
+            ),
+        });
+        kept.ok()
+    });
+    let (wall, epoch) = (Instant::now(), config.epoch);
+    let (scenario, cluster, reported) =
+        (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
+    let (workloads, seed, may_miss) =
+        (plan.workloads.clone(), options.seed, plan.allow_ineffective_faults);
+    let outcome = squall_engine::run(config, async move |control| {
+        let cpu = scenario.cpu;
+        let names = match &cluster {
+            PlannedSystem::Compose(_) => NameResolution::default(),
+            PlannedSystem::Kubernetes(_, of) => NameResolution {
+                server: CLUSTER_DNS,
+                caching: DnsCaching {
+                    ttl_s: of.parameters.dns_ttl_s,
+                    caches: of.parameters.dns_cache,
+                },
+            },
+        };
+        let warm = warm.map(|kept| WarmFiles::new(control.clone(), kept));
+        let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
+        let platform = Arc::new(platform);
+        let startup_timeout = scenario.system.startup_timeout;
+        let system: Arc<dyn SystemUnderTest> = match cluster {
+            PlannedSystem::Compose(plan) => {
+                let compose =
+                    Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, seed));
+                Arc::new(ComposeSystem::new(compose, warm))
+            }
+            PlannedSystem::Kubernetes(plan, of) => {
+                platform.set_name(CLUSTER_DNS_NAME, vec![CLUSTER_DNS.ip()]);
+                let parameters = of.parameters.clone();
+                let kube = Kube::new(plan, platform.clone(), parameters, seed);
+                Arc::new(KubernetesSystem::new(kube, of, startup_timeout))
+            }
+        };
+        let runner = Runner {
+            scenario,
+            workloads,
+            platform: platform.clone(),
+            system,
+            journal: reported,
+            progress,
+            seed,
+            may_miss,
+        };
+        match shell {
+            Some(shell) => shell.run_scenario(runner, platform).await,
+            None => (runner.run().await, None),
+        }
+    })
+    .map_err(|broken| RunError::Simulator {
+        host: broken.host,
+        at: Duration::from_nanos(broken.at_ns),
+        what: broken.what,
+    })?;
+    let measured = RunMeasurements {
+        seed: options.seed,
+        virtual_time: outcome.elapsed,
+        wall_time: wall.elapsed(),
+        events: outcome.events,
+        trace_hash: format!("{:016x}", outcome.trace_hash),
+        epoch,
+    };
+    let (reported, without_shell) = outcome.value;
+    let mut record = reported.into_record(measured, &journal);
+    if let Some(why) = without_shell {
+        record.summary.invariants.push(why);
+        record.summary.verdict = record.summary.compute_verdict();
+    }
+    let switches = preemptions.counts_by_host();
+    let searched = preemption_note(&switches, plan.scenario.system.preemptions.is_some());
+    let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);
+    record.summary.notes.extend(wrong_ports.chain(searched));
+    let ignored = plan.outline.without_effect.iter();
+    record.summary.ignored = ignored
+        .map(|(what, origin)| IgnoredSetting {
+            file: origin.file.to_string(),
+            line: origin.line,
+            what: what.clone(),
+        })
+        .collect();
+    Ok(record)
+}
+
+/// Describes a probable port mismatch between a program and its clients.
+fn describe_wrong_port(wrong: &WrongPort) -> String {
+    let listens = wrong.listens.iter().filter_map(|at| match at.ip() {
+        ip if ip.is_unspecified() => Some(at.port().to_string()),
+        // Other loopback addresses represent Unix sockets.
+        ip if ip == Ipv4Addr::LOCALHOST => Some(format!("{at} (loopback only)")),
+        ip => (!ip.is_loopback()).then(|| at.to_string()),
+    });
+    let listens: Vec<String> = listens.collect();
+    let WrongPort { host, port, times, .. } = wrong;
+    let times = how_often(*times);
+    let listens = if listens.is_empty() {
+        String::new()
+    } else {
+        format!("; it listens on {}", listens.join(", "))
+    };
+    format!("{host}: nothing listens on port {port}, but clients connected to it {times}{listens}")
+}
+
+/// Returns a note on how often guest threads were preempted, if any guest had threads.
+fn preemption_note(switches: &BTreeMap<String, u32>, are_chosen: bool) -> Option<String> {
+    let each =
+        switches.iter().map(|(host, times)| format!("{} in {host}", how_often((*times).into())));
+    let each = each.collect::<Vec<_>>().join(", ");
+    let more = if are_chosen {
+        "`preemptions` allows no others"
+    } else {
+        "each seed selects different ones, and `stress` adds more"
+    };
+    (!each.is_empty()).then(|| {
+        format!(
+            "threads were preempted {each}; data races can appear only at preemption points; {more}"
+        )
+    })
+}
+
+fn how_often(times: u64) -> String {
+    match times {
+        0 => "never".to_owned(),
+        1 => "once".to_owned(),
+        times => format!("{times} times"),
+    }
+}
+
+fn open_trace(path: &std::path::Path) -> Result<Box<dyn Write + Send>, RunError> {
+    let path = path.to_owned();
+    match File::create(&path) {
+        Ok(file) => Ok(Box::new(BufWriter::new(file))),
+        Err(source) => Err(RunError::Trace { path, source }),
+    }
+}

@@ -1,0 +1,70 @@
+//! Applies PodChaos to Compose containers, each of which represents a pod.
+//!
+//! - A deleted pod is replaced immediately by its controller: the container and its network are
+//!   removed and started again.
+//! - A killed container is restarted by the kubelet in the same pod, so its network remains. The
+//!   first restart is immediate, and later ones back off by 10 s, 20 s and so on (kubernetes.io,
+//!   "Pod Lifecycle", restart policy).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use squall_compose::daemon::Compose;
+use tokio::time::{Instant, sleep};
+
+const BACKOFF_FIRST: Duration = Duration::from_secs(10);
+const BACKOFF_LAST: Duration = Duration::from_secs(300);
+/// The restart backoff resets once a container has run for this duration.
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
+
+/// The kubelet's restart backoff state.
+#[derive(Default)]
+pub(super) struct Kubelet {
+    /// The last start time and backoff delay of each container.
+    restarts: BTreeMap<String, (Instant, Duration)>,
+}
+
+impl Kubelet {
+    /// Returns the backoff delay for a container that is killed at `now`.
+    pub(super) fn wait(&mut self, container: &str, now: Instant) -> Duration {
+        let wait = match self.restarts.get(container) {
+            Some((started, last)) if now < *started + BACKOFF_RESET_AFTER => {
+                (*last * 2).clamp(BACKOFF_FIRST, BACKOFF_LAST)
+            }
+            _ => Duration::ZERO,
+        };
+        self.restarts.insert(container.to_owned(), (now + wait, wait));
+        wait
+    }
+}
+
+/// Kills a container's process and restarts it after `wait`.
+pub(super) async fn restart(compose: &Compose, name: &str, wait: Duration) -> Result<(), String> {
+    compose.kill_process_only(name).await?;
+    sleep(wait).await;
+    compose.start(name).await
+}
+
+/// Stops a container and starts it again.
+pub(super) async fn replace(compose: &Compose, name: &str, grace: Duration) -> Result<(), String> {
+    if grace.is_zero() {
+        compose.kill(name).await?
+    } else {
+        compose.stop_within(name, grace).await?
+    }
+    compose.start(name).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn kubelet_restart_backoff_doubles_and_resets() {
+        let (mut kubelet, begin) = (Kubelet::default(), Instant::now());
+        let waits: Vec<u64> = [0, 1, 20, 50, 100, 1000]
+            .map(|now| kubelet.wait("a", begin + Duration::from_secs(now)).as_secs())
+            .into();
+        assert_eq!(waits, [0, 10, 20, 40, 80, 0]);
+    }
+}

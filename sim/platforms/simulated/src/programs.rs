@@ -1,0 +1,62 @@
+//! The programs that can run in a simulation: Squall's services and emulators, guests from the
+//! local machine, and user code.
+
+use std::cell::LazyCell;
+use std::panic::AssertUnwindSafe;
+
+use futures::future::FutureExt;
+use squall_host::launch::{BoxError, ExitError, ProgramLoader};
+use squall_host::{ProcessSpec, Program};
+use squall_record::{ContainerInfo, Implementation};
+use squall_scenario::ProgramRegistry;
+
+/// The exit status of a Rust process whose main task panicked.
+const PANICKED: i32 = 101;
+
+/// Builds a registry of `programs` and their loaders, plus the loader for guests. `knows` checks
+/// whether a command can be run in a container.
+pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
+    programs: impl IntoIterator<Item = (N, L)>,
+    knows: fn(&[String]) -> Result<(), String>,
+) -> ProgramRegistry {
+    let programs = programs.into_iter().map(|(name, load)| (name.into(), load.into()));
+    let real = ProgramLoader::from(squall_guest::load);
+    ProgramRegistry::new(programs.chain([(squall_container::REAL.to_owned(), real)]), knows)
+}
+
+/// Wraps a user program so that panics behave as in production: a panic ends only its task, or the
+/// process if it is the main task. A panic in one of Squall's own programs is a simulator error
+/// instead.
+pub fn user_program(load: impl Into<ProgramLoader>) -> ProgramLoader {
+    let load = load.into();
+    ProgramLoader::from(move |launch: &ProcessSpec| {
+        let program = load.load(launch)?;
+        let facts = program.info.clone();
+        Ok(Program::new(facts, move |host, shutdown| {
+            let program = program.clone();
+            let main = async move {
+                squall_engine::contain_panics();
+                program.start(host, shutdown).await
+            };
+            AssertUnwindSafe(main)
+                .catch_unwind()
+                .map(|ended| ended.unwrap_or_else(|_| Err(panicked())))
+        }))
+    })
+}
+
+fn panicked() -> BoxError {
+    Box::new(ExitError { status: PANICKED, message: "its main task panicked".to_owned() })
+}
+
+/// Returns `cast` with the versions of its guests, looked up on the local machine.
+pub fn with_versions(cast: &[ContainerInfo]) -> Vec<ContainerInfo> {
+    let packages = LazyCell::new(squall_guest::InstalledPackages::read);
+    let versioned = cast.iter().cloned().map(|info| match info.implementation {
+        Implementation::RealProgram => {
+            ContainerInfo { version: packages.version(&info.program), ..info }
+        }
+        _ => info,
+    });
+    versioned.collect()
+}

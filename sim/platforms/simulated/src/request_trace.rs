@@ -1,0 +1,82 @@
+//! Traces requests through the system and explains their outcomes.
+//!
+//! Runs are deterministic, so nothing is recorded in advance. Instead, the run is replayed with a
+//! network observer that captures only the time spans of the selected requests.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `capture` | the events that the observer retains |
+//! | `summary` | protocol-aware message summaries |
+//! | `exchange` | request-response exchanges and their causal tree |
+//! | `diagram` | selects the messages to display |
+//! | `explain` | finds the exchange that explains the outcome |
+//! | `fault` | the faults that affected a request |
+
+mod capture;
+mod diagram;
+mod exchange;
+mod explain;
+mod fault;
+mod summary;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_host::Mutex;
+use squall_record::{RequestTrace, RunRecord};
+
+use super::run_plan;
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::plan::ScenarioPlan;
+
+use crate::ContainerExec;
+use capture::ObservedTraffic;
+
+/// Replays a recorded run and traces the requests at these indices in its record. Indices that are
+/// out of range are ignored.
+pub fn trace_requests(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    record: &RunRecord,
+    requests: impl IntoIterator<Item = usize>,
+) -> Result<BTreeMap<usize, RequestTrace>, RunError> {
+    let samples = &record.requests;
+    let requests = requests.into_iter().filter(|index| *index < samples.len());
+    let requests: Vec<usize> = requests.collect();
+    if requests.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let spans = requests.iter().map(|index| exchange::capture_span(samples, *index));
+    let seen = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
+    let observer = seen.clone();
+    let options = RunOptions { seed: record.summary.seed, trace: None };
+    let again = run_plan(
+        plan,
+        exec,
+        &options,
+        Arc::new(()),
+        Some(Box::new(move |event| {
+            observer.lock().record(event);
+        })),
+        None,
+    )?;
+    if again.summary.trace_hash != record.summary.trace_hash {
+        return Err(RunError::Simulator {
+            host: "simulator".to_owned(),
+            at: Duration::ZERO,
+            what:
+                "the replay diverged from the recorded run; use `--check-determinism` to find where"
+                    .to_owned(),
+        });
+    }
+    let seen = &*seen.lock();
+    let traces = requests.into_iter().map(|index| {
+        let tree = exchange::build_tree(seen, samples, index);
+        let mut trace = diagram::build_trace(record, index, &tree);
+        explain::explain_outcome(record, index, &tree, &mut trace);
+        fault::add_stopped(record, index, &tree, &mut trace);
+        (index, trace)
+    });
+    Ok(traces.collect())
+}

@@ -1,0 +1,432 @@
+//! Reconstructs request-response exchanges between hosts, and which exchange caused which.
+//!
+//! An exchange starts when a host connects, or writes to a connection after reading the previous
+//! response. It ends with the response, an error or a close. The engine reports which task makes
+//! each socket call. A task that serves an exchange does so until it writes the response, so any
+//! exchange that it starts in between is certainly a child. If another task writes, such as the
+//! driver of a pooled connection, the most likely parent is the exchange for which the host has
+//! received input and not yet acted. Such a guess is accepted only if work on the parent continues
+//! when the child ends.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+
+use squall_engine::observe::{PacketKind, SocketCall, SocketOperation};
+use squall_record::{Name, RequestRecord};
+use tokio::task;
+
+use super::capture::{
+    CapturedPacket, DNS_PORT, ObservedConnection, ObservedEvent, ObservedKind, ObservedTraffic,
+};
+use super::summary::{MessageKind, MessageSummary};
+
+/// Maximum time for one task to hand work to another, unless the host is very busy.
+const HANDOFF_MAX_US: u64 = 1_000;
+/// Maximum delay assumed between a response's arrival and the work that it triggers, even on a busy
+/// host.
+const CONTINUATION_MAX_US: u64 = 20_000;
+
+/// How an exchange (a request and its response) was linked to the parent exchange that caused it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attribution {
+    /// The parent exchange is known, because the same task or connection previously worked on it.
+    Certain,
+    /// The parent exchange is inferred from the order in which the host received input.
+    Likely {
+        /// The number of other exchanges that are equally likely to be the parent.
+        rivals: usize,
+        /// True if the exchange was the host's first action after receiving input for the parent,
+        /// and started immediately.
+        is_reaction: bool,
+    },
+}
+
+/// One request from one host to another, with its response.
+pub(super) struct TracedExchange {
+    /// The exchange that caused this one. `None` for background activity and for client requests.
+    pub(super) parent: Option<usize>,
+    claim: Attribution,
+    pub(super) from: Name,
+    pub(super) to: Name,
+    /// The caller's end of the connection.
+    pub(super) caller: Option<SocketAddr>,
+    /// True if the exchange reused an existing connection.
+    pub(super) is_reused: bool,
+    pub(super) began_us: u64,
+    pub(super) end: Option<(u64, ExchangeEnd)>,
+    pub(super) packets: Vec<CapturedPacket>,
+    /// When the callee responded, closed the connection or exited.
+    replied_us: Option<u64>,
+    /// When the callee last received input for this exchange, and whether it has acted since.
+    last_input_us: Option<u64>,
+    has_acted: bool,
+    /// The callee's task that reads the request.
+    reader: Option<task::Id>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ExchangeEnd {
+    Responded,
+    /// The callee closed the connection without responding.
+    ClosedByPeer,
+    Failed(ErrorKind),
+    /// The caller closed the connection.
+    ClosedByCaller,
+    /// The caller's process exited.
+    CallerExited,
+}
+
+impl TracedExchange {
+    fn new(parent: Option<usize>, (from, to): (Name, Name), began_us: u64) -> Self {
+        Self {
+            parent,
+            claim: Attribution::Certain,
+            from,
+            to,
+            caller: None,
+            is_reused: false,
+            began_us,
+            end: None,
+            packets: Vec::new(),
+            replied_us: None,
+            last_input_us: None,
+            has_acted: false,
+            reader: None,
+        }
+    }
+
+    /// Creates the root exchange for a client request. Anything that the client does during the
+    /// request may belong to it.
+    fn from_request(sample: &RequestRecord) -> Self {
+        let client = sample.client.clone();
+        Self {
+            replied_us: Some(sample.ended_us()),
+            last_input_us: Some(sample.sent_us),
+            ..Self::new(None, (client.clone(), client), sample.sent_us)
+        }
+    }
+
+    /// Returns the number of other exchanges that are equally likely to have caused this one.
+    pub(super) fn rivals(&self) -> usize {
+        match self.claim {
+            Attribution::Certain => 0,
+            Attribution::Likely { rivals, .. } => rivals,
+        }
+    }
+
+    /// Returns true if the request is a termination message that expects no response.
+    pub(super) fn is_termination(&self) -> bool {
+        let mut output = self.packets.iter().filter_map(|packet| packet.summary.as_ref());
+        output.next().is_some_and(|output| output.kind == MessageKind::Termination)
+    }
+
+    /// Returns true if this is a DNS query.
+    pub(super) fn is_dns(&self) -> bool {
+        let mut packets = self.packets.iter();
+        packets.any(|packet| packet.kind == PacketKind::Datagram)
+    }
+
+    /// Returns true if a response arrived, whether or not it was read.
+    pub(super) fn has_response_arrived(&self) -> bool {
+        self.packets.iter().any(|packet| {
+            let is_back = Some(packet.source) != self.caller;
+            is_back && packet.summary.is_some() && packet.arrived_us.is_some()
+        })
+    }
+
+    pub(super) fn response(&self) -> Option<&MessageSummary> {
+        let packets = self.packets.iter();
+        let mut back = packets.filter(|packet| Some(packet.source) != self.caller);
+        back.find_map(|packet| packet.summary.as_ref())
+    }
+
+    /// Returns true if the exchange succeeded.
+    pub(super) fn is_success(&self) -> bool {
+        let is_error = self.response().is_some_and(|output| output.kind == MessageKind::Error);
+        self.is_termination()
+            || (matches!(self.end, Some((_, ExchangeEnd::Responded))) && !is_error)
+    }
+
+    fn is_in_progress(&self, at_us: u64) -> bool {
+        self.replied_us.is_none_or(|replied_us| at_us < replied_us)
+    }
+}
+
+/// Returns the exchange tree of one request, with the request first and parents before their
+/// children.
+pub(super) fn build_tree(
+    seen: &ObservedTraffic,
+    samples: &[RequestRecord],
+    request: usize,
+) -> Vec<TracedExchange> {
+    let sample = &samples[request];
+    let (from_us, to_us) = capture_span(samples, request);
+    let mut scan = Scan {
+        seen,
+        all: Vec::new(),
+        current: BTreeMap::new(),
+        last: HashMap::new(),
+        serving: BTreeMap::new(),
+    };
+    // Also track concurrent requests, so that their work is not attributed to this one.
+    let concurrent = samples.iter().enumerate();
+    let concurrent =
+        concurrent.filter(|(_, other)| other.sent_us <= to_us && other.ended_us() > from_us);
+    let mut concurrent = concurrent.peekable();
+    let mut root = None;
+    let first = seen.events.partition_point(|one| one.at_us < from_us);
+    let during = seen.events[first..].iter();
+    for happened in during.take_while(|one| one.at_us <= to_us) {
+        while let Some((index, other)) =
+            concurrent.next_if(|(_, one)| one.sent_us <= happened.at_us)
+        {
+            if index == request {
+                root = Some(scan.all.len());
+            }
+            scan.all.push(TracedExchange::from_request(other));
+            scan.serve(other.sent_us, other.client.clone(), scan.all.len() - 1);
+        }
+        scan.on_event(happened);
+    }
+    match root {
+        Some(root) => subtree(scan.all, root),
+        None => vec![TracedExchange::from_request(sample)], // no events were captured
+    }
+}
+
+/// Returns the interval needed to trace a request: from the start of the earliest overlapping
+/// request to the end of the traced one.
+pub(super) fn capture_span(samples: &[RequestRecord], request: usize) -> (u64, u64) {
+    let (sent_us, to_us) = (samples[request].sent_us, samples[request].ended_us());
+    let before = samples[..request].iter();
+    let concurrent = before.filter(|other| other.ended_us() > sent_us);
+    let from_us = concurrent.map(|other| other.sent_us).min();
+    (from_us.unwrap_or(sent_us), to_us)
+}
+
+/// Returns the exchange `root` and its descendants.
+fn subtree(all: Vec<TracedExchange>, root: usize) -> Vec<TracedExchange> {
+    // The times at which work on each exchange continued.
+    let mut steps: Vec<Vec<u64>> =
+        all.iter().map(|one| one.replied_us.into_iter().collect()).collect();
+    for exchange in &all {
+        if let Some(parent) = exchange.parent {
+            steps[parent].push(exchange.began_us);
+        }
+    }
+    let goes_on = |parent: usize, end_us: u64| {
+        let soon = end_us..=end_us + CONTINUATION_MAX_US;
+        steps[parent].iter().any(|at_us| soon.contains(at_us))
+    };
+    let mut places: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut tree: Vec<TracedExchange> = Vec::new();
+    for (index, mut exchange) in all.into_iter().enumerate() {
+        let parent = exchange.parent;
+        let is_below = parent.is_some_and(|parent| places.contains_key(&parent));
+        let has_use = || match (parent, exchange.end, exchange.claim) {
+            (Some(parent), Some((end_us, _)), Attribution::Likely { is_reaction, .. }) => {
+                // After a failure, a host may back off before it retries.
+                goes_on(parent, end_us) || (is_reaction && !exchange.is_success())
+            }
+            _ => true,
+        };
+        if index == root || (is_below && has_use()) {
+            places.insert(index, tree.len());
+            exchange.parent = parent.and_then(|parent| places.get(&parent).copied());
+            tree.push(exchange);
+        }
+    }
+    tree
+}
+
+struct Scan<'a> {
+    seen: &'a ObservedTraffic,
+    all: Vec<TracedExchange>,
+    /// The latest exchange on each connection.
+    current: BTreeMap<ObservedConnection, usize>,
+    /// The exchange that each task last worked on. Never iterated, so the order does not matter.
+    last: HashMap<task::Id, Option<usize>>,
+    /// The exchanges that each host has received and is not known to have completed.
+    serving: BTreeMap<Name, Vec<usize>>,
+}
+
+impl Scan<'_> {
+    fn on_event(&mut self, happened: &ObservedEvent) {
+        let host = self.seen.name(happened.host);
+        match &happened.what {
+            ObservedKind::Call(call) => self.call(happened.at_us, host, call),
+            ObservedKind::Packet(packet) if packet.kind == PacketKind::ArpRequest => {
+                self.on_arp_request(packet)
+            }
+            ObservedKind::Packet(packet) => {
+                let forth = (packet.source, packet.target.ip());
+                let back = (packet.target, packet.source.ip());
+                let exchange = self.current.get(&forth).or_else(|| self.current.get(&back));
+                if let Some(index) = exchange {
+                    self.all[*index].packets.push(packet.clone());
+                }
+            }
+        }
+    }
+
+    /// Adds an ARP request to all open exchanges between its two addresses.
+    fn on_arp_request(&mut self, packet: &CapturedPacket) {
+        let ends = (packet.source.ip(), packet.target.ip());
+        for (way, index) in &self.current {
+            let exchange = &mut self.all[*index];
+            if (way.0.ip(), way.1) == ends && exchange.end.is_none() {
+                exchange.packets.push(packet.clone());
+            }
+        }
+    }
+
+    fn call(&mut self, at_us: u64, host: Name, call: &SocketCall) {
+        let (forth, back) = ((call.local, call.remote.ip()), (call.remote, call.local.ip()));
+        let is_asked = self.seen.is_opened_by(call.remote, call.local)
+            || (!self.seen.is_opened_by(call.local, call.remote)
+                && self.current.contains_key(&back));
+        let works_for = if is_asked {
+            let Some(&index) = self.current.get(&back) else {
+                return; // the exchange started before the captured span
+            };
+            self.on_callee_call(at_us, host, index, call);
+            Some(index)
+        } else {
+            self.on_caller_call(at_us, host, forth, call)
+        };
+        if let Some(task) = call.task {
+            self.last.insert(task, works_for);
+        }
+    }
+
+    /// Handles a socket call by the callee.
+    fn on_callee_call(&mut self, at_us: u64, host: Name, index: usize, call: &SocketCall) {
+        let exchange = &mut self.all[index];
+        match call.operation {
+            SocketOperation::Accept | SocketOperation::Read => {
+                exchange.reader = call.task;
+                exchange.last_input_us = Some(at_us);
+                exchange.has_acted = false;
+                self.serve(at_us, host, index);
+            }
+            SocketOperation::Write | SocketOperation::Close => {
+                exchange.replied_us.get_or_insert(at_us);
+            }
+            SocketOperation::Connect | SocketOperation::ReadEnd | SocketOperation::Fail(_) => {}
+        }
+    }
+
+    /// Handles a socket call on the requesting host, and returns the parent exchange on whose
+    /// behalf the call was made.
+    fn on_caller_call(
+        &mut self,
+        at_us: u64,
+        host: Name,
+        way: ObservedConnection,
+        call: &SocketCall,
+    ) -> Option<usize> {
+        let current = self.current.get(&way).copied();
+        let is_new = match (call.operation, current) {
+            (SocketOperation::Connect, _) | (SocketOperation::Write, None) => true,
+            (SocketOperation::Write, Some(index)) => self.all[index].end.is_some(),
+            _ => false,
+        };
+        if is_new {
+            let (parent, claim) = self.find_parent(at_us, &host, call, current);
+            let to = match call.remote.ip() {
+                ip if ip.is_loopback() => host.clone(),
+                ip => self.seen.owner(ip, at_us),
+            };
+            self.current.insert(way, self.all.len());
+            self.all.push(TracedExchange {
+                claim,
+                caller: Some(call.local),
+                is_reused: call.operation == SocketOperation::Write,
+                ..TracedExchange::new(parent, (host, to), at_us)
+            });
+            if let Some(parent) = parent {
+                self.all[parent].has_acted = true;
+            }
+            return parent;
+        }
+        let exchange = &mut self.all[current?];
+        let parent = exchange.parent;
+        let end = match call.operation {
+            SocketOperation::Read => ExchangeEnd::Responded,
+            SocketOperation::ReadEnd => ExchangeEnd::ClosedByPeer,
+            SocketOperation::Fail(error) => ExchangeEnd::Failed(error),
+            SocketOperation::Close if call.task.is_none() => ExchangeEnd::CallerExited,
+            SocketOperation::Close => ExchangeEnd::ClosedByCaller,
+            SocketOperation::Connect | SocketOperation::Accept | SocketOperation::Write => {
+                return parent;
+            }
+        };
+        if exchange.end.is_none() {
+            exchange.end = Some((at_us, end));
+            if let Some(parent) = parent {
+                self.all[parent].last_input_us = Some(at_us);
+                self.all[parent].has_acted = false;
+            }
+        }
+        parent
+    }
+
+    /// Determines the parent of an exchange that a task on `host` starts.
+    fn find_parent(
+        &self,
+        at_us: u64,
+        host: &Name,
+        call: &SocketCall,
+        previous: Option<usize>,
+    ) -> (Option<usize>, Attribution) {
+        let serving = self.serving.get(host).map_or(&[][..], Vec::as_slice);
+        let serving = serving.iter().copied();
+        let open = serving.filter(|index| self.all[*index].is_in_progress(at_us));
+        // An event loop does all its work in one task, and may read several requests before it
+        // acts.
+        let reads = |index: &usize| call.task.is_some() && self.all[*index].reader == call.task;
+        let of_task = call.task.and_then(|task| self.last.get(&task).copied().flatten());
+        let of_task = of_task.filter(|_| open.clone().filter(reads).count() <= 1);
+        let of_connection = previous.and_then(|index| self.all[index].parent);
+        let mut known = of_task.into_iter().chain(of_connection);
+        if let Some(index) = known.find(|index| self.all[*index].is_in_progress(at_us)) {
+            return (Some(index), Attribution::Certain);
+        }
+        // Assume that work is done in arrival order. An exchange that has waited long may have
+        // waited for a pooled connection, but in that case a new connection is more likely a health
+        // check, and a DNS query a periodic refresh. An exchange that has already acted may start
+        // several children concurrently.
+        let is_new = call.operation == SocketOperation::Connect || call.remote.port() == DNS_PORT;
+        let order = |index: &usize| {
+            let exchange = &self.all[*index];
+            let learned_us = exchange.last_input_us?;
+            let is_stale = at_us - learned_us > HANDOFF_MAX_US;
+            let is_done = is_stale && (exchange.has_acted || is_new);
+            (!is_done).then_some((is_stale, exchange.has_acted, learned_us))
+        };
+        let claims = open.filter_map(|index| Some((order(&index)?, index)));
+        let claims: Vec<_> = claims.collect();
+        let Some(&((is_stale, has_acted, _), first)) = claims.iter().min() else {
+            return (None, Attribution::Certain);
+        };
+        let is_rival = |((stale, acted, _), index): &&((bool, bool, u64), usize)| {
+            (*stale, *acted) == (is_stale, has_acted) && *index != first
+        };
+        let likely = Attribution::Likely {
+            rivals: claims.iter().filter(is_rival).count(),
+            is_reaction: !is_stale && !has_acted,
+        };
+        (Some(first), likely)
+    }
+
+    fn serve(&mut self, at_us: u64, host: Name, index: usize) {
+        let serving = self.serving.entry(host).or_default();
+        if !serving.contains(&index) {
+            let all = &self.all;
+            // Drop the completed exchanges at the same time.
+            serving.retain(|other| all[*other].is_in_progress(at_us));
+            serving.push(index);
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Finds the faults that affected an exchange between two hosts.
+
+use squall_record::request_trace::FaultHit;
+use squall_record::{Event, Name, RequestTrace, RunRecord, State, StateChange, TimedEvent};
+
+use super::capture::CapturedPacket;
+use super::exchange::{ExchangeEnd, TracedExchange};
+
+/// A packet that takes longer than this counts as delayed.
+const LATE_US: u64 = 5_000;
+
+/// A fault, and the hosts of an exchange that it targets.
+pub(super) struct MatchedFault<'a> {
+    timed: &'a TimedEvent,
+    to_us: Option<u64>,
+    hosts: Vec<Name>,
+}
+
+impl<'a> MatchedFault<'a> {
+    /// Returns the faults that explain the outcome of an exchange that ended at `end_us`.
+    pub(super) fn affecting(
+        record: &'a RunRecord,
+        exchange: &TracedExchange,
+        end_us: u64,
+    ) -> Vec<Self> {
+        let (from, to) = (&exchange.from, &exchange.to);
+        let is_late = |packet: &CapturedPacket, arrived_us| arrived_us - packet.sent_us > LATE_US;
+        let mut packets = exchange.packets.iter();
+        let is_held_up =
+            packets.any(|packet| packet.arrived_us.is_none_or(|us| is_late(packet, us)));
+        let until = || fault_events(record).filter(|(_, one)| one.at_us <= end_us);
+        let mut met: Vec<Self> = Vec::new();
+        for (place, timed) in until() {
+            let hosts = match timed.host.as_str() {
+                "network" if is_held_up && is_between(timed, from, to) => {
+                    vec![from.clone(), to.clone()]
+                }
+                "network" => continue,
+                _ if targets_host(timed, to) => vec![to.clone()],
+                // A DNS fault targets the host that sends the query.
+                _ if exchange.is_dns() && targets_host(timed, from) => vec![from.clone()],
+                _ => continue,
+            };
+            let to_us = end_time_us(record, place, to);
+            if to_us.is_none_or(|to_us| to_us > exchange.began_us) {
+                met.push(Self { timed, to_us, hosts });
+            }
+        }
+        // A reused connection may belong to a process that has since exited and been restarted.
+        if met.is_empty()
+            && exchange.is_reused
+            && !matches!(exchange.end, Some((_, ExchangeEnd::Responded)))
+        {
+            let mut ended =
+                until().filter(|(_, one)| one.event.ends_processes() && targets_host(one, to));
+            met.extend(ended.next_back().map(|(place, timed)| Self {
+                timed,
+                to_us: end_time_us(record, place, to),
+                hosts: vec![to.clone()],
+            }));
+        }
+        met
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let TimedEvent { event, at_us, .. } = self.timed;
+        if self.is_action() {
+            format!("{event} at {}", format_time(*at_us))
+        } else {
+            format!("{event}, since {}", format_time(*at_us))
+        }
+    }
+
+    pub(super) fn is_action(&self) -> bool {
+        matches!(
+            self.timed.event,
+            Event::Killed
+                | Event::StopRequested
+                | Event::RestartRequested
+                | Event::Deleted
+                | Event::Drained
+                | Event::Paused
+        )
+    }
+
+    pub(super) fn add_to(self, trace: &mut RequestTrace) {
+        let places = self.hosts.iter();
+        let places = places.filter_map(|name| trace.hosts.iter().position(|host| host == name));
+        let hit = FaultHit {
+            what: self.timed.event.to_string(),
+            hosts: places.collect(),
+            from_us: self.timed.at_us,
+            to_us: self.to_us,
+        };
+        if !trace.faults.contains(&hit) {
+            trace.faults.push(hit);
+        }
+    }
+}
+
+/// Adds the faults that stopped a host in the trace, or a host whose name did not resolve. Such a
+/// fault can change a request's route even if no exchange failed.
+pub(super) fn add_stopped(
+    record: &RunRecord,
+    request: usize,
+    tree: &[TracedExchange],
+    trace: &mut RequestTrace,
+) {
+    let sample = &record.requests[request];
+    let answers = tree.iter().filter_map(TracedExchange::response);
+    let unknown: Vec<Name> =
+        answers.filter_map(|output| Some(output.unknown.as_deref()?.into())).collect();
+    let stops = fault_events(record).filter(|(_, one)| one.event.stops_processes());
+    for (place, timed) in stops.filter(|(_, one)| one.at_us <= sample.ended_us()) {
+        let mut hosts: Vec<Name> = trace.hosts.clone();
+        hosts.retain(|host| targets_host(timed, host));
+        if hosts.is_empty() && unknown.iter().any(|name| targets_host(timed, name)) {
+            let host = timed.targets.last().unwrap_or(&timed.host);
+            hosts.push(host.clone());
+        }
+        for host in hosts {
+            let to_us = end_time_us(record, place, &host);
+            if to_us.is_none_or(|to_us| to_us > sample.sent_us) {
+                if !trace.hosts.contains(&host) {
+                    trace.hosts.push(host.clone());
+                }
+                MatchedFault { timed, to_us, hosts: vec![host] }.add_to(trace);
+            }
+        }
+    }
+}
+
+/// Returns true if a host's process was stopped or paused at any time in this interval.
+pub(super) fn is_stopped(record: &RunRecord, host: &Name, from_us: u64, to_us: u64) -> bool {
+    let mut stopped = fault_events(record)
+        .filter(|(_, one)| one.event.stops_processes() && targets_host(one, host));
+    stopped.any(|(place, timed)| {
+        timed.at_us <= to_us
+            && end_time_us(record, place, host).is_none_or(|over_us| over_us > from_us)
+    })
+}
+
+/// Returns a short description of the latest fault that was active anywhere at `at_us`.
+pub(super) fn latest_active_fault(record: &RunRecord, at_us: u64) -> Option<String> {
+    let mut begun = fault_events(record).filter(|(_, one)| one.at_us <= at_us);
+    let (_, last) = begun.rfind(|(place, one)| {
+        let host = one.targets.last().unwrap_or(&one.host);
+        end_time_us(record, *place, host).is_none_or(|over_us| over_us > at_us)
+    })?;
+    let (host, what, at) = (&last.host, &last.event, format_time(last.at_us));
+    Some(format!("{host}: {what} at {at}"))
+}
+
+/// Returns the fault events of a record, with their indices.
+fn fault_events(record: &RunRecord) -> impl DoubleEndedIterator<Item = (usize, &TimedEvent)> {
+    let all = record.events.iter().enumerate();
+    all.filter(|(_, timed)| timed.is_fault() || timed.begins.is_some())
+}
+
+fn targets_host(timed: &TimedEvent, host: &Name) -> bool {
+    timed.host == *host || timed.targets.contains(host)
+}
+
+/// Returns true if a link fault applies between two hosts. An empty list of names matches all
+/// hosts.
+fn is_between(timed: &TimedEvent, one: &Name, other: &Name) -> bool {
+    let has = |names: &[Name], name: &Name| names.is_empty() || names.contains(name);
+    let forth = has(&timed.targets, one) && has(&timed.peers, other);
+    forth || (has(&timed.targets, other) && has(&timed.peers, one))
+}
+
+/// Returns a fault's end time: the time of the heal or, for a fault that terminated processes, the
+/// time at which the host was ready again.
+fn end_time_us(record: &RunRecord, place: usize, host: &Name) -> Option<u64> {
+    let fault = &record.events[place];
+    if let Some(number) = fault.begins.filter(|_| !fault.event.ends_processes()) {
+        let mut later = record.events[place..].iter();
+        let end = later.find(|timed| timed.ends.contains(&number));
+        return end.map(|timed| timed.at_us);
+    }
+    let is_ready = |change: &&StateChange| match &change.state {
+        State::Pod(pod) => pod.name == *host && pod.ready && change.at_us > fault.at_us,
+        State::PodGone { .. } | State::Endpoints { .. } => false,
+    };
+    let ready = record.changes.iter().find(is_ready);
+    ready.map(|change| change.at_us)
+}
+
+/// Formats a time as in the run report.
+pub(super) fn format_time(us: u64) -> String {
+    let ms = us / 1000;
+    format!("{:02}:{:02}.{:03}", ms / 60_000, ms / 1000 % 60, ms % 1000)
+}

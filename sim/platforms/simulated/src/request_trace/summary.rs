@@ -1,0 +1,201 @@
+//! Summarizes a message for display: the first line of HTTP, the first PostgreSQL message, or the
+//! name in a DNS query. Other data is shown as a byte count.
+
+use std::str::from_utf8;
+
+/// Maximum length of quoted text, in characters.
+const QUOTE_MAX: usize = 40;
+
+/// A short description of a message, parsed from its first packet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct MessageSummary {
+    pub(super) text: String,
+    pub(super) kind: MessageKind,
+    /// The queried name, if this is an NXDOMAIN response.
+    pub(super) unknown: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MessageKind {
+    Normal,
+    Error,
+    /// A termination message, which expects no response.
+    Termination,
+}
+
+impl MessageSummary {
+    fn normal(text: impl Into<String>) -> Self {
+        Self::new(text, MessageKind::Normal)
+    }
+
+    fn new(text: impl Into<String>, means: MessageKind) -> Self {
+        Self { text: text.into(), kind: means, unknown: None }
+    }
+}
+
+/// Summarizes the start of a TCP message. `is_request` is true if the connection's initiator sent
+/// it.
+pub(super) fn summarize(data: &[u8], is_request: bool) -> MessageSummary {
+    http(data)
+        .or_else(|| postgres(data, is_request))
+        .unwrap_or_else(|| MessageSummary::normal(format!("{} bytes", data.len())))
+}
+
+fn http(data: &[u8]) -> Option<MessageSummary> {
+    let line = data.split(|byte| *byte == b'\r').next()?;
+    let line = from_utf8(line).ok()?;
+    if let Some(answer) = line.strip_prefix("HTTP/1.") {
+        let status: u16 = answer.split(' ').nth(1)?.parse().ok()?;
+        return Some(MessageSummary::new(format!("HTTP {status}"), error_if(status >= 500)));
+    }
+    match line.rsplit_once(" HTTP/")? {
+        ("PRI *", _) => Some(MessageSummary::normal("HTTP/2")),
+        (request, _) => Some(MessageSummary::normal(request)),
+    }
+}
+
+/// Summarizes a PostgreSQL message
+/// (<https://www.postgresql.org/docs/current/protocol-message-formats.html>).
+fn postgres(data: &[u8], is_request: bool) -> Option<MessageSummary> {
+    let number = |at: usize| {
+        let bytes = data.get(at..at + 4)?;
+        Some(u32::from_be_bytes(bytes.try_into().ok()?))
+    };
+    if is_request && number(0)? as usize == data.len() {
+        return match number(4)? {
+            0x0003_0000 => Some(MessageSummary::normal("PostgreSQL startup")),
+            80_877_103 => Some(MessageSummary::normal("SSLRequest")),
+            80_877_102 => Some(MessageSummary::normal("CancelRequest")),
+            _ => None,
+        };
+    }
+    let (kind, length) = (*data.first()?, number(1)? as usize);
+    let body = data.get(5..)?;
+    // A length that does not match indicates another protocol, unless the message continues in the
+    // next packet.
+    if length < 4 || (length > body.len() + 4 && data.len() < 1_000) {
+        return None;
+    }
+    let quoted = |name: &str, text: &[u8]| {
+        let text = text.split(|byte| *byte == 0).next().unwrap_or_default();
+        MessageSummary::normal(format!("{name} \"{}\"", short(text)))
+    };
+    Some(match (is_request, kind) {
+        (true, b'Q') => quoted("Query", body),
+        // The name of the statement comes first.
+        (true, b'P') => quoted("Parse", body.splitn(2, |byte| *byte == 0).nth(1)?),
+        (true, b'B') => MessageSummary::normal("Bind"),
+        (true, b'D') => MessageSummary::normal("Describe"),
+        (true, b'E') => MessageSummary::normal("Execute"),
+        (true, b'S') => MessageSummary::normal("Sync"),
+        (true, b'C') => MessageSummary::normal("Close"),
+        (true, b'X') => MessageSummary::new("Terminate", MessageKind::Termination),
+        (true, b'p') => MessageSummary::normal("password"),
+        (false, b'E') => {
+            let mut fields = body.split(|byte| *byte == 0);
+            let message = fields.find_map(|field| field.strip_prefix(b"M"))?;
+            MessageSummary { kind: MessageKind::Error, ..quoted("ErrorResponse", message) }
+        }
+        (false, b'R') => MessageSummary::normal("Authentication"),
+        (false, b'T') => MessageSummary::normal("RowDescription"),
+        (false, b'D') => MessageSummary::normal("DataRow"),
+        (false, b'C') => MessageSummary::normal("CommandComplete"),
+        (false, b'Z') => MessageSummary::normal("ReadyForQuery"),
+        (false, b'1') => MessageSummary::normal("ParseComplete"),
+        (false, b'2') => MessageSummary::normal("BindComplete"),
+        (false, b'3') => MessageSummary::normal("CloseComplete"),
+        (false, b't') => MessageSummary::normal("ParameterDescription"),
+        (false, b'S') => MessageSummary::normal("ParameterStatus"),
+        (false, b'N') => MessageSummary::normal("NoticeResponse"),
+        _ => return None,
+    })
+}
+
+/// Summarizes a DNS query or response (RFC 1035, 4.1).
+pub(super) fn dns(data: &[u8], is_request: bool) -> MessageSummary {
+    let mut labels = Vec::new();
+    let mut rest = data.get(12..).unwrap_or_default();
+    while let Some((&length @ 1..=63, after)) = rest.split_first()
+        && let Some((label, after)) = after.split_at_checked(length.into())
+    {
+        labels.push(String::from_utf8_lossy(label));
+        rest = after;
+    }
+    let name = labels.join(".");
+    let code = data.get(3).map_or(0, |flags| flags & 15);
+    MessageSummary {
+        text: match (is_request, code) {
+            (true, _) => format!("DNS: query {name}"),
+            (false, 0) => format!("DNS: address of {name}"),
+            (false, 3) => format!("DNS: NXDOMAIN {name}"),
+            (false, code) => format!("DNS: error {code} for {name}"),
+        },
+        kind: error_if(!is_request && code != 0),
+        unknown: (!is_request && code == 3).then_some(name),
+    }
+}
+
+fn error_if(is_error: bool) -> MessageKind {
+    if is_error { MessageKind::Error } else { MessageKind::Normal }
+}
+
+fn short(text: &[u8]) -> String {
+    let text = String::from_utf8_lossy(text);
+    let text: Vec<&str> = text.split_whitespace().collect();
+    let text = text.join(" ");
+    match text.char_indices().nth(QUOTE_MAX) {
+        None => text,
+        Some((end, _)) => format!("{}…", &text[..end]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn summary(text: &str, is_error: bool) -> MessageSummary {
+        MessageSummary::new(text, error_if(is_error))
+    }
+
+    #[test]
+    fn http_summary_is_its_first_line() {
+        let get = summarize(b"GET /data?a=1 HTTP/1.1\r\nhost: x\r\n\r\n", true);
+        assert_eq!(get, summary("GET /data?a=1", false));
+        let bad = summarize(b"HTTP/1.1 502 Bad Gateway\r\n\r\n", false);
+        assert_eq!(bad, summary("HTTP 502", true));
+    }
+
+    #[test]
+    fn postgres_summary_is_its_first_message() {
+        let query = b"Q\0\0\0\x13INSERT  INTO t\0";
+        assert_eq!(summarize(query, true), summary("Query \"INSERT INTO t\"", false));
+        let parse = b"P\0\0\0\x13one\0SELECT 1\0\0\0";
+        assert_eq!(summarize(parse, true), summary("Parse \"SELECT 1\"", false));
+        let error = b"E\0\0\0\x1fSFATAL\0C57P01\0Mgoing down\0\0";
+        let expected = summary("ErrorResponse \"going down\"", true);
+        assert_eq!(summarize(error, false), expected);
+        let startup = b"\0\0\0\x09\0\x03\0\0\0";
+        assert_eq!(summarize(startup, true), summary("PostgreSQL startup", false));
+    }
+
+    #[test]
+    fn unknown_protocol_summary_is_a_byte_count() {
+        for data in [&b"S"[..], b"\xff\xfe", b"Eric was here", b""] {
+            let bytes = summary(&format!("{} bytes", data.len()), false);
+            assert_eq!(summarize(data, true), bytes);
+            assert_eq!(summarize(data, false), bytes);
+        }
+    }
+
+    #[test]
+    fn dns_summary_contains_the_queried_name() {
+        let question = b"\0\x01\x01\0\0\x01\0\0\0\0\0\0\x02db\x05local\0\0\x01\0\x01";
+        assert_eq!(dns(question, true).text, "DNS: query db.local");
+        let mut answer = question.to_vec();
+        answer[3] = 3;
+        let unknown = dns(&answer, false);
+        assert_eq!(unknown.text, "DNS: NXDOMAIN db.local");
+        assert_eq!(unknown.unknown.as_deref(), Some("db.local"));
+        assert_eq!(dns(b"\0", true).text, "DNS: query ");
+    }
+}

@@ -1,0 +1,121 @@
+//! Opens a shell on a simulated host during a scenario.
+//!
+//! On a host of the system, the shell runs alongside the program, like `docker exec`, and exits
+//! with it. On a client's host it has its own process, because clients are restarted for each part
+//! of the scenario.
+
+use std::os::fd::OwnedFd;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use squall_guest::Console;
+use squall_record::{Invariant, Name, PhaseView};
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::platform::SimulatedPlatform;
+use squall_runner::platform::SystemUnderTest;
+use squall_runner::runner::{ProgressListener, Runner, RunnerOutcome, run_check};
+
+/// Delay after startup before the shell opens, so that the first requests are in flight.
+const OPEN_DELAY: Duration = Duration::from_millis(1);
+
+const OPENED: &str = "shell opened; a replay requires the same input";
+
+/// Name of the check that is reported if the requested shell could not be opened.
+const THE_SHELL_OPENS: &str = "the-shell-opens";
+
+/// A request to open a shell during a run.
+#[derive(Debug)]
+pub struct ShellSession {
+    /// The host on which to open the shell: a step target or a client name.
+    pub host: String,
+    /// When to open the shell, in virtual time since the start of the run. Default: once the system
+    /// is up.
+    pub at: Option<Duration>,
+    /// The shell's stdin: a terminal or a script.
+    pub input: OwnedFd,
+    pub output: OwnedFd,
+}
+
+/// A progress listener that also signals when the system is up.
+struct StartupNotifier {
+    progress: Arc<dyn ProgressListener>,
+    is_up: Notify,
+}
+
+impl ProgressListener for StartupNotifier {
+    fn system_is_up(&self, at: Duration) {
+        self.progress.system_is_up(at);
+        self.is_up.notify_one();
+    }
+
+    fn pods_scheduled(&self, nodes: &std::collections::BTreeMap<Name, Vec<Name>>) {
+        self.progress.pods_scheduled(nodes);
+    }
+
+    fn phase_ended(&self, view: PhaseView<'_>) {
+        self.progress.phase_ended(view);
+    }
+}
+
+impl ShellSession {
+    /// Runs the scenario with this shell. The scenario advances while the shell is waiting, and the
+    /// run ends when both have finished. Returns the outcome, and a check result if the shell could
+    /// not be opened.
+    pub(super) async fn run_scenario(
+        self,
+        mut runner: Runner,
+        platform: Arc<SimulatedPlatform>,
+    ) -> (RunnerOutcome, Option<Invariant>) {
+        let bell =
+            Arc::new(StartupNotifier { progress: runner.progress.clone(), is_up: Notify::new() });
+        runner.progress = bell.clone();
+        let system = runner.system.clone();
+        let has_begun = AtomicBool::new(false);
+        let shell = async {
+            match self.at {
+                Some(at) => {
+                    sleep(at.saturating_sub(squall_runner::platform::Platform::now(&*platform)))
+                        .await
+                }
+                None => {
+                    bell.is_up.notified().await;
+                    sleep(OPEN_DELAY).await;
+                }
+            }
+            has_begun.store(true, Ordering::Relaxed);
+            self.open(&*system, &platform).await
+        };
+        let (mut scenario, mut shell) = (pin!(runner.run()), pin!(shell));
+        let (reported, opened) = tokio::select! {
+            biased;
+            reported = &mut scenario => if has_begun.load(Ordering::Relaxed) {
+                (reported, shell.await)
+            } else {
+                (reported, Err("the run ended before the shell was due to open".to_owned()))
+            },
+            opened = &mut shell => (scenario.await, opened),
+        };
+        let wrong = opened.err();
+        (reported, wrong.map(|why| run_check(THE_SHELL_OPENS, None, why)))
+    }
+
+    async fn open(
+        self,
+        system: &dyn SystemUnderTest,
+        platform: &SimulatedPlatform,
+    ) -> Result<(), String> {
+        let Self { host, input, output, .. } = self;
+        let console = Console::new(input, output).map_err(|error| error.to_string())?;
+        let opened = match (system.nodes(&host).first(), platform.client(&host)) {
+            (Some(node), _) => platform.shell_in_container(*node, console),
+            (None, Some(client)) => platform.shell_on_client(client, console),
+            (None, None) => return Err(format!("no host matches `{host}` at this time")),
+        };
+        squall_container::Machine::record_message(platform, &host, OPENED.to_owned());
+        opened.await.map_err(|why| format!("{host}: {why}"))
+    }
+}

@@ -1,0 +1,121 @@
+//! Implements the system under test on the simulated Compose control plane.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_compose::daemon::Compose;
+use squall_container::machine::NodeId;
+use squall_host::Mutex;
+use squall_host::command::CommandOutput;
+use tokio::time::Instant;
+
+use super::pods::{self, Kubelet};
+use super::warm::WarmFiles;
+use squall_runner::platform::{PodHosts, SystemFuture, SystemUnderTest};
+use squall_scenario::file::ProcessAction;
+use squall_scenario::members;
+
+pub(super) struct ComposeSystem {
+    compose: Compose,
+    /// The files to restore into the containers for a warm start.
+    warm: Option<Arc<WarmFiles>>,
+    kubelet: Mutex<Kubelet>,
+}
+
+impl ComposeSystem {
+    pub(super) fn new(compose: Compose, warm: Option<WarmFiles>) -> Self {
+        Self { compose, warm: warm.map(Arc::new), kubelet: Mutex::default() }
+    }
+}
+
+impl SystemUnderTest for ComposeSystem {
+    fn up(&self) -> SystemFuture {
+        let (compose, warm) = (self.compose.clone(), self.warm.clone());
+        Box::pin(async move {
+            if let Some(warm) = warm {
+                warm.restore(&compose).await?;
+            }
+            compose.up().await
+        })
+    }
+
+    fn services(&self) -> Vec<String> {
+        let mut services = Vec::new();
+        for status in self.compose.status() {
+            if !services.contains(&status.service) {
+                services.push(status.service);
+            }
+        }
+        services
+    }
+
+    fn nodes(&self, service: &str) -> Vec<NodeId> {
+        self.compose.nodes(service).unwrap_or_default()
+    }
+
+    fn service_at(&self, address: IpAddr) -> Option<String> {
+        self.compose
+            .status()
+            .into_iter()
+            .find(|status| status.address == address)
+            .map(|status| status.service)
+    }
+
+    fn act(&self, service: &str, process: ProcessAction) -> SystemFuture {
+        let (compose, service) = (self.compose.clone(), service.to_owned());
+        Box::pin(async move {
+            match process {
+                ProcessAction::Kill => compose.kill(&service).await,
+                ProcessAction::Stop => compose.stop(&service).await,
+                ProcessAction::Start => compose.start(&service).await,
+                ProcessAction::Restart => compose.restart(&service).await,
+                ProcessAction::Recreate => compose.recreate(&service).await,
+                ProcessAction::Pause => compose.pause(&service),
+                ProcessAction::Unpause => compose.unpause(&service),
+            }
+        })
+    }
+
+    fn members(&self) -> Vec<PodHosts> {
+        let pods = self.compose.containers().into_iter();
+        pods.map(|(container, node, phase, project)| {
+            let member = members::from_container(&container, &project, phase);
+            let containers = member.containers.iter();
+            PodHosts {
+                name: member.name.clone(),
+                node,
+                containers: containers.map(|name| (name.clone(), node)).collect(),
+                member,
+            }
+        })
+        .collect()
+    }
+
+    fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
+        let (compose, pod) = (self.compose.clone(), pod.to_owned());
+        Box::pin(async move { pods::replace(&compose, &pod, grace).await })
+    }
+
+    fn kill_containers(&self, pod: &str, _: &[String]) -> SystemFuture {
+        let mut kubelet = self.kubelet.lock();
+        let wait = kubelet.wait(pod, Instant::now());
+        let (compose, pod) = (self.compose.clone(), pod.to_owned());
+        Box::pin(async move { pods::restart(&compose, &pod, wait).await })
+    }
+
+    fn stop_without_restart(&self, target: &str) -> SystemFuture {
+        let (compose, target) = (self.compose.clone(), target.to_owned());
+        Box::pin(async move { compose.kill_process_only(&target).await })
+    }
+
+    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
+        let (compose, target) = (self.compose.clone(), target.to_owned());
+        Box::pin(async move { compose.exec(&target, command).await })
+    }
+
+    fn scale(&self, service: &str, replicas: u32) -> SystemFuture {
+        let (compose, service) = (self.compose.clone(), service.to_owned());
+        Box::pin(async move { compose.scale(&service, replicas).await })
+    }
+}

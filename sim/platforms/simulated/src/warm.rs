@@ -1,0 +1,192 @@
+//! Implements `start: warm`: the system starts as if it had already run the day before.
+//!
+//! The first startup is simulated once. The files that the containers have written when they stop
+//! are cached in the image store, keyed by all inputs. Each run starts with a copy.
+
+use std::error::Error;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use squall_compose::daemon::{Compose, DaemonTiming};
+use squall_compose::plan::{ComposePlan, ContainerPlan};
+use squall_container::REAL;
+use squall_container::machine::NodeId;
+use squall_engine::{Config, Control, HostId, ProcessExit};
+use squall_host::Host;
+use squall_host::disk::Disk;
+use squall_host::launch::BoxError;
+use squall_image::{ImageStore, UnpackedImage};
+use squall_runner::journal::Journal;
+use squall_scenario::Scenario;
+use tokio::time::sleep;
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::platform::{NameResolution, SimulatedPlatform};
+use crate::programs::with_versions;
+use crate::{A_DAY, ContainerExec};
+
+/// How long the system runs before its files are saved for a warm start. Services need this time to
+/// initialize their databases.
+const SETTLE: Duration = Duration::from_secs(10);
+
+/// The cached files of a system's containers after its first startup.
+pub(crate) struct WarmFiles {
+    control: Control,
+    kept: UnpackedImage,
+}
+
+/// Returns a system's cached files, simulating its first startup on a cache miss.
+pub(crate) fn cached_files(
+    scenario: &Scenario,
+    plan: &ComposePlan,
+    exec: ContainerExec,
+) -> Result<UnpackedImage, Box<dyn Error>> {
+    let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
+    let name = format!("files of {}", plan.project);
+    store.add(&key(plan)?, &name, "", |root| boot(scenario, plan, exec, root))
+}
+
+/// Returns the warm-start cache key: a hash of all inputs that determine the containers' files.
+fn key(plan: &ComposePlan) -> io::Result<String> {
+    let own = fs::metadata(std::env::current_exe()?)?;
+    let squall = (own.len(), own.modified()?); // emulators have their own file formats
+    let containers =
+        plan.containers.iter().map(|one| (&one.name, &one.service.program, &one.launch));
+    let containers: Vec<_> = containers.collect();
+    let text = format!("{squall:?} {:?} {containers:?}", with_versions(&plan.container_info));
+    Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
+}
+
+/// Simulates a system's first startup, one day before the run, and saves its files. Returns their
+/// size in bytes.
+fn boot(
+    scenario: &Scenario,
+    plan: &ComposePlan,
+    exec: ContainerExec,
+    root: &Path,
+) -> Result<u64, Box<dyn Error>> {
+    let usual = Config::default();
+    let epoch = usual.epoch - A_DAY;
+    let (link, prefix) = (scenario.network, plan.prefix());
+    let config = Config { epoch, link, prefix, may_lose_power: false, ..usual };
+    let (cpu, startup_timeout) = (scenario.cpu, scenario.system.startup_timeout);
+    let (plan, root) = (plan.clone(), root.to_owned());
+    let outcome = squall_engine::run(config, async move |control| {
+        let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
+        let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, 0);
+        let compose = Compose::new(plan, Arc::new(platform), DaemonTiming::new(startup_timeout, 0));
+        compose.up().await?;
+        sleep(SETTLE).await;
+        let containers = compose.containers();
+        for (container, ..) in containers.iter().rev() {
+            compose.stop(&container.name).await?;
+        }
+        let mut size_bytes = 0;
+        for (container, node, ..) in containers {
+            let into = root.join(&container.name);
+            size_bytes += run_on_host(&control, node, move |host| {
+                Box::pin(save_container(host, container, into))
+            })
+            .await?;
+        }
+        Ok::<u64, String>(size_bytes)
+    });
+    let outcome = outcome.map_err(|broken| format!("{}: {}", broken.host, broken.what))?;
+    Ok(outcome.value?)
+}
+
+impl WarmFiles {
+    pub(crate) fn new(control: Control, kept: UnpackedImage) -> Self {
+        Self { control, kept }
+    }
+
+    /// Restores the files of each container, before any container starts.
+    pub(crate) async fn restore(&self, compose: &Compose) -> Result<(), String> {
+        for (container, node, ..) in compose.containers() {
+            let from = self.kept.root.join(&container.name);
+            let mut files = Vec::new();
+            read_all(&from.join("disk"), "", &mut files).map_err(|error| error.to_string())?;
+            self.control.install_files(HostId(node.0), files);
+            if container.service.program == REAL {
+                let bring = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
+                    Box::pin(async move { Ok(squall_guest::restore(&host, &from)?) })
+                };
+                run_on_host(&self.control, node, bring).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Runs a task on a host that has no running process.
+async fn run_on_host<T: Send + 'static>(
+    control: &Control,
+    node: NodeId,
+    task: impl FnOnce(Host) -> BoxFuture<'static, Result<T, BoxError>> + Send + 'static,
+) -> Result<T, String> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    control.start(HostId(node.0), move |host, _| {
+        Box::pin(async move {
+            let _ = sender.send(task(host).await?); // the receiver is read after the process exits
+            Ok(())
+        })
+    });
+    match control.exit(HostId(node.0)).await {
+        ProcessExit::Returned(result) => result?,
+        ProcessExit::Killed => return Err("the host was powered off".to_owned()),
+    }
+    receiver.await.map_err(|error| error.to_string())
+}
+
+/// Saves a container's files to a local directory: those on the simulated disk, and those of a
+/// guest.
+async fn save_container(
+    host: Host,
+    container: ContainerPlan,
+    into: PathBuf,
+) -> Result<u64, BoxError> {
+    let mut size_bytes = save_disk(&host.disk, &into.join("disk")).await?;
+    if container.service.program == REAL {
+        size_bytes += squall_guest::save(&host, &into)?;
+    }
+    Ok(size_bytes)
+}
+
+async fn save_disk(disk: &Disk, into: &Path) -> io::Result<u64> {
+    let (mut size_bytes, mut directories) = (0, vec![String::new()]);
+    while let Some(directory) = directories.pop() {
+        fs::create_dir_all(into.join(&directory))?;
+        for name in disk.list(&format!("/{directory}")).await? {
+            let path = if directory.is_empty() { name } else { format!("{directory}/{name}") };
+            match disk.read(&format!("/{path}")).await {
+                Ok(content) => {
+                    fs::write(into.join(path), &content)?;
+                    size_bytes += content.len() as u64;
+                }
+                Err(_) => directories.push(path), // without a disk fault, only directories are unreadable
+            }
+        }
+    }
+    Ok(size_bytes)
+}
+
+/// Reads all files under a directory, with their paths relative to it.
+fn read_all(directory: &Path, inside: &str, files: &mut Vec<(String, Bytes)>) -> io::Result<()> {
+    let entries: io::Result<Vec<_>> = fs::read_dir(directory)?.collect();
+    let mut entries = entries?;
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let path = format!("{inside}/{}", entry.file_name().to_string_lossy());
+        if entry.file_type()?.is_dir() {
+            read_all(&entry.path(), &path, files)?;
+        } else {
+            files.push((path, fs::read(entry.path())?.into()));
+        }
+    }
+    Ok(())
+}

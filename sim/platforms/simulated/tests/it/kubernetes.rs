@@ -1,0 +1,201 @@
+//! End-to-end runs on simulated Kubernetes: Chaos Mesh and Istio faults affect the same targets as
+//! with their real controllers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::Uri;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use squall_host::command::CommandOutput;
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{HttpResult, RequestRecord, RunRecord, Verdict};
+use squall_runner::RunOptions;
+use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+/// A web server that returns its pod name and the number of starts recorded on its volume.
+fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let [pod, port] = ["POD", "PORT"].map(|name| launch.env[name].clone());
+    let address = format!("0.0.0.0:{port}").parse().unwrap();
+    let facts = ProgramInfo { listens: vec![(address, None)], ..ProgramInfo::default() };
+    Ok(Program::new(facts, move |host: Host, shutdown: Shutdown| {
+        let (pod, file) = (pod.clone(), format!("/own/{port}"));
+        async move {
+            host.disk.append(&file, Bytes::from_static(b"|")).await?;
+            let starts = host.disk.read(&file).await?.len();
+            let listener = host.net.listen(address)?;
+            let answer = async move |_: Uri| format!("{{\"by\":\"{pod} {starts}\"}}");
+            axum::serve(listener, Router::new().fallback(answer))
+                .with_graceful_shutdown(async move { shutdown.requested().await })
+                .await
+        }
+    }))
+}
+
+fn exec(_: &Host, _: &BTreeMap<String, String>, _: &[String]) -> BoxFuture<'static, CommandOutput> {
+    Box::pin(async { CommandOutput::status(0) })
+}
+
+/// A pod of two containers that share a volume.
+const SYSTEM: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - name: main
+        image: test/web
+        env: [{name: PORT, value: '80'}, {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+        volumeMounts: [{name: own, mountPath: /own}]
+      - name: side
+        image: test/web
+        env: [{name: PORT, value: '81'}, {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+        volumeMounts: [{name: own, mountPath: /own}]
+      volumes: [{name: own, emptyDir: {}}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec:
+  type: NodePort
+  selector: {app: web}
+  ports: [{name: main, port: 80, nodePort: 30080}, {name: side, port: 81, nodePort: 30081}]
+";
+
+fn run_scenario(test: &str, scenario: &str) -> RunRecord {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("system.yaml"), SYSTEM).unwrap();
+    let head = "scenario: test\nsystem: {kubernetes: [system.yaml], programs: {test/web: web}}\n";
+    let path = directory.join("scenario.yaml");
+    std::fs::write(&path, format!("{head}{scenario}")).unwrap();
+    let programs = ProgramRegistry::new([("web", load)], |_| Ok(()));
+    let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
+    let options = RunOptions { seed: 1, trace: None };
+    squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
+}
+
+/// Returns the backends that responded to a client in a phase, in order, as pod name and start
+/// count.
+fn backends(record: &RunRecord, phase: usize, client: &str) -> Vec<(String, u32)> {
+    let phase = &record.summary.phases[phase];
+    let of_client = |sample: &&RequestRecord| {
+        let sent_ms = sample.sent_us / 1000;
+        sample.client.as_str() == client && (phase.from_ms..phase.to_ms).contains(&sent_ms)
+    };
+    let answers = record.requests.iter().filter(of_client);
+    let mut names: Vec<(String, u32)> = Vec::new();
+    for backend in answers.filter_map(|sample| sample.backend.clone()) {
+        let (pod, starts) = backend.as_str().rsplit_once(' ').unwrap();
+        let name = (pod.to_owned(), starts.parse().unwrap());
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+const KILLS: &str = "
+clients:
+  - {name: main, get: 'http://localhost:30080/', rate: 10/s, timeout: 1s, backend: $.by}
+  - {name: side, get: 'http://localhost:30081/', rate: 10/s, timeout: 1s, backend: $.by}
+phases:
+  - phase: container-kill
+    for: 5s
+    steps:
+      - at: 1s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: PodChaos
+          metadata: {name: side}
+          spec: {action: container-kill, containerNames: [side], mode: all, selector: {labelSelectors: {app: web}}}
+  - phase: pod-kill
+    for: 10s
+    steps:
+      - at: 1s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: PodChaos
+          metadata: {name: pod}
+          spec: {action: pod-kill, mode: all, selector: {labelSelectors: {app: web}}}
+";
+
+#[test]
+fn killed_container_restarts_and_killed_pod_is_replaced() {
+    let record = run_scenario("kube-kills", KILLS);
+    // The named container restarts in the same pod, with the same volume. The other container keeps
+    // running.
+    let main = backends(&record, 0, "main");
+    let pod = main[0].0.clone();
+    assert_eq!(main, [(pod.clone(), 1)]);
+    assert_eq!(backends(&record, 0, "side"), [(pod.clone(), 1), (pod.clone(), 2)]);
+    // The replacement pod has a new name and a new volume.
+    for (client, before) in [("main", 1), ("side", 2)] {
+        let both = backends(&record, 1, client);
+        assert_eq!(both[0], (pod.clone(), before), "{client}");
+        assert!(both.len() == 2 && both[1].0 != pod && both[1].1 == 1, "{client}: {both:?}");
+    }
+}
+
+const ROUTES: &str = "
+clients:
+  - {name: slow, get: 'http://localhost:30080/slow/1', rate: 5/s, timeout: 5s}
+  - {name: bad, get: 'http://localhost:30080/bad', rate: 5/s, timeout: 5s}
+  - {name: good, get: 'http://localhost:30080/slower', rate: 5/s, timeout: 5s, backend: $.by}
+  - {name: side, get: 'http://localhost:30081/bad', rate: 5/s, timeout: 5s}
+phases:
+  - phase: rules
+    for: 15s
+    steps:
+      - for: 15s
+        chaos:
+          apiVersion: networking.istio.io/v1
+          kind: VirtualService
+          metadata: {name: web}
+          spec:
+            hosts: [web]
+            http:
+              - match: [{uri: {regex: '/slow/[0-9]+'}}]
+                fault: {delay: {percentage: {value: 100}, fixedDelay: 2s}}
+                route: [{destination: {host: web, port: {number: 80}}}]
+              - match: [{uri: {prefix: /bad}}]
+                fault: {abort: {percentage: {value: 100}, httpStatus: 418}}
+                route: [{destination: {host: web, port: {number: 80}}}]
+              - route: [{destination: {host: web}}]
+      - {at: 5s, delete_pod: web}
+  - {phase: after, for: 3s, expect: {success: 100%}}
+";
+
+#[test]
+fn virtual_service_faults_apply_across_pod_replacement() {
+    let record = run_scenario("kube-routes", ROUTES);
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    assert_eq!(backends(&record, 0, "good").len(), 2, "the pod was replaced");
+    let until_us = record.summary.phases[0].to_ms * 1000;
+    let sent = |client: &'static str| {
+        let of_client = move |sample: &&RequestRecord| sample.client.as_str() == client;
+        record.requests.iter().filter(of_client)
+    };
+    let during = |client| sent(client).filter(|sample| sample.sent_us < until_us);
+    // Requests fail without a status until the replacement pod is up.
+    let statuses = |client| -> BTreeSet<u16> {
+        let statuses = during(client).filter_map(|sample| match sample.outcome {
+            HttpResult::Status(status) => Some(status),
+            HttpResult::Failure(_) => None,
+        });
+        statuses.collect()
+    };
+    assert_eq!(statuses("bad"), [418].into());
+    assert_eq!(statuses("good"), [200].into());
+    assert_eq!(statuses("side"), [200].into());
+    assert!(during("bad").count() > 60);
+    let fastest = |client| during(client).filter(|it| it.is_ok()).map(|it| it.latency_us).min();
+    assert!(fastest("slow") >= Some(2_000_000), "{:?}", fastest("slow"));
+    assert!(fastest("good") < Some(100_000), "{:?}", fastest("good"));
+}

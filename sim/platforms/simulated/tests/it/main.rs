@@ -1,0 +1,8 @@
+//! Integration tests that run scenario plans on the simulated platform.
+#![allow(clippy::unwrap_used)]
+
+mod kubernetes;
+mod networks;
+mod shared;
+mod simulated;
+mod why;

@@ -1,0 +1,124 @@
+//! Tests reachability between Compose services, and the files that are mounted on their disks.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_runner::RunOptions;
+use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+/// A program that listens on `LISTEN`, logs the contents of `FILE`, and logs whether each address
+/// in `ASK` is reachable.
+fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let env = launch.env.clone();
+    Ok(Program::new(ProgramInfo::default(), move |host, shutdown| run(env.clone(), host, shutdown)))
+}
+
+async fn run(env: BTreeMap<String, String>, host: Host, shutdown: Shutdown) -> std::io::Result<()> {
+    let port = env.get("LISTEN").map(|port| port.parse().unwrap());
+    let listener = port.map(|port: u16| host.net.listen(([0, 0, 0, 0], port).into()));
+    let _listener = listener.transpose()?;
+    if let Some(file) = env.get("FILE") {
+        let content = host.disk.read(file).await?;
+        host.out.line(&format!("{file}: {}", String::from_utf8_lossy(&content).trim()));
+    }
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    for target in env.get("ASK").into_iter().flat_map(|all| all.split(' ')) {
+        let (name, port) = target.split_once(':').unwrap();
+        let connect = host.net.connect_name(name, port.parse().unwrap());
+        let output = match tokio::time::timeout(Duration::from_secs(2), connect).await {
+            Ok(Ok(_)) => "reached",
+            Ok(Err(error)) if error.to_string().contains("not known") => "unknown",
+            Ok(Err(_)) => "refused",
+            Err(_) => "silent",
+        };
+        host.out.line(&format!("{target} {output}"));
+    }
+    shutdown.requested().await;
+    Ok(())
+}
+
+fn exec(
+    _: &Host,
+    _: &BTreeMap<String, String>,
+    _: &[String],
+) -> futures::future::BoxFuture<'static, squall_host::command::CommandOutput> {
+    Box::pin(async { squall_host::command::CommandOutput::status(0) })
+}
+
+/// Runs a Compose file for a few seconds and returns each host's log lines.
+fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("note.txt"), "from the host\n").unwrap();
+    std::fs::write(directory.join("compose.yml"), compose).unwrap();
+    let scenario = "scenario: test\nsystem: {compose: compose.yml, programs: {x: x}}\n\
+        clients: [{name: load, get: 'http://localhost:7000/', think_time: 5s}]\nphases: [{phase: all, for: 9s}]\n";
+    let path = directory.join("scenario.yaml");
+    std::fs::write(&path, scenario).unwrap();
+    let programs = ProgramRegistry::new([("x", load)], |_| Ok(()));
+    let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|d| panic!("{d}"));
+    let options = RunOptions { seed: 1, trace: None };
+    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    let mut output: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for line in record.log.lines {
+        output.entry(line.host.to_string()).or_default().push(line.text);
+    }
+    output
+}
+
+#[test]
+fn host_network_services_share_localhost() {
+    let output = output(
+        "localhost",
+        "
+services:
+  db: {image: x, network_mode: host, environment: {LISTEN: 5432}}
+  api:
+    {image: x, hostname: api, network_mode: host, environment: {ASK: 'localhost:5432 localhost:7000 localhost:9 inner:80'}}
+  inner: {image: x, environment: {LISTEN: 80}, ports: ['7000:80']}
+  guest:
+    image: x
+    hostname: guest
+    extra_hosts: ['outside:host-gateway']
+    environment: {ASK: 'outside:5432 outside:7000'}
+",
+    );
+    let expected = [
+        "localhost:5432 reached",
+        "localhost:7000 reached",
+        "localhost:9 refused",
+        "inner:80 unknown",
+    ];
+    assert_eq!(output["api"], expected);
+    assert_eq!(output["guest"], ["outside:5432 reached", "outside:7000 reached"]);
+}
+
+#[test]
+fn services_without_a_common_network_do_not_reach_each_other() {
+    let output = output(
+        "apart",
+        "
+services:
+  db: {image: x, networks: [back], environment: {LISTEN: 80}, ports: ['7000:80']}
+  api: {image: x, hostname: api, networks: [front, back], environment: {ASK: 'db:80'}}
+  web: {image: x, hostname: web, networks: [front], environment: {ASK: 'db:80 10.1.0.2:80 api:80'}}
+networks:
+  back: {ipam: {config: [{subnet: 10.1.0.0/24}]}}
+  front: {}
+",
+    );
+    assert_eq!(output["api"], ["db:80 reached"]);
+    assert_eq!(output["web"], ["db:80 unknown", "10.1.0.2:80 silent", "api:80 refused"]);
+}
+
+#[test]
+fn mounted_files_are_readable_from_simulated_disk() {
+    let output = output(
+        "mounted",
+        "services: {a: {image: x, hostname: a, ports: ['7000:80'], volumes: ['./note.txt:/etc/note'], environment: {FILE: /etc/note}}}",
+    );
+    assert_eq!(output["a"], ["/etc/note: from the host"]);
+}

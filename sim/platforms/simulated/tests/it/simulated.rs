@@ -1,0 +1,564 @@
+//! End-to-end simulated runs, with a small test program in the containers.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::routing::get;
+use futures::future::BoxFuture;
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
+use squall_runner::{RunError, RunOptions};
+use squall_scenario::{ProgramRegistry, ScenarioPlan};
+
+/// A web server that returns its name.
+fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let name = launch.env.get("NAME").cloned().unwrap_or_default();
+    Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
+        let body = format!("{{\"name\":\"{name}\"}}");
+        async move {
+            let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+            host.out.line("Server web/me is UP");
+            let slow = || async {
+                tokio::time::sleep(Duration::from_secs(40)).await;
+            };
+            let app = Router::new()
+                .route("/", get(move || async move { body }))
+                .route("/slow", get(slow));
+            axum::serve(listener, app)
+                .with_graceful_shutdown(async move { shutdown.requested().await })
+                .await
+        }
+    }))
+}
+
+fn exec(
+    _: &Host,
+    _: &BTreeMap<String, String>,
+    _: &[String],
+) -> BoxFuture<'static, squall_host::command::CommandOutput> {
+    Box::pin(async { squall_host::command::CommandOutput::status(0) })
+}
+
+const COMPOSE: &str = "
+services:
+  one:
+    image: test/web
+    environment: {NAME: first}
+    labels: {tier: web}
+    ports: ['8080:80']
+  two:
+    image: test/web
+    environment: {NAME: second}
+";
+
+/// Writes the Compose file and the scenario, and returns the scenario's path.
+fn files(test: &str, scenario: &str) -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
+    let head = "scenario: test\nsystem: {compose: docker-compose.yml, programs: {test/web: web}}\n";
+    let path = directory.join("scenario.yaml");
+    std::fs::write(&path, format!("{head}{scenario}")).unwrap();
+    path
+}
+
+fn open(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
+    ScenarioPlan::open(path, &ProgramRegistry::new([("web", load)], |_| Ok(())))
+}
+
+fn run_scenario(test: &str, seed: u64, scenario: &str) -> RunRecord {
+    let plan = open(&files(test, scenario)).unwrap();
+    let options = RunOptions { seed, trace: None };
+    squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
+}
+
+const GENERATED: &str = "
+clients:
+  - name: load
+    post: 'http://localhost:8080/?k=${k}'
+    body: '{\"from\":${a},\"to\":${b}}'
+    think_time: 10ms
+    users: 3
+    keep_body: true
+    generate: {a: 1..1000, b: 1..1000, k: [x, y]}
+    distinct: [a, b]
+phases:
+  - {phase: one, for: 1s}
+  - {phase: two, requests: 60}
+";
+
+#[test]
+fn generated_request_values_follow_the_seed() {
+    let requests = |seed| {
+        let record = run_scenario("generate", seed, GENERATED);
+        let sent = record.requests.into_iter().map(|sample| {
+            assert!(sample.is_ok() || sample.outcome == HttpResult::Status(405), "{sample:?}");
+            (sample.sent_us, sample.request.unwrap().as_str().to_owned())
+        });
+        sent.collect::<Vec<_>>()
+    };
+    let first = requests(7);
+    assert!(first.len() > 100, "{}", first.len());
+    assert_eq!(requests(7), first);
+    let bodies = |all: &[(u64, String)]| -> std::collections::BTreeSet<String> {
+        all.iter().map(|(_, body)| body.clone()).collect()
+    };
+    let (first, other) = (bodies(&first), bodies(&requests(8)));
+    // Each phase generates new values, so duplicates among a million combinations are rare.
+    assert!(first.len() > 100, "{}", first.len());
+    assert!(first.intersection(&other).count() < 10);
+}
+
+const GONE: &str = "
+clients:
+  - {name: kept, get: 'http://localhost:8080/', think_time: 1s, timeout: 30m, keep_alive: true}
+  - {name: fresh, get: 'http://localhost:8080/', think_time: 1s, timeout: 5m}
+phases:
+  - {phase: gone, for: 60s, steps: [{at: 5500ms, power_off: one}]}
+";
+
+/// ARP entries expire at a random time. After expiry, a new connection fails with "host
+/// unreachable" before anything is sent, whereas a request on an open connection may have reached
+/// the server.
+#[test]
+fn transport_errors_are_definite_failures_only_for_unsent_requests() {
+    let outcomes = |seed, client: &str| -> Vec<(HttpResult, Outcome)> {
+        let record = run_scenario("gone", seed, GONE);
+        let sent = record.requests.iter();
+        let failed = sent.filter(|sample| sample.client.as_str() == client && !sample.is_ok());
+        failed.map(|sample| (sample.outcome, sample.classify())).collect()
+    };
+    let unreachable = (HttpResult::Failure(Failure::Unreachable), Outcome::Failed);
+    let gave_up = (HttpResult::Failure(Failure::GaveUp), Outcome::Indeterminate);
+    let fresh: Vec<_> = (1..7).map(|seed| outcomes(seed, "fresh")[0]).collect();
+    assert!(fresh.contains(&unreachable), "{fresh:?}");
+    assert!(fresh.iter().all(|one| [unreachable, gave_up].contains(one)), "{fresh:?}");
+    assert_eq!(outcomes(1, "kept"), [gave_up]);
+}
+
+const KILL: &str = "
+clients:
+  - {name: load, get: 'http://localhost:8080/', rate: 20/s, timeout: 3s, backend: $.name}
+phases:
+  - phase: well
+    for: 5s
+    expect: {success: 100%, only_backends: first, max_latency: < 50ms}
+  - phase: killed
+    for: 5s
+    steps: [{kill: one}]
+    expect: {success: 0%}
+  - phase: back
+    for: 5s
+    steps: [{start: one}] # which takes 0.45 to 0.87 s
+    expect: {success: 82%..92%}
+invariants: [{recovers: {within: 1s}}]
+";
+
+#[test]
+fn ineffective_faults_and_wrong_ports_are_reported() {
+    let record = run_scenario(
+        "notes",
+        1,
+        "
+clients:
+  - {name: load, get: 'http://localhost:8080/', think_time: 100ms}
+  - {name: lost, get: 'http://two:81/', think_time: 500ms}
+phases:
+  - phase: one
+    for: 2s
+    steps:
+      - {at: 500ms, http: {port: 80, path: /other, delay: 1s, target: one}, for: 1s}
+      - {at: 500ms, http: {port: 80, path: /, delay: 1ms, target: one}, for: 1s}
+      - {at: 500ms, disk: {slow: 1ms, target: one}}
+      - {at: 500ms, dns: {respond: error, target: load}, for: 1s}
+      - {at: 500ms, partition: {between: one, and: two}, for: 1s}
+      - {at: 500ms, latency: {delay: 1ms, target: one}, for: 1s}
+",
+    );
+    assert_eq!(
+        ineffective_faults(&record),
+        [
+            "http on port 80: 1s later: one received no HTTP request that matches the fault",
+            "disk 1ms slower: one made no disk operation that matches the fault",
+            "dns fails: load made no DNS lookup that matches the fault",
+            "partition: one and two: no packets were sent on these links",
+        ]
+    );
+    assert_eq!(
+        record.summary.notes,
+        [
+            "notes-two-1: nothing listens on port 81, but clients connected to it 4 times; it listens on 80"
+        ]
+    );
+}
+
+fn ineffective_faults(record: &RunRecord) -> Vec<String> {
+    let phases = record.summary.phases.iter();
+    let all = phases.flat_map(|phase| &phase.ineffective_faults);
+    all.map(ToString::to_string).collect()
+}
+
+/// A fault on an unused container makes the run inconclusive. The same fault on a container with
+/// traffic does not.
+#[test]
+fn fault_on_an_unused_container_is_inconclusive() {
+    let steps = [
+        "kill: IT",
+        "stop: IT",
+        "{pause: IT, for: 1s}",
+        "restart: IT",
+        "power_off: IT",
+        "{stress: {cpu: 1, target: IT}, for: 1s}",
+        "{clock: {offset: 1s, target: IT}, for: 1s}",
+        "{latency: {delay: 1ms, target: IT}, for: 1s}",
+    ];
+    for (number, step) in steps.into_iter().enumerate() {
+        for (name, is_used) in [("one", true), ("two", false)] {
+            let step = step.replace("IT", name);
+            let scenario = format!(
+                "
+clients: [{{name: load, get: 'http://localhost:8080/', think_time: 100ms, timeout: 1s}}]
+phases:
+  - {{phase: all, for: 4s, steps: [{step}], expect: {{requests: '> 0'}}}}
+invariants: [every-request-answered]
+"
+            );
+            let record = run_scenario(&format!("used-{number}-{name}"), 1, &scenario);
+            let (reported, summary) = (ineffective_faults(&record), &record.summary);
+            assert_eq!(reported.is_empty(), is_used, "{step}: {reported:?}");
+            if !is_used {
+                assert_eq!(summary.verdict, Verdict::Inconclusive, "{step}");
+                assert_eq!(summary.phases[0].expectations[0].passed, None, "{step}");
+                assert_eq!(summary.invariants[0].passed, None, "{step}");
+            }
+        }
+    }
+}
+
+/// A web server with one route whose handler panics, and one that makes its main task panic.
+fn fragile(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let program = |host: Host, _: Shutdown| async move {
+        let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        let (end, ended) = tokio::sync::oneshot::channel::<()>();
+        let end = Arc::new(std::sync::Mutex::new(Some(end)));
+        let last = move || {
+            drop(end.lock().unwrap().take());
+            async { "the last one" }
+        };
+        let app = Router::new()
+            .route("/", get("well"))
+            .route("/handler", get(async || -> &str { panic!("a bad day") }))
+            .route("/main", get(last));
+        let serving = tokio::spawn(axum::serve(listener, app).into_future());
+        ended.await.unwrap();
+        serving.await.unwrap()
+    };
+    Ok(Program::new(ProgramInfo::default(), program))
+}
+
+const FRAGILE: &str = "
+clients:
+  - {name: well, get: 'http://localhost:8080/', think_time: 100ms}
+  - {name: handler, get: 'http://localhost:8080/handler', think_time: 500ms}
+  - {name: main, get: 'http://localhost:8080/main', think_time: 1s}
+phases:
+  - {phase: handler, for: 2s, load: {main: off}}
+  - {phase: main, for: 2s, load: {handler: off, main: on}}
+";
+
+#[test]
+fn panic_in_a_user_program_ends_only_its_task() {
+    let path = files("fragile", FRAGILE);
+    let mut programs = ProgramRegistry::new([("web", fragile)], |_| Ok(()));
+    let options = RunOptions::default();
+    let run = |programs: &ProgramRegistry| {
+        let plan =
+            ScenarioPlan::open(&path, programs).unwrap_or_else(|problems| panic!("{problems}"));
+        squall_platform_simulated::run(&plan, exec, &options, Arc::new(()))
+    };
+    let error = run(&programs).unwrap_err().to_string();
+    assert!(error.contains("panicked: a bad day at "), "{error}");
+
+    programs.add("web", squall_platform_simulated::user_program(fragile));
+    let record = run(&programs).unwrap();
+    let failed = |phase: usize, client: &str| {
+        let phase = record.views().nth(phase).unwrap();
+        let sent = phase.requests.iter();
+        let sent = sent.filter(|one| one.client.as_str() == client);
+        let ok: Vec<bool> = sent.map(|one| !one.is_ok()).collect();
+        (!ok.is_empty()).then(|| ok.iter().all(|failed| *failed))
+    };
+    assert_eq!(failed(0, "handler"), Some(true), "its connection is closed");
+    assert_eq!(failed(0, "well"), Some(false), "other tasks keep running");
+    let happened =
+        |what: &str| record.events.iter().any(|one| one.event.to_string().contains(what));
+    assert!(happened("panicked: a bad day at "), "{:?}", record.events);
+    assert!(happened("exited: its main task panicked"), "{:?}", record.events);
+    let notes = &record.summary.notes;
+    assert!(notes[0].contains("panicked: a bad day"), "{notes:?}");
+}
+
+#[test]
+fn killed_server_fails_requests_until_restarted() {
+    let record = run_scenario("kill", 1, KILL);
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    assert_eq!(record.summary.phases[1].failed, 100);
+    assert!(record.summary.events > 1000);
+    assert_eq!(record.summary.trace_hash.len(), 16);
+    let up = record.events.iter().filter(|h| h.event.to_string().contains("is UP")).count();
+    assert_eq!(up, 3, "{:#?}", record.events);
+}
+
+#[test]
+fn same_seed_gives_an_identical_record() {
+    let strip = |mut record: RunRecord| {
+        record.summary.wall_ms = 0;
+        record
+    };
+    let first = strip(run_scenario("again", 7, KILL));
+    assert_eq!(first, strip(run_scenario("again", 7, KILL)));
+}
+
+#[test]
+fn network_faults_affect_client_latency_and_success() {
+    let record = run_scenario(
+        "network",
+        1,
+        "
+clients:
+  - {name: load, get: 'http://one/', rate: 20/s, timeout: 10s, backend: $.name}
+phases:
+  - phase: partition
+    for: 10s
+    steps: [{at: 2s, partition: {between: load, and: one}, for: 3s}]
+    expect: {success: 100%, max_latency: 2s..5s, longest_outage: 3s..5s}
+  - phase: latency
+    for: 10s
+    steps: [{latency: {delay: 100ms, target: one}, for: 9s}]
+    expect: {success: 100%, latency: {p50: 390ms..500ms}}
+  - phase: loss
+    for: 20s
+    steps: [{loss: {percent: 30%, to: one}, for: 19s}]
+    expect: {success: 100%, max_latency: '>= 1s'}
+  - phase: paused
+    for: 10s
+    steps: [{at: 1s, pause: one, for: 2s}]
+    expect: {success: 100%, max_latency: 1900ms..2100ms}
+  - phase: power
+    for: 45s
+    steps: [{at: 1s, power_off: one, for: 15s}]
+    expect: {success: 50%..95%}
+invariants: [{recovers: {within: 15s}}]
+",
+    );
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+}
+
+#[test]
+fn run_waits_for_unanswered_requests_to_time_out() {
+    let record = run_scenario(
+        "slow",
+        1,
+        "
+clients: [{name: load, get: 'http://two/slow', rate: 1/s, timeout: 20s}]
+phases: [{phase: all, for: 3s, expect: {status: {timeout: 100%}, requests: 3}}]
+invariants: [every-request-answered]
+",
+    );
+    assert_eq!(record.summary.phases[0].expectations[0].passed, Some(true));
+    assert_eq!(record.summary.verdict, Verdict::Failed);
+    assert!(record.summary.virtual_ms >= 22_000, "{}", record.summary.virtual_ms);
+}
+
+#[test]
+fn next_phase_waits_for_all_retries() {
+    let record = run_scenario(
+        "tries",
+        1,
+        "
+clients: [{name: load, get: 'http://two/slow', think_time: 1s, timeout: 2s, retries: 2}]
+phases: [{phase: one, for: 1s}, {phase: two, requests: 1, expect: {requests: 3}}]
+",
+    );
+    assert_eq!(record.summary.phases[1].expectations[0].passed, Some(true));
+}
+
+#[test]
+fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
+    let path = files("trace", KILL);
+    let plan = open(&path).unwrap();
+    let trace = path.with_extension("trace");
+    let options = RunOptions { seed: 1, trace: Some(trace.clone()) };
+    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    let lines = std::fs::read_to_string(trace).unwrap().lines().count() as u64;
+    assert!(lines >= record.summary.events, "{lines} lines, {} events", record.summary.events);
+    let options = RunOptions { seed: 1, trace: Some("/nonexistent/x".into()) };
+    let error = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap_err();
+    assert!(matches!(error, RunError::Trace { .. }), "{error}");
+}
+
+#[test]
+fn unknown_names_are_rejected_before_the_run() {
+    let path = files(
+        "names",
+        "
+clients:
+  - {name: load, get: 'http://localhost:9999/', rate: 1/s}
+  - {name: other, get: 'http://noe/', rate: 1/s}
+  - {name: two, get: 'http://one/', rate: 1/s}
+phases:
+  - phase: p
+    for: 10s
+    steps:
+      - kill: thre
+      - {at: 1s, kill: [one, other]}
+      - {at: 2s, partition: {between: load, and: tow}}
+      - {at: 3s, scale: {names-one-1: 2}}
+      - {at: 4s, stop: one-1}
+",
+    );
+    let Diagnostics(list) = open(&path).unwrap_err();
+    let shown: Vec<String> = list
+        .iter()
+        .map(|one| {
+            let line = one.origin.as_ref().unwrap().line;
+            format!("{line}: {} / {}", one.message, one.help.as_deref().unwrap_or(""))
+        })
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            "5: no service publishes the port 9999 / published: 8080",
+            "6: the name `noe` does not resolve / did you mean `one`?",
+            "7: the client `two` has the same name as a service / give it another name",
+            "12: no service `thre` in the system / services: one, two",
+            "13: no service `other` in the system / it is a client; services: one, two",
+            "14: no service `tow` in the system / did you mean `two`? services: one, two",
+            "15: no service `names-one-1` in the system / services: one, two",
+        ]
+    );
+}
+
+#[test]
+fn scenario_with_too_many_requests_is_rejected() {
+    let path = files(
+        "size",
+        "
+clients: [{name: load, get: 'http://localhost:8080/', rate: 100000/s}]
+phases: [{phase: p, for: 1h}]
+",
+    );
+    let error = open(&path).unwrap_err().to_string();
+    assert!(error.contains("the clients send up to 360000001 requests"), "{error}");
+}
+
+#[test]
+fn container_stop_and_restart_faults_behave_like_docker() {
+    let record = run_scenario(
+        "words",
+        1,
+        "
+clients:
+  - {name: load, get: 'http://two/', rate: 10/s, timeout: 2s, backend: $.name}
+phases:
+  - {phase: well, for: 5s, expect: {success: 100%}}
+  - {phase: stopped, for: 5s, steps: [{stop: two}], expect: {success: < 5%}}
+  - {phase: started, for: 5s, steps: [{start: two}], expect: {success: '>= 80%'}}
+  - {phase: restarted, for: 5s, steps: [{restart: two}], expect: {success: '>= 80%'}}
+  - {phase: scaled, for: 5s, steps: [{scale: {two: 3}}], expect: {success: 100%}}
+  - {phase: one of three, for: 5s, steps: [{at: 1s, kill: two-2}], expect: {success: '> 40%'}}
+  - {phase: reset, for: 5s, steps: [{reset: two}, {at: 1s, pause: two-1, for: 1s}]}
+",
+    );
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    assert_eq!(record.summary.invariants, []);
+}
+
+const PODS: &str = "
+clients:
+  - {name: load, get: 'http://localhost:8080/', rate: 20/s, timeout: 3s, backend: $.name}
+phases:
+  - phase: emptied
+    for: 5s
+    steps:
+      - at: 1s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: PodChaos
+          metadata: {name: empty}
+          spec: {action: pod-failure, duration: 4s, mode: all, selector: {labelSelectors: {app: one}}}
+    expect: {status: {200: 20%, refused: 80%}}
+  - phase: killed and replaced
+    for: 5s
+    steps:
+      - at: 1s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: PodChaos
+          metadata: {name: kill}
+          spec: {action: pod-kill, mode: all, selector: {labelSelectors: {com.docker.compose.service: one}}}
+    expect: {success: '>= 62%'} # it starts twice
+  - phase: container restarted
+    for: 5s
+    steps:
+      - at: 1s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: PodChaos
+          metadata: {name: restart}
+          spec: {action: container-kill, containerNames: [one], mode: one, selector: {labelSelectors: {tier: web}}}
+    expect: {success: '>= 80%'}
+";
+
+#[test]
+fn pod_chaos_on_compose_fails_and_restarts_containers() {
+    let record = run_scenario("pods", 1, PODS);
+    assert_eq!(
+        record.summary.verdict,
+        Verdict::Passed,
+        "{:#?}\n{:#?}",
+        record.summary,
+        record.events
+    );
+}
+
+#[test]
+fn selector_without_matches_is_an_input_error() {
+    let of = |spec: &str| {
+        format!(
+            "phases:\n  - phase: p\n    for: 5s\n    steps:\n      - chaos:\n          apiVersion: chaos-mesh.org/v1alpha1\n          kind: PodChaos\n          metadata: {{name: n}}\n          spec: {spec}\n"
+        )
+    };
+    for (spec, wanted) in [
+        (
+            "{action: pod-kill, mode: all, selector: {labelSelectors: {app: three}}}",
+            "scenario.yaml:11: the selector matches no pods",
+        ),
+        (
+            "{action: pod-kill, mode: all, selector: {namespaces: [production]}}",
+            "scenario.yaml:11: no namespace `production`",
+        ),
+        (
+            "{action: container-kill, containerNames: [sidecar], mode: all, selector: {labelSelectors: {app: one}}}",
+            "scenario.yaml:11: no selected pod has a container `sidecar`",
+        ),
+    ] {
+        let Err(bad) = open(&files("unmatched", &of(spec))) else { panic!("{spec} is good") };
+        assert!(bad.to_string().contains(wanted), "{bad}\nfor {wanted}");
+    }
+    let bad =
+        open(&files("unmatched", "phases: [{phase: p, for: 5s, steps: [{chaos: none.yaml}]}]\n"));
+    let bad = bad.err().unwrap().to_string();
+    assert!(bad.contains("scenario.yaml:3: cannot read"), "{bad}");
+}
+
+#[test]
+fn chaos_schedules_start_at_simulation_start() {
+    let when: squall_chaos::schedule::ScheduleTrigger = "0 0 2 1 *".parse().unwrap();
+    let day = Duration::from_secs(24 * 3600);
+    assert_eq!(when.next(Duration::ZERO), Some(day));
+    assert_eq!(squall_engine::Config::default().epoch, Duration::from_secs(1_735_689_600));
+}

@@ -1,0 +1,274 @@
+//! Tests which hosts and faults a request trace reports, in a system with a proxy and two servers.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::get;
+use futures::future::BoxFuture;
+use squall_host::command::CommandOutput;
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{RequestTrace, RunRecord};
+use squall_runner::RunOptions;
+use squall_scenario::{ProgramRegistry, ScenarioPlan};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::time::{sleep, timeout};
+
+/// A web server with one slow route and one failing route.
+fn server(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let program = |host: Host, _: Shutdown| async move {
+        let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        let slow = || async {
+            sleep(Duration::from_secs(10)).await;
+            "late"
+        };
+        let app = Router::new()
+            .route("/", get("hello"))
+            .route("/broken", get(StatusCode::INTERNAL_SERVER_ERROR))
+            .route("/slow", get(slow));
+        axum::serve(listener, app).await
+    };
+    Ok(Program::new(ProgramInfo::default(), program))
+}
+
+/// A proxy that forwards each connection to the first server that accepts it within 300 ms. Like
+/// nginx, it resolves their names only once.
+fn proxy(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let program = |host: Host, _: Shutdown| async move {
+        let servers = [host.net.resolve("one").await?, host.net.resolve("two").await?];
+        let mut listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        while let Ok((mut client, _)) = listener.accept().await {
+            let (net, servers) = (host.net.clone(), servers.clone());
+            tokio::spawn(async move {
+                for addresses in servers {
+                    let connecting = net.connect_any(&addresses, 80);
+                    let time = Duration::from_millis(300);
+                    if let Ok(Ok(mut server)) = timeout(time, connecting).await {
+                        let _ = copy_bidirectional(&mut client, &mut server).await;
+                        return;
+                    }
+                }
+            });
+        }
+        Ok::<(), std::io::Error>(())
+    };
+    Ok(Program::new(ProgramInfo::default(), program))
+}
+
+/// A service that sends a failing request to a server, followed by a slow one.
+fn patient(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let program = |host: Host, _: Shutdown| async move {
+        let one = host.net.resolve("one").await?;
+        let mut listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        while let Ok((mut client, _)) = listener.accept().await {
+            let (net, one) = (host.net.clone(), one.clone());
+            tokio::spawn(async move {
+                let mut answer = [0; 1024];
+                let _ = client.read(&mut answer).await?;
+                let mut server = net.connect_any(&one, 80).await?;
+                for path in ["broken", "slow"] {
+                    let request = format!("GET /{path} HTTP/1.1\r\nhost: one\r\n\r\n");
+                    server.write_all(request.as_bytes()).await?;
+                    let _ = server.read(&mut answer).await?;
+                }
+                Ok::<(), std::io::Error>(())
+            });
+        }
+        Ok::<(), std::io::Error>(())
+    };
+    Ok(Program::new(ProgramInfo::default(), program))
+}
+
+/// A single-task service that, like an event loop, reads two requests before acting. It forwards
+/// the first to `one` and the second to `two`.
+fn batch(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let program = |host: Host, _: Shutdown| async move {
+        let servers = [host.net.resolve("one").await?, host.net.resolve("two").await?];
+        let mut listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        while let Ok((first, _)) = listener.accept().await {
+            let mut clients = [first, listener.accept().await?.0];
+            let mut heads = [[0; 1024]; 2];
+            let mut lengths = [0; 2];
+            for at in 0..2 {
+                lengths[at] = clients[at].read(&mut heads[at]).await?;
+            }
+            let connect = |at: usize| host.net.connect_any(&servers[at], 80);
+            let (one, two) = futures::join!(connect(0), connect(1));
+            for (at, mut server) in [one?, two?].into_iter().enumerate() {
+                server.write_all(&heads[at][..lengths[at]]).await?;
+                let length = server.read(&mut heads[at]).await?;
+                clients[at].write_all(&heads[at][..length]).await?;
+            }
+        }
+        Ok::<(), std::io::Error>(())
+    };
+    Ok(Program::new(ProgramInfo::default(), program))
+}
+
+fn exec<'a>(
+    _: &'a Host,
+    _: &'a BTreeMap<String, String>,
+    _: &'a [String],
+) -> BoxFuture<'a, CommandOutput> {
+    Box::pin(async { CommandOutput::status(0) })
+}
+
+const COMPOSE: &str = "
+services:
+  proxy: {image: test/proxy, container_name: proxy, depends_on: [one, two]}
+  one: {image: test/server, container_name: one}
+  two: {image: test/server, container_name: two}
+  patient: {image: test/patient, container_name: patient, depends_on: [one]}
+  batch: {image: test/batch, container_name: batch, depends_on: [one, two], ports: ['8080:80']}
+";
+
+/// Runs a scenario with one client.
+fn run_scenario(test: &str, client: &str, steps: &str) -> (ScenarioPlan, RunRecord) {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("why-{test}"));
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
+    let scenario = format!(
+        "scenario: {test}
+system: {{compose: docker-compose.yml, programs: {{test/proxy: proxy, test/server: server, test/batch: batch, test/patient: patient}}}}
+clients: [{{name: load, timeout: 2s, {client}}}]
+phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
+"
+    );
+    let path = directory.join("scenario.yaml");
+    std::fs::write(&path, scenario).unwrap();
+    let programs: [(&str, squall_host::launch::ProgramLoader); 4] = [
+        ("proxy", proxy.into()),
+        ("server", server.into()),
+        ("batch", batch.into()),
+        ("patient", patient.into()),
+    ];
+    let plan = ScenarioPlan::open(&path, &ProgramRegistry::new(programs, |_| Ok(()))).unwrap();
+    let options = RunOptions { seed: 1, trace: None };
+    let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
+    (plan, record)
+}
+
+/// Runs a client at 10 requests per second and returns the trace of the slowest request.
+fn slowest(test: &str, get: &str, steps: &str) -> (RunRecord, RequestTrace) {
+    let (plan, record) = run_scenario(test, &format!("get: '{get}', rate: 10/s"), steps);
+    let samples = record.requests.iter().enumerate();
+    let (slowest, _) = samples.max_by_key(|(_, sample)| sample.latency_us).unwrap();
+    // This fails if observing the run changes it.
+    let mut traces =
+        squall_platform_simulated::trace_requests(&plan, exec, &record, [slowest, usize::MAX])
+            .unwrap();
+    assert_eq!(traces.len(), 1, "there is no request {}", usize::MAX);
+    (record, traces.remove(&slowest).unwrap())
+}
+
+fn hosts(trace: &RequestTrace) -> Vec<&str> {
+    trace.hosts.iter().map(|name| name.as_str()).collect()
+}
+
+/// Formats each message with its sender, its receiver and whether it was lost.
+fn messages(trace: &RequestTrace) -> Vec<String> {
+    let name = |host: usize| trace.hosts[host].as_str();
+    let shown = trace.messages.iter().map(|message| {
+        let again = if message.is_repeated { " again" } else { "" };
+        let lost = if message.arrived_us.is_none() { " lost" } else { "" };
+        let (from, to) = (name(message.from), name(message.to));
+        format!("{from} > {to}: {}{again}{lost}", message.what)
+    });
+    shown.collect()
+}
+
+#[test]
+fn trace_shows_proxy_failover_from_a_killed_server() {
+    let (_, trace) = slowest("killed", "http://proxy/", "{at: 1s, kill: one}");
+    assert_eq!(hosts(&trace), ["load", "proxy", "one", "two"]);
+    assert!(trace.why.contains("proxy called one, which was killed at "), "{}", trace.why);
+    assert_eq!(trace.faults.len(), 1);
+    assert_eq!((trace.faults[0].what.as_str(), &*trace.faults[0].hosts), ("killed", &[2][..]));
+    let expected = [
+        "load > proxy: GET /",
+        "proxy > one: SYN lost",
+        "proxy > two: GET /",
+        "two > proxy: HTTP 200",
+        "proxy > load: HTTP 200",
+    ];
+    assert_eq!(messages(&trace), expected);
+}
+
+#[test]
+fn trace_attributes_failure_to_the_partition() {
+    let partition = "{at: 1s, partition: {between: proxy, and: [one, two]}}";
+    let (_, trace) = slowest("partition", "http://proxy/", partition);
+    assert_eq!(hosts(&trace), ["load", "proxy", "one", "two"]);
+    for server in ["proxy called one, which did not respond", "then proxy called two"] {
+        assert!(trace.why.contains(server), "{}", trace.why);
+    }
+    assert!(trace.faults.iter().all(|fault| fault.what.starts_with("partition")));
+    assert_eq!(trace.faults.len(), 2);
+}
+
+#[test]
+fn trace_shows_lost_packets_and_retransmissions() {
+    let (_, trace) = slowest("loss", "http://one/", "{loss: {percent: 30%, to: one}}");
+    let messages = messages(&trace);
+    let has = |what: &str| messages.iter().any(|message| message.contains(what));
+    assert!(has(" lost") && has(" again"), "{messages:?}");
+    assert!(trace.why.contains("load called one"), "{}", trace.why);
+    assert!(trace.faults[0].what.starts_with("30% loss"), "{:?}", trace.faults);
+}
+
+#[test]
+fn trace_omits_unrelated_faults() {
+    let (_, trace) = slowest("slow", "http://one/slow", "{at: 1s, kill: two}");
+    assert_eq!(hosts(&trace), ["load", "one"]);
+    let expected =
+        "failed (timeout) after 2.00 s: load called one, which did not respond within 2.00 s";
+    assert!(trace.why.ends_with(expected), "{}", trace.why);
+    assert_eq!(trace.faults, []);
+}
+
+#[test]
+fn trace_shows_a_refused_connection() {
+    let (_, trace) = slowest("refused", "http://one:81/", "");
+    assert!(trace.why.ends_with("load called one, which refused the connection"), "{}", trace.why);
+    assert_eq!(messages(&trace), ["load > one: SYN", "one > load: RST"]);
+}
+
+/// The proxy is killed while it waits for a server, so the server is not the cause.
+#[test]
+fn failure_is_attributed_to_killed_caller_not_its_server() {
+    let (_, trace) = slowest("waiting", "http://proxy/slow", "{at: 1s, kill: proxy}");
+    let expected = "load called proxy, which was killed at ";
+    assert!(trace.why.contains(expected), "{}", trace.why);
+    assert!(!trace.why.contains("called one"), "{}", trace.why);
+}
+
+/// A request that is delayed by several seconds must be attributed to the slow call, not to an
+/// earlier error that was handled immediately.
+#[test]
+fn failure_is_attributed_to_slow_call_not_handled_error() {
+    let (_, trace) = slowest("patient", "http://patient/", "");
+    let expected = "patient called one, which did not respond within 2.0";
+    assert!(trace.why.contains(expected), "{}", trace.why);
+    assert!(!trace.why.contains("500"), "{}", trace.why);
+}
+
+#[test]
+fn unread_response_is_attributed_to_the_paused_caller() {
+    let (_, trace) = slowest("frozen", "http://proxy/", "{at: 1s, pause: proxy, for: 1s}");
+    let expected = "load called proxy, which was paused at ";
+    assert!(trace.why.contains(expected), "{}", trace.why);
+    assert!(!trace.why.contains("called one"), "{}", trace.why);
+}
+
+#[test]
+fn batched_requests_get_separate_traces() {
+    let client = "get: 'http://localhost:8080/', users: 2, think_time: 1s";
+    let (plan, record) = run_scenario("batch", client, "");
+    assert_eq!(record.requests[0].sent_us, record.requests[1].sent_us);
+    let traces = squall_platform_simulated::trace_requests(&plan, exec, &record, [0, 1]).unwrap();
+    assert_eq!(hosts(&traces[&0]), ["load", "batch", "one"]);
+    assert_eq!(hosts(&traces[&1]), ["load", "batch", "two"]);
+}

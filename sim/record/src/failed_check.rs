@@ -1,0 +1,54 @@
+//! Identifies a failure, so that runs of different seeds or scenarios can be grouped by how they
+//! fail.
+
+use std::fmt;
+
+use crate::summary::Summary;
+use serde::{Deserialize, Serialize};
+
+/// An expectation or invariant that failed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct FailedCheck {
+    /// Name of the invariant or expectation.
+    pub what: String,
+    /// The phase of the expectation, or `None` for an invariant.
+    pub phase: Option<String>,
+}
+
+impl FailedCheck {
+    /// Returns all failed checks, invariants first.
+    pub fn from_summary(summary: &Summary) -> Vec<Self> {
+        Self::with_result(Some(false), summary)
+    }
+
+    /// Returns all inconclusive checks, which may hide a failure.
+    pub fn inconclusive_in(summary: &Summary) -> Vec<Self> {
+        Self::with_result(None, summary)
+    }
+
+    fn with_result(wanted: Option<bool>, summary: &Summary) -> Vec<Self> {
+        let invariants = summary.invariants.iter();
+        let invariants = invariants.map(|one| (one.passed, &one.name, None));
+        let expectations = summary.phases.iter().flat_map(|phase| {
+            let expected = phase.expectations.iter();
+            expected.map(|one| (one.passed, &one.what, Some(&phase.name)))
+        });
+        let mut all = Vec::new();
+        for (holds, what, phase) in invariants.chain(expectations) {
+            let breach = Self { what: what.clone(), phase: phase.cloned() };
+            if holds == wanted && !all.contains(&breach) {
+                all.push(breach);
+            }
+        }
+        all
+    }
+}
+
+impl fmt::Display for FailedCheck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.phase {
+            Some(phase) => write!(f, "{} in \"{phase}\"", self.what),
+            None => f.write_str(&self.what),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! An event with its timestamp and targets.
+
+use serde::{Deserialize, Serialize};
+
+use crate::event::{Cause, Event};
+use crate::name::Name;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimedEvent {
+    /// Microseconds since the start of the run.
+    pub at_us: u64,
+    /// The affected service, or `network`.
+    pub host: Name,
+    pub event: Event,
+    /// The step's targets: the names in the step, plus those of their containers or pods. For a
+    /// link fault, one end of the links. Empty for notes and for faults that affect all hosts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<Name>,
+    /// For a link fault, the hosts at the opposite end of the links from `targets`. Empty means all
+    /// hosts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<Name>,
+    /// Id of the fault that this event activates, unique within the run. `None` for instantaneous
+    /// faults such as a kill.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub begins: Option<u32>,
+    /// Ids of the active faults that this event ends.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ends: Vec<u32>,
+}
+
+impl TimedEvent {
+    /// Creates an event on one host, without targets.
+    pub fn new(at_us: u64, host: &str, event: Event) -> Self {
+        Self {
+            at_us,
+            host: host.into(),
+            event,
+            targets: Vec::new(),
+            peers: Vec::new(),
+            begins: None,
+            ends: Vec::new(),
+        }
+    }
+
+    /// Returns true if the event is an injected fault.
+    pub fn is_fault(&self) -> bool {
+        self.event.cause() == Cause::Fault
+    }
+
+    /// Returns true if the event heals a fault or reconfigures the system.
+    pub fn is_repair(&self) -> bool {
+        self.event.cause() == Cause::Repair
+    }
+}

@@ -1,0 +1,102 @@
+//! Compares two runs: before and after an edit, simulation and Docker, or two seeds.
+
+use std::io::{self, Write};
+
+use squall_record::Summary;
+
+use crate::checks::{self, CheckRow};
+use crate::metrics::{self, MetricRow, MetricTolerance, side_by_side};
+use crate::text::TextTable;
+
+/// The differences between two runs.
+#[derive(Debug)]
+pub struct RunComparison {
+    /// The checks whose results differ between the two runs, as `([name, phase], [first result,
+    /// second result])`.
+    pub(crate) checks: Vec<([String; 2], [&'static str; 2])>,
+    pub(crate) metrics: Vec<MetricRow>,
+    /// Whether both runs have requests in a phase of the same name.
+    has_common_phase: bool,
+}
+
+impl RunComparison {
+    /// Compares the phases and checks that both runs have.
+    pub fn new(runs: [&Summary; 2], tolerance: MetricTolerance) -> Self {
+        let [one, other] = runs.map(|run| checks::all_checks(run).collect::<Vec<_>>());
+        let both = one.iter().filter_map(|result| {
+            let is_same = |other: &&CheckRow<'_>| name(other) == name(result);
+            Some((result, other.iter().find(is_same)?))
+        });
+        let differ = both.filter(|(one, other)| one.passed != other.passed);
+        let results =
+            differ.map(|(one, other)| (name(one), [one, other].map(|it| result_label(it.passed))));
+        let all = runs.map(metrics::from_summary);
+        let mut rows = side_by_side(&all);
+        let is_common = |row: &MetricRow| {
+            all.iter().all(|measures| measures.iter().any(|one| one.phase == row.phase))
+        };
+        rows.retain(is_common);
+        let has_common_phase = !rows.is_empty();
+        let differs = |row: &MetricRow| match row.values[..] {
+            [Some(one), Some(other)] => !tolerance.allows(row.unit, one, other),
+            _ => true,
+        };
+        rows.retain(differs);
+        Self { checks: results.collect(), metrics: rows, has_common_phase }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.empty_message().is_some() && self.has_common_phase
+    }
+
+    /// Returns the message to print if there are no differences to list.
+    pub(crate) fn empty_message(&self) -> Option<&'static str> {
+        match (self.checks.is_empty() && self.metrics.is_empty(), self.has_common_phase) {
+            (false, _) => None,
+            (true, true) => Some("no significant difference"),
+            (true, false) => Some("nothing to compare: the runs have no phase in common"),
+        }
+    }
+
+    /// Returns the table rows: name, phase, both values and their difference.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = [String; 5]> {
+        let results = self.checks.iter().map(|([what, phase], words)| {
+            let [one, other] = words.map(str::to_owned);
+            [what.clone(), phase.clone(), one, other, String::new()]
+        });
+        let measures = self.metrics.iter().map(|row| {
+            let [one, other] = [row.values[0], row.values[1]];
+            let show = |value: Option<f64>| value.map_or("–".to_owned(), |it| row.unit.show(it));
+            let by = one.zip(other).map(|(one, other)| row.unit.show_difference(other - one));
+            let phase = format!("in “{}”", row.phase);
+            [row.name.clone(), phase, show(one), show(other), by.unwrap_or_default()]
+        });
+        results.chain(measures)
+    }
+
+    /// Writes the differences as a text table, with the run names as column headings.
+    pub fn write(&self, out: &mut impl Write, names: [&str; 2]) -> io::Result<()> {
+        if let Some(nothing) = self.empty_message() {
+            return writeln!(out, "{nothing}");
+        }
+        let mut table = TextTable::new();
+        table.row(crate::text::QUIET, ["", "", names[0], names[1], "difference"]);
+        for row in self.rows() {
+            table.add(crate::text::PLAIN, row.to_vec());
+        }
+        table.write(out)
+    }
+}
+
+fn name(one: &CheckRow<'_>) -> [String; 2] {
+    let phase = one.phase.map(|phase| format!("in “{phase}”"));
+    [one.what.to_owned(), phase.unwrap_or_default()]
+}
+
+fn result_label(holds: Option<bool>) -> &'static str {
+    match holds {
+        Some(true) => "PASS",
+        Some(false) => "FAIL",
+        None => "INCONCLUSIVE",
+    }
+}

@@ -1,0 +1,126 @@
+//! Summarizes client impact for the headline. The verdict alone omits it: a run can pass while many
+//! requests fail.
+
+use squall_record::{RequestRecord, RunRecord};
+
+use crate::time::span;
+use crate::watch::{Downtime, Watch};
+
+/// Maximum number of hosts named in the headline.
+const NAMED_MAX: usize = 3;
+
+/// Minimum latency at which a request is reported as slow. Requests within this time after a host
+/// recovers also count towards its downtime.
+const LONG_US: u64 = 1_000_000;
+
+/// Returns a summary such as `51 of 140 requests failed while db was down`. If no request failed,
+/// describes a request that was much slower than those sent while all hosts were up. Returns `None`
+/// if clients were not affected.
+pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
+    let absences = Watch::new(record).downtimes();
+    let samples = &record.requests;
+    let failed: Vec<&RequestRecord> = samples.iter().filter(|one| !one.is_ok()).collect();
+    if failed.is_empty() {
+        let (during, other): (Vec<&RequestRecord>, Vec<&RequestRecord>) =
+            samples.iter().partition(|one| absences.iter().any(|absence| is_during(one, absence)));
+        let slowest = during.into_iter().max_by_key(|one| one.latency_us)?;
+        let usual_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
+        let is_long = slowest.latency_us >= LONG_US.max(2 * usual_us);
+        let targets = while_down_clause(&absences, &[slowest]);
+        return is_long.then(|| format!("a request took {}{targets}", span(slowest.latency_us)));
+    }
+    let (count, all) = (failed.len(), samples.len());
+    let requests = if all == 1 { "request" } else { "requests" };
+    let during = failed.iter().copied();
+    let during = during.filter(|one| absences.iter().any(|absence| is_during(one, absence)));
+    let during: Vec<&RequestRecord> = during.collect();
+    let targets = while_down_clause(&absences, &during);
+    let part = match during.len() {
+        part if part == 0 || part == count => String::new(),
+        part => format!(", {part} of them"),
+    };
+    Some(format!("{count} of {all} {requests} failed{part}{targets}"))
+}
+
+/// Returns true if the request was in flight while the host was down or had only just recovered.
+fn is_during(sample: &RequestRecord, absence: &Downtime<'_>) -> bool {
+    let to_us = absence.to_us.saturating_add(LONG_US);
+    sample.sent_us < to_us && sample.ended_us() >= absence.from_us
+}
+
+/// Returns ` while db or cache was down`, naming the hosts that were down during any of these
+/// requests.
+fn while_down_clause(absences: &[Downtime<'_>], samples: &[&RequestRecord]) -> String {
+    let mut names: Vec<&str> = Vec::new();
+    for absence in absences {
+        let name = absence.host.as_str();
+        if !names.contains(&name) && samples.iter().any(|one| is_during(one, absence)) {
+            names.push(name);
+        }
+    }
+    match &names[..] {
+        [] => String::new(),
+        [one] => format!(" while {one} was down"),
+        [all @ .., last] if all.len() < NAMED_MAX => {
+            format!(" while {} or {last} was down", all.join(", "))
+        }
+        _ => format!(" while one of {} was down", names.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns the summary for one request per second with these latencies in seconds; a negative
+    /// latency is a failure. `db` is down from 3 s to 5 s.
+    fn summary_for(latencies: &[i64]) -> Option<String> {
+        let samples = latencies.iter().zip(0..).map(|(latency, second)| {
+            let outcome = if *latency < 0 { json!({"status": 503}) } else { json!({"status": 200}) };
+            json!({
+                "client": "load", "sent_us": second * 1_000_000, "latency_us": latency.abs() * 1_000_000,
+                "outcome": outcome,
+            })
+        });
+        let change = |at_s: u64, ready: bool| {
+            json!({"at_us": at_s * 1_000_000, "state": {
+                "kind": "pod", "name": "shop-db-1", "workload": "db", "status": "", "ready": ready, "restarts": 0,
+            }})
+        };
+        let record = json!({
+            "summary": {
+                "scenario": "s", "seed": 1, "verdict": "passed", "virtual_ms": 20_000, "wall_ms": 1, "events": 1,
+                "trace_hash": "", "phases": [], "invariants": [],
+            },
+            "requests": samples.collect::<Vec<_>>(),
+            "events": [{"at_us": 3_000_000, "host": "db", "event": "killed"}],
+            "changes": [change(0, true), change(3, false), change(5, true)],
+            "log": {"lines": [], "dropped": 0},
+        });
+        summarize(&serde_json::from_value(record).unwrap())
+    }
+
+    #[test]
+    fn failures_are_attributed_to_the_down_host() {
+        assert_eq!(summary_for(&[0, 0, 0, 0, 0, 0]), None);
+        assert_eq!(
+            summary_for(&[0, 0, 0, -1, 0]).unwrap(),
+            "1 of 5 requests failed while db was down"
+        );
+        let both = "2 of 7 requests failed, 1 of them while db was down";
+        assert_eq!(summary_for(&[0, 0, 0, 0, -1, 0, -1]).unwrap(), both);
+        assert_eq!(summary_for(&[-1, 0, 0]).unwrap(), "1 of 3 requests failed");
+        assert_eq!(summary_for(&[]), None);
+    }
+
+    #[test]
+    fn slow_request_is_reported_only_if_slower_than_baseline() {
+        assert_eq!(
+            summary_for(&[0, 0, 0, 7, 0]).unwrap(),
+            "a request took 7.00 s while db was down"
+        );
+        assert_eq!(summary_for(&[0, 0, 0, 7, 0, 0, 6]), None);
+    }
+}

@@ -1,0 +1,401 @@
+//! The page's text and table sections. No information is conveyed by colour alone.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+
+use squall_record::{Cause, HttpResult, Latency, Name, PlatformKind, RunRecord, Summary, Verdict};
+
+use super::selection::NotableRequest;
+use crate::checks::{self, CheckRow};
+use crate::escape::{HtmlEscaped, HtmlWithCode};
+use crate::time::{clock, millis, span};
+use crate::{containers, headline, outages};
+
+/// Maximum number of rows in the event table.
+const EVENTS_MAX: usize = 300;
+
+/// Number of phases whose checks are expanded. Phases with a check that did not pass are always
+/// expanded.
+const EXPANDED_MAX: usize = 6;
+
+/// Maximum number of checks listed next to the verdict.
+const NOT_PASSED_MAX: usize = 5;
+
+/// Writes the header: verdict, impact, description, run metadata, key metrics and replay command.
+/// `name` is set on pages with several runs.
+pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>) -> io::Result<()> {
+    let summary = &record.summary;
+    let scenario = HtmlEscaped(&summary.scenario);
+    writeln!(out, "<header>")?;
+    match name {
+        Some(name) => writeln!(
+            out,
+            "<p class=\"brand\"><a href=\"#\">← All runs</a></p>\n<h1>{scenario}: {}</h1>",
+            HtmlEscaped(name)
+        )?,
+        None => writeln!(out, "<p class=\"brand\">Squall</p>\n<h1>{scenario}</h1>")?,
+    }
+    headline(out, record)?;
+    write_not_passed(out, summary)?;
+    if let Some(about) = &record.origin.description {
+        writeln!(out, "<p class=\"about\">{}</p>", HtmlWithCode(about))?;
+    }
+    writeln!(out, "<p class=\"run-info\">{}</p>", HtmlEscaped(&describe_run(record)))?;
+    let cast = containers::implementation_groups(&record.origin.containers);
+    if !cast.is_empty() {
+        writeln!(out, "<ul class=\"run-info\">")?;
+        for (names, by) in cast {
+            writeln!(out, "<li><b>{}:</b> {}</li>", HtmlEscaped(&names), HtmlEscaped(&by))?;
+        }
+        writeln!(out, "</ul>")?;
+    }
+    let phases = &summary.phases;
+    let requests: u64 = phases.iter().map(|phase| phase.requests).sum();
+    let failed: u64 = phases.iter().map(|phase| phase.failed).sum();
+    let stall = phases.iter().map(|phase| phase.max_latency_ms);
+    writeln!(out, "<dl class=\"metrics\">")?;
+    for (what, value) in [
+        ("requests", requests.to_string()),
+        ("failed", failed.to_string()),
+        ("max latency", millis(stall.fold(0.0, f64::max))),
+        ("duration", span(summary.virtual_ms * 1000)),
+    ] {
+        writeln!(out, "<div><dt>{what}</dt><dd>{value}</dd></div>")?;
+    }
+    writeln!(out, "</dl>")?;
+    if let Some(replay) = &record.origin.replay {
+        command(out, "Replay this run", &replay.command("run"))?;
+    }
+    writeln!(out, "</header>")
+}
+
+/// Writes the verdict with its reason or, for a run that passed, the client impact.
+pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let verdict = record.summary.verdict.as_str();
+    let mark = match record.summary.verdict {
+        Verdict::Passed => "✓",
+        Verdict::Failed => "✗",
+        Verdict::Inconclusive => "?",
+    };
+    write!(out, "<p class=\"headline\"><span class=\"verdict {verdict}\">{mark} {verdict}</span>")?;
+    if let Some(detail) = headline::detail(record) {
+        let and = if record.summary.verdict == Verdict::Passed { "and " } else { "" };
+        write!(out, " <span class=\"impact\">{and}{}</span>", HtmlEscaped(&detail))?;
+    }
+    writeln!(out, "</p>")
+}
+
+/// Returns, for example, `Run in the simulation with seed 7, 2026-12-24 18:00 UTC by Squall 0.1.0`.
+pub(super) fn describe_run(record: &RunRecord) -> String {
+    let seed = record.summary.seed;
+    let place = match record.summary.platform {
+        simulated @ PlatformKind::Simulation => format!("{simulated} with seed {seed}"),
+        real => real.to_string(),
+    };
+    let made = record.origin.build.as_ref();
+    let made = made.map(|made| format!(", {}", containers::describe_build(made)));
+    format!("Run {place}{}", made.unwrap_or_default())
+}
+
+/// Writes a labelled command for copying.
+pub(super) fn command(out: &mut impl Write, what: &str, command: &str) -> io::Result<()> {
+    let command = HtmlEscaped(command);
+    writeln!(out, "<p class=\"command\"><span>{what}</span> <code>{command}</code></p>")
+}
+
+/// Returns the CSS class and label of a check result.
+fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
+    match holds {
+        Some(true) => ("good", "PASS"),
+        Some(false) => ("bad", "FAIL"),
+        None => ("open", "INCONCLUSIVE"),
+    }
+}
+
+/// Writes the list of failed and inconclusive checks, which appears next to the verdict.
+fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    let all = checks::all_checks(summary).filter(|one| one.passed != Some(true));
+    let all: Vec<CheckRow<'_>> = all.collect();
+    let nothing_of = checks::untested_faults(summary);
+    if all.is_empty() && nothing_of.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "<ul class=\"why\">")?;
+    for one in all.iter().take(NOT_PASSED_MAX) {
+        let (class, mark) = mark(one.passed);
+        let phase = one.phase.map(|phase| format!(" in “{phase}”"));
+        writeln!(
+            out,
+            "<li><span class=\"{class}\">{mark}</span> <b>{}{}</b>: {}</li>",
+            HtmlEscaped(one.what),
+            HtmlEscaped(&phase.unwrap_or_default()),
+            HtmlEscaped(&one.detail)
+        )?;
+    }
+    if let Some(more @ 1..) = all.len().checked_sub(NOT_PASSED_MAX) {
+        writeln!(out, "<li>and {more} more</li>")?;
+    }
+    if !nothing_of.is_empty() {
+        let names = nothing_of.join(", ");
+        let names = HtmlEscaped(&names);
+        writeln!(
+            out,
+            "<li><span class=\"open\">INCONCLUSIVE</span> Faults without effect: {names}.</li>"
+        )?;
+    }
+    writeln!(out, "</ul>")
+}
+
+/// Adds a note if the charts plot only a sample of the requests.
+pub(super) fn write_sampling_note(
+    out: &mut impl Write,
+    all: usize,
+    shown: usize,
+) -> io::Result<()> {
+    if all > shown {
+        writeln!(
+            out,
+            "<p class=\"note\">The chart plots {shown} of {all} requests: the slowest of each interval and a sample of \
+             the rest. All other numbers include every request.</p>"
+        )
+    } else {
+        Ok(())
+    }
+}
+
+/// Writes the table of notable requests. Clicking one opens its details.
+pub(super) fn notable(
+    out: &mut impl Write,
+    record: &RunRecord,
+    notable: &[NotableRequest],
+    here: &str,
+) -> io::Result<()> {
+    if notable.is_empty() {
+        return Ok(());
+    }
+    let columns = ["request", "why", "(sent)", "outcome", "latency", "(served by)"];
+    section(out, "Notable requests", &columns)?;
+    for NotableRequest { index: place, why } in notable {
+        let sample = &record.requests[*place];
+        let served = [&sample.backend, &sample.database];
+        let served: Vec<&str> = served.into_iter().flatten().map(Name::as_str).collect();
+        let (class, outcome) = match sample.outcome {
+            HttpResult::Status(status) if sample.is_ok() => ("", format!("✓ {status}")),
+            outcome => (" class=\"bad\"", format!("✗ {outcome}")),
+        };
+        writeln!(
+            out,
+            "<tr><td><a class=\"button\" href=\"{here}request={place}\">{place}</a></td><td class=\"text\">{}</td>\
+             <td class=\"less\">{}</td><td{class}>{outcome}</td><td>{}</td><td class=\"less text\">{}</td></tr>",
+            HtmlEscaped(why),
+            clock(sample.sent_us),
+            span(sample.latency_us),
+            HtmlEscaped(&served.join(", "))
+        )?;
+    }
+    end_section(out)
+}
+
+/// Starts a table section. Columns whose names are in parentheses are hidden on phones.
+pub(super) fn section(out: &mut impl Write, heading: &str, columns: &[&str]) -> io::Result<()> {
+    write!(out, "<section>\n<h2>{heading}</h2>\n<div class=\"wide\"><table>\n<thead><tr>")?;
+    for column in columns {
+        match column.strip_prefix('(').and_then(|column| column.strip_suffix(')')) {
+            Some(column) => write!(out, "<th scope=\"col\" class=\"less\">{column}</th>")?,
+            None => write!(out, "<th scope=\"col\">{column}</th>")?,
+        }
+    }
+    writeln!(out, "</tr></thead>\n<tbody>")
+}
+
+pub(super) fn end_section(out: &mut impl Write) -> io::Result<()> {
+    writeln!(out, "</tbody>\n</table></div>\n</section>")
+}
+
+pub(super) fn phases(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    let columns = ["phase", "(from)", "requests", "failed", "(p50)", "(p99)", "max latency"];
+    section(out, "Phases", &columns)?;
+    for phase in &summary.phases {
+        let latency = |of: fn(&Latency) -> f64| {
+            let latency = phase.latency_ms.as_ref();
+            latency.map_or("–".to_owned(), |latency| millis(of(latency)))
+        };
+        let class = match phase.failed {
+            0 => "",
+            _ => " class=\"bad\"",
+        };
+        writeln!(
+            out,
+            "<tr><th scope=\"row\">{}</th><td class=\"less\">{}</td><td>{}</td><td{class}>{}</td>\
+             <td class=\"less\">{}</td><td class=\"less\">{}</td><td>{}</td></tr>",
+            HtmlEscaped(&phase.name),
+            clock(phase.from_ms * 1000),
+            phase.requests,
+            phase.failed,
+            latency(|latency| latency.p50),
+            latency(|latency| latency.p99),
+            millis(phase.max_latency_ms)
+        )?;
+    }
+    end_section(out)
+}
+
+pub(super) fn write_outages(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    // Inconclusive outages are listed next to the verdict instead.
+    let mut all = outages::impacts(record);
+    all.retain(|one| one.is_conclusive);
+    if all.is_empty() {
+        return Ok(());
+    }
+    section(out, "Outage impact", &["outage", "impact on clients"])?;
+    for one in all.iter().take(outages::MAX) {
+        let (who, what) = (HtmlEscaped(&one.label), HtmlEscaped(&one.description));
+        writeln!(out, "<tr><th scope=\"row\">{who}</th><td class=\"text\">{what}</td></tr>")?;
+    }
+    end_section(out)
+}
+
+/// Writes the table of faults, repairs and other events.
+pub(super) fn write_events(out: &mut impl Write, record: &RunRecord, here: &str) -> io::Result<()> {
+    let events = &record.events;
+    if events.is_empty() {
+        return Ok(());
+    }
+    section(out, "Events", &["time", "host", "event"])?;
+    for one in events.iter().take(EVENTS_MAX) {
+        let class = match one.event.cause() {
+            Cause::Fault => "bad",
+            Cause::Repair => "good",
+            Cause::Note => "",
+        };
+        let at = clock(one.at_us);
+        writeln!(
+            out,
+            "<tr><td><a href=\"{here}t={at}\">{at}</a></td><th scope=\"row\">{}</th>\
+             <td class=\"text {class}\">{}</td></tr>",
+            HtmlEscaped(one.host.as_str()),
+            HtmlEscaped(&one.event.to_string())
+        )?;
+    }
+    if let Some(more @ 1..) = events.len().checked_sub(EVENTS_MAX) {
+        writeln!(out, "<tr><td colspan=\"3\">and {more} more</td></tr>")?;
+    }
+    end_section(out)
+}
+
+/// Writes the results of the invariants and of each phase's expectations.
+pub(super) fn write_checks(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    writeln!(out, "<section class=\"checks\">\n<h2>Checks</h2>")?;
+    let phases = summary.phases.iter();
+    let phases =
+        phases.map(|phase| (phase.name.as_str(), checks::expectations(phase).collect::<Vec<_>>()));
+    let whole = ("Invariants", checks::invariants(summary).collect());
+    let all = [whole].into_iter().chain(phases);
+    let all: Vec<(&str, Vec<CheckRow<'_>>)> =
+        all.filter(|(_, results)| !results.is_empty()).collect();
+    let is_empty = all.is_empty();
+    // Groups with a check that did not pass come first, then others up to the limit.
+    let (mut shown, mut rest): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|(_, all)| all.iter().any(|one| one.passed != Some(true)));
+    let room = EXPANDED_MAX.saturating_sub(shown.len()).min(rest.len());
+    shown.extend(rest.drain(..room));
+    write_check_groups(out, shown)?;
+    if !rest.is_empty() {
+        let more = rest.len();
+        writeln!(out, "<details>\n<summary>All checks passed in {more} more phases</summary>")?;
+        write_check_groups(out, rest)?;
+        writeln!(out, "</details>")?;
+    }
+    if is_empty {
+        writeln!(out, "<p class=\"note\">The scenario has no checks.</p>")?;
+    }
+    writeln!(out, "</section>")
+}
+
+fn write_check_groups(
+    out: &mut impl Write,
+    phases: Vec<(&str, Vec<CheckRow<'_>>)>,
+) -> io::Result<()> {
+    for (heading, all) in phases {
+        writeln!(out, "<h3>{}</h3>\n<ul class=\"check-list\">", HtmlEscaped(heading))?;
+        for one in all {
+            let (class, mark) = mark(one.passed);
+            let (what, detail) = (HtmlEscaped(one.what), HtmlEscaped(&one.detail));
+            writeln!(
+                out,
+                "<li><b>{what}</b> <span class=\"{class}\">{mark}</span><small>{detail}</small></li>"
+            )?;
+        }
+        writeln!(out, "</ul>")?;
+    }
+    Ok(())
+}
+
+/// Writes the run's notes.
+pub(super) fn write_notes(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    if summary.notes.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "<section>\n<h2>Notes</h2>\n<ul>")?;
+    for note in &summary.notes {
+        writeln!(out, "<li>{}</li>", HtmlEscaped(note))?;
+    }
+    writeln!(out, "</ul>\n</section>")
+}
+
+/// Writes each container's implementation and the assumptions about it.
+pub(super) fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    if record.origin.containers.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "<section>\n<h2>Containers</h2>\n<ul>")?;
+    for resolved in &record.origin.containers {
+        let (name, by) =
+            (HtmlEscaped(&resolved.name), containers::describe_implementation(resolved));
+        let image = resolved.image.as_deref().map(|image| format!(" ({image})"));
+        let image = image.unwrap_or_default();
+        write!(out, "<li><b>{name}</b>{}: {}", HtmlEscaped(&image), HtmlEscaped(&by))?;
+        for assumed in &resolved.assumed {
+            // Collapse multi-line text, such as a failed program's output.
+            match assumed.split_once('\n') {
+                Some((first, more)) => write!(
+                    out,
+                    "<details><summary>{}</summary><small>{}</small></details>",
+                    HtmlWithCode(first),
+                    HtmlEscaped(more)
+                )?,
+                None => write!(out, "<small>{}</small>", HtmlWithCode(assumed))?,
+            }
+        }
+        writeln!(out, "</li>")?;
+    }
+    writeln!(out, "</ul>\n</section>")
+}
+
+/// Writes the settings that the run ignored.
+pub(super) fn write_ignored(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    if summary.ignored.is_empty() {
+        return Ok(());
+    }
+    writeln!(
+        out,
+        "<section>\n<h2>Ignored settings</h2>\n\
+         <p class=\"note\">These settings have no effect in this run. The real system may behave differently.</p>\n<ul>"
+    )?;
+    let mut settings: BTreeMap<&str, BTreeMap<&str, Vec<String>>> = BTreeMap::new();
+    for one in &summary.ignored {
+        let files = settings.entry(&one.what).or_default();
+        let lines = files.entry(&one.file).or_default();
+        lines.extend((one.line > 0).then(|| one.line.to_string()));
+    }
+    for (what, files) in settings {
+        write!(out, "<li>{}", HtmlEscaped(what))?;
+        for (file, lines) in files {
+            let colon = if lines.is_empty() { "" } else { ":" };
+            let lines = lines.join(", ");
+            write!(out, "<small>{}{colon}{lines}</small>", HtmlEscaped(file))?;
+        }
+        writeln!(out, "</li>")?;
+    }
+    writeln!(out, "</ul>\n</section>")
+}

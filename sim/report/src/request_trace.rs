@@ -1,0 +1,82 @@
+//! Renders the trace of one request: the explanation of its outcome and the messages exchanged.
+//!
+//! [`text()`] is for terminals and [`svg()`] is a space-time diagram. Both use only the
+//! [`RequestTrace`].
+
+mod svg;
+
+use std::fmt::Write;
+
+use squall_record::RequestTrace;
+
+pub use svg::svg;
+
+/// A marker near the start of the SVG that identifies the file as a request trace.
+pub const MARK: &str = "class=\"request-trace\"";
+
+pub fn text(trace: &RequestTrace) -> String {
+    let mut text = format!("{}\n", trace.why);
+    for fault in &trace.faults {
+        // A link fault's description already names both ends.
+        let targets = match fault.hosts.as_slice() {
+            [host] => format!("{}: ", name(trace, *host)),
+            _ => String::new(),
+        };
+        let until = fault.to_us.map(|us| format!(" to {}", clock(us)));
+        let until = until.unwrap_or_default();
+        // Writing to a `String` cannot fail.
+        let _ = writeln!(text, "\nfault  {targets}{}, {}{until}", fault.what, clock(fault.from_us));
+    }
+    let lines = lines(trace);
+    let widest = lines.iter().map(|line| line.who.chars().count()).max();
+    text.push('\n');
+    for Line { at_us, who, what } in &lines {
+        let width = widest.unwrap_or_default();
+        let _ = writeln!(text, "  {}  {who:width$}  {what}", clock(*at_us));
+    }
+    text
+}
+
+struct Line {
+    at_us: u64,
+    who: String,
+    what: String,
+}
+
+/// Returns the messages and notes in time order.
+fn lines(trace: &RequestTrace) -> Vec<Line> {
+    let messages = trace.messages.iter().map(|message| {
+        let again = if message.is_repeated { " again" } else { "" };
+        let lost = match message.arrived_us {
+            Some(_) => "",
+            None => ": lost",
+        };
+        let (from, to) = (name(trace, message.from), name(trace, message.to));
+        Line {
+            at_us: message.sent_us,
+            who: format!("{from} → {to}"),
+            what: format!("{}{again}{lost}", message.what),
+        }
+    });
+    let notes = trace.notes.iter().map(|note| Line {
+        at_us: note.at_us,
+        who: name(trace, note.host).to_owned(),
+        what: note.what.clone(),
+    });
+    // At equal times, notes come first because they cause the messages.
+    let mut lines: Vec<Line> = notes.chain(messages).collect();
+    lines.sort_by_key(|line| line.at_us);
+    lines
+}
+
+fn name(trace: &RequestTrace, host: usize) -> &str {
+    trace.hosts.get(host).map_or("?", |name| name.as_str())
+}
+
+/// Formats a time since the start of the run as `01:20.2503`. Messages can be less than a
+/// millisecond apart.
+fn clock(us: u64) -> String {
+    let tenths = us / 100;
+    let (minutes, seconds) = (tenths / 600_000, tenths / 10_000 % 60);
+    format!("{minutes:02}:{seconds:02}.{:04}", tenths % 10_000)
+}

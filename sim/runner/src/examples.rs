@@ -1,0 +1,95 @@
+//! Collects example response bodies: the first distinct ones for each status.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+/// Maximum number of distinct example response bodies stored per HTTP status.
+const TEXTS_MAX: usize = 50;
+const SHOWN_MAX: usize = 3;
+
+#[derive(Debug, Default)]
+pub(crate) struct ResponseExamples {
+    /// The 1-based index in `texts` of each body, by status.
+    indices: BTreeMap<u16, BTreeMap<Vec<u8>, u16>>,
+    texts: Vec<(u16, String)>,
+    /// The 1-based index in `texts` of each request's body, or 0 for none.
+    by_request: Vec<u16>,
+}
+
+impl ResponseExamples {
+    /// Records the status and the start of the body for the request with this index.
+    pub(crate) fn add(&mut self, request: usize, status: u16, start: &[u8]) {
+        if start.is_empty() {
+            return;
+        }
+        let places = self.indices.entry(status).or_default();
+        let place = match places.get(start) {
+            Some(place) => *place,
+            None if places.len() < TEXTS_MAX => {
+                self.texts.push((status, single_line(start)));
+                let place = u16::try_from(self.texts.len()).unwrap_or(u16::MAX);
+                places.insert(start.to_vec(), place);
+                place
+            }
+            None => return,
+        };
+        if self.by_request.len() <= request {
+            self.by_request.resize(request + 1, 0);
+        }
+        self.by_request[request] = place;
+    }
+
+    /// Returns example bodies of these requests by status, in the order of sending.
+    pub(crate) fn for_requests(&self, requests: Range<usize>) -> BTreeMap<String, Vec<String>> {
+        let mut shown: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let places = self.by_request.iter().take(requests.end);
+        for place in places.skip(requests.start).filter(|place| **place > 0) {
+            let Some((status, text)) = self.texts.get(usize::from(*place) - 1) else {
+                continue;
+            };
+            let texts = shown.entry(status.to_string()).or_default();
+            if texts.len() < SHOWN_MAX && !texts.contains(text) {
+                texts.push(text.clone());
+            }
+        }
+        shown
+    }
+}
+
+pub(crate) fn single_line(text: &[u8]) -> String {
+    let text = String::from_utf8_lossy(text);
+    let words: Vec<&str> = text.split_whitespace().collect();
+    words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn response_examples_are_first_distinct_bodies_in_request_range() {
+        let mut examples = ResponseExamples::default();
+        for request in 0..100 {
+            let text = format!("{{\n  \"no\": {}\n}}", request % 10);
+            examples.add(request, 422, text.as_bytes());
+            examples.add(request + 100, 200, b"fine");
+        }
+        examples.add(300, 200, b"");
+        let wanted = ["{ \"no\": 5 }", "{ \"no\": 6 }", "{ \"no\": 7 }"];
+        assert_eq!(
+            examples.for_requests(5..50),
+            BTreeMap::from([("422".to_owned(), wanted.map(str::to_owned).to_vec())])
+        );
+        assert_eq!(examples.for_requests(150..400)["200"], ["fine"]);
+        assert!(examples.for_requests(300..400).is_empty());
+    }
+
+    #[test]
+    fn stored_examples_are_bounded() {
+        let mut examples = ResponseExamples::default();
+        for request in 0..1000 {
+            examples.add(request, 200, request.to_string().as_bytes());
+        }
+        assert_eq!(examples.texts.len(), TEXTS_MAX);
+    }
+}

@@ -1,0 +1,576 @@
+//! Computes the metrics of a phase and checks them against the scenario's expectations.
+
+mod sequence;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use squall_host::pattern;
+use squall_record::{self as record, HttpResult, Latency, Name, RequestRecord};
+
+use crate::journal::micros;
+use squall_scenario::file::{
+    ExpectedQuantity, PhaseExpectation, RequestRun, ScenarioPhase, ServingLayer, texts,
+};
+use squall_scenario::units::Comparison;
+
+/// Maps pod names to their workloads, including pods that no longer exist.
+#[derive(Clone, Debug, Default)]
+pub struct PodWorkloads(pub BTreeMap<Name, Name>);
+
+impl PodWorkloads {
+    /// Returns true if the pattern `wanted` matches `name` or the name of its workload.
+    pub fn matches(&self, wanted: &str, name: &str) -> bool {
+        let workload = || self.0.get(&Name::from(name));
+        pattern::text(wanted, name)
+            || workload().is_some_and(|name| pattern::text(wanted, name.as_str()))
+    }
+}
+
+/// Checks a phase that lasted from `from` to `to`. Its requests are the range `sent` of `all`.
+pub fn check_phase(
+    phase: &ScenarioPhase,
+    from: Duration,
+    to: Duration,
+    all: &[RequestRecord],
+    sent: Range<usize>,
+    workloads: &PodWorkloads,
+) -> record::Phase {
+    let first = sent.start;
+    let samples = &all[sent];
+    let mut checked = metrics(phase, from, to, samples);
+    let seen = PhaseData { metrics: &checked, samples, first, workloads, from };
+    let expectations = phase.expect.iter().map(|one| seen.check(one));
+    checked.expectations = expectations.collect();
+    checked
+}
+
+pub(crate) fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Computes a phase's metrics, without checking its expectations.
+fn metrics(
+    phase: &ScenarioPhase,
+    from: Duration,
+    to: Duration,
+    samples: &[RequestRecord],
+) -> record::Phase {
+    let mut by_outcome: BTreeMap<HttpResult, u64> = BTreeMap::new();
+    let (mut by_backend, mut by_database) = (BTreeMap::new(), BTreeMap::new());
+    let mut latencies_us = Vec::with_capacity(samples.len());
+    let mut ok = 0;
+    for sample in samples {
+        *by_outcome.entry(sample.outcome).or_default() += 1;
+        if matches!(sample.outcome, HttpResult::Status(_)) {
+            latencies_us.push(sample.latency_us);
+        }
+        if sample.is_ok() {
+            ok += 1;
+            for (name, counts) in
+                [(&sample.backend, &mut by_backend), (&sample.database, &mut by_database)]
+            {
+                if let Some(name) = name {
+                    // Names repeat, so allocate only for a new one.
+                    match counts.get_mut(name.as_str()) {
+                        Some(count) => *count += 1,
+                        None => drop(counts.insert(name.as_str().to_owned(), 1)),
+                    }
+                }
+            }
+        }
+    }
+    let by_status = by_outcome.iter();
+    let requests = samples.len() as u64;
+    let stall_us = samples.iter().map(|s| s.latency_us).max().unwrap_or(0);
+    let outage_ms = outage_us(from, to, samples) as f64 / 1e3;
+    record::Phase {
+        name: phase.name.value.clone(),
+        from_ms: millis(from),
+        to_ms: millis(to),
+        requests,
+        ok,
+        failed: requests - ok,
+        by_status: by_status.map(|(outcome, n)| (outcome.to_string(), *n)).collect(),
+        by_backend,
+        by_database,
+        answers: BTreeMap::new(),
+        latency_ms: latency(latencies_us),
+        max_latency_ms: stall_us as f64 / 1e3,
+        longest_outage_ms: (requests > 0).then_some(outage_ms),
+        expectations: Vec::new(),
+        ineffective_faults: Vec::new(),
+        off_since: BTreeMap::new(),
+    }
+}
+
+/// The data against which a phase's expectations are checked.
+struct PhaseData<'a> {
+    metrics: &'a record::Phase,
+    samples: &'a [RequestRecord],
+    /// The index of the phase's first request among all requests of the run.
+    first: usize,
+    workloads: &'a PodWorkloads,
+    from: Duration,
+}
+
+impl PhaseData<'_> {
+    fn check(&self, expectation: &PhaseExpectation) -> record::Expectation {
+        let (expected, actual, holds) = self.evaluate(&expectation.quantity);
+        record::Expectation { what: expectation.quantity.name(), expected, actual, passed: holds }
+    }
+
+    fn evaluate(&self, of: &ExpectedQuantity) -> CheckResult {
+        let metrics = self.metrics;
+        let (requests, by_status) = (metrics.requests, &metrics.by_status);
+        let shown = requests > 0;
+        match of {
+            ExpectedQuantity::Success(wanted) => share(wanted, metrics.ok, requests, by_status),
+            ExpectedQuantity::StatusShare(status, wanted) => {
+                let count = by_status.get(status).copied().unwrap_or(0);
+                share(wanted, count, requests, by_status)
+            }
+            ExpectedQuantity::Share(served, name, wanted) => {
+                let counts = self.served(*served);
+                let fits = |of: &str| self.workloads.matches(&name.value, of);
+                let of_name = counts.iter().filter(|(of, _)| fits(of));
+                let count = of_name.map(|(_, count)| count).sum();
+                share(wanted, count, counts.values().sum(), counts)
+            }
+            ExpectedQuantity::OnlyStatus(wanted) => {
+                let wanted: Vec<String> = wanted.iter().map(u16::to_string).collect();
+                let holds = by_status.keys().all(|status| wanted.contains(status));
+                only(&wanted.join(", "), by_status, holds)
+            }
+            ExpectedQuantity::Values(wanted) => {
+                let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+                for sample in self.samples.iter().filter(|sample| sample.is_ok()) {
+                    let value = sample.value.map_or("none".to_owned(), |one| one.to_string());
+                    *counts.entry(value).or_default() += 1;
+                }
+                let wanted: Vec<String> = wanted.iter().map(i64::to_string).collect();
+                let holds = counts.keys().all(|value| wanted.contains(value));
+                only(&wanted.join(", "), &counts, holds)
+            }
+            ExpectedQuantity::Only(served, wanted) => {
+                let counts = self.served(*served);
+                let mut wanted = texts(wanted);
+                wanted.sort_unstable();
+                wanted.dedup();
+                let fits = |wanted: &&str, of: &String| self.workloads.matches(wanted, of);
+                let is_wanted = |of| wanted.iter().any(|wanted| fits(wanted, of));
+                let is_there = |wanted| counts.keys().any(|of| fits(wanted, of));
+                let holds = counts.keys().all(is_wanted) && wanted.iter().all(is_there);
+                only(&wanted.join(", "), counts, holds)
+            }
+            ExpectedQuantity::MaxLatency(wanted) => {
+                time(wanted, shown.then_some(metrics.max_latency_ms))
+            }
+            ExpectedQuantity::LongestOutage(wanted) => time(wanted, metrics.longest_outage_ms),
+            ExpectedQuantity::Latency(which, wanted) => {
+                // Latency is meaningless if every request failed.
+                let latency = metrics.latency_ms.filter(|_| metrics.ok > 0);
+                let actual_ms = latency.map(|latency| match *which {
+                    "p50" => latency.p50,
+                    "p90" => latency.p90,
+                    "p99" => latency.p99,
+                    _ => latency.max,
+                });
+                time(wanted, actual_ms)
+            }
+            ExpectedQuantity::Distinct(served, wanted) => {
+                let counts = self.served(*served);
+                let count = shown.then_some(counts.len() as f64);
+                compared(wanted, counted(counts), count)
+            }
+            ExpectedQuantity::Sequence(runs) => self.sequence(runs),
+            ExpectedQuantity::Requests(wanted) => {
+                compared(wanted, requests.to_string(), Some(requests as f64))
+            }
+            ExpectedQuantity::Failed(wanted) => {
+                let count = shown.then_some(metrics.failed as f64);
+                compared(wanted, metrics.failed.to_string(), count)
+            }
+        }
+    }
+
+    fn sequence(&self, runs: &[RequestRun]) -> CheckResult {
+        let expected: Vec<String> = runs.iter().map(RequestRun::to_string).collect();
+        let read = sequence::match_sequence(runs, self.samples, self.workloads);
+        let actual = match &read {
+            Ok(()) => "all requests in this order".to_owned(),
+            Err(misfit) => {
+                let item = &runs[misfit.item];
+                let misfit_is = match self.samples.get(misfit.at) {
+                    Some(sample) => format!("{} does not match", self.describe(misfit.at, sample)),
+                    None => format!("after {} requests, none is left for", self.samples.len()),
+                };
+                format!("{misfit_is} `{item}` (number {})", misfit.item + 1)
+            }
+        };
+        let holds = (!self.samples.is_empty()).then_some(read.is_ok());
+        (expected.join(", then "), actual, holds)
+    }
+
+    fn describe(&self, at: usize, sample: &RequestRecord) -> String {
+        let sent_us = sample.sent_us.saturating_sub(micros(self.from));
+        let mut text = format!(
+            "request {} at {:.3} s: {} after {:.3} s",
+            self.first + at,
+            sent_us as f64 / 1e6,
+            sample.outcome,
+            sample.latency_us as f64 / 1e6
+        );
+        for (word, name) in [("backend", &sample.backend), ("database", &sample.database)] {
+            if let Some(name) = name {
+                text.push_str(&format!(", {word} {name}"));
+            }
+        }
+        text
+    }
+
+    fn served(&self, served: ServingLayer) -> &BTreeMap<String, u64> {
+        match served {
+            ServingLayer::Backend => &self.metrics.by_backend,
+            ServingLayer::Database => &self.metrics.by_database,
+        }
+    }
+}
+
+/// The expected value, the actual value, and whether the check passed (`None` if there was no
+/// data).
+type CheckResult = (String, String, Option<bool>);
+
+/// Checks a measured value against a comparison.
+fn compared(wanted: &Comparison, shown: String, actual: Option<f64>) -> CheckResult {
+    let holds = actual.map(|actual| wanted.holds(actual));
+    (wanted.to_string(), shown, holds)
+}
+
+/// Builds the result of a check that only the expected values occurred.
+fn only(wanted: &str, counts: &BTreeMap<String, u64>, holds: bool) -> CheckResult {
+    let holds = (!counts.is_empty()).then_some(holds);
+    (format!("only {wanted}"), counted(counts), holds)
+}
+
+fn share(wanted: &Comparison, count: u64, of: u64, counts: &BTreeMap<String, u64>) -> CheckResult {
+    let actual = (of > 0).then(|| count as f64 / of as f64);
+    let shown = match actual.map(|actual| percent(wanted, actual)) {
+        Some(percent) if counts.len() > 1 => format!("{percent} ({})", counted(counts)),
+        Some(percent) => percent,
+        None => "nothing to count".to_owned(),
+    };
+    compared(wanted, shown, actual)
+}
+
+fn time(wanted: &Comparison, actual_ms: Option<f64>) -> CheckResult {
+    let actual_ns = actual_ms.map(|ms| ms * 1e6);
+    let shown = actual_ns.map_or("no request".to_owned(), |ns| {
+        let (unit, unit_ns, decimals) = if ns < 1e9 { ("ms", 1e6, 1) } else { ("s", 1e9, 3) };
+        let is_fair = |shown| wanted.holds(shown * unit_ns) == wanted.holds(ns);
+        format!("{} {unit}", rounded(ns / unit_ns, decimals, is_fair))
+    });
+    compared(wanted, shown, actual_ns)
+}
+
+/// Formats a fraction as a percentage, with enough digits that rounding neither changes the check
+/// result nor produces 100%.
+fn percent(wanted: &Comparison, share: f64) -> String {
+    let is_fair = |shown: f64| {
+        wanted.holds(shown / 100.0) == wanted.holds(share) && (shown < 100.0 || share >= 1.0)
+    };
+    format!("{}%", rounded(100.0 * share, 1, is_fair))
+}
+
+/// Formats a number with `decimals` digits, or more if `is_fair` rejects the rounded value.
+fn rounded(value: f64, decimals: usize, is_fair: impl Fn(f64) -> bool) -> String {
+    (decimals..=9)
+        .map(|decimals| format!("{value:.decimals$}"))
+        .find(|shown| shown.parse().is_ok_and(&is_fair))
+        .unwrap_or_else(|| value.to_string())
+}
+
+fn counted(counts: &BTreeMap<String, u64>) -> String {
+    if counts.is_empty() {
+        return "none".to_owned();
+    }
+    let each = counts.iter();
+    let each: Vec<String> = each.map(|(name, count)| format!("{name}: {count}")).collect();
+    each.join(", ")
+}
+
+fn latency(mut latencies_us: Vec<u64>) -> Option<Latency> {
+    latencies_us.sort_unstable();
+    let last = latencies_us.last().copied()?;
+    // Nearest-rank percentile: the smallest value that is at least as large as this percentage of
+    // the values.
+    let rank = |percent: usize| (latencies_us.len() * percent).div_ceil(100).max(1) - 1;
+    let ms = |us: u64| us as f64 / 1e3;
+    Some(Latency {
+        p50: ms(latencies_us[rank(50)]),
+        p90: ms(latencies_us[rank(90)]),
+        p99: ms(latencies_us[rank(99)]),
+        max: ms(last),
+    })
+}
+
+/// Returns the longest interval without a successful response. Responses that arrive after the end
+/// of the phase also bound the last interval.
+fn outage_us(from: Duration, to: Duration, samples: &[RequestRecord]) -> u64 {
+    let mut answers: Vec<u64> =
+        samples.iter().filter(|s| s.is_ok()).map(RequestRecord::ended_us).collect();
+    answers.sort_unstable();
+    let (mut longest, mut last) = (0, micros(from));
+    for answer in answers {
+        longest = longest.max(answer.saturating_sub(last));
+        last = answer;
+    }
+    longest.max(micros(to).saturating_sub(last))
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_record::Failure;
+
+    use super::*;
+    use squall_scenario::file::Scenario;
+    use squall_scenario::units::QuantityKind;
+
+    fn expecting(expect: &str) -> ScenarioPhase {
+        let text = format!(
+            "scenario: x\nsystem: {{compose: c}}\nclients: [{{name: load, get: 'http://x', rate: 1/s}}]\nphases: [{{phase: p, for: 10s, expect: {{{expect}}}}}]"
+        );
+        let mut scenario = Scenario::read("x.yaml".into(), &text).unwrap();
+        scenario.phases.remove(0)
+    }
+
+    fn sample(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
+        RequestRecord {
+            request: None,
+            client: "load".into(),
+            sent_us: sent_ms * 1000,
+            latency_us: latency_ms * 1000,
+            outcome,
+            backend: Some(backend.into()),
+            database: None,
+            value: None,
+            body: None,
+        }
+    }
+
+    fn run(expect: &str) -> Vec<Option<bool>> {
+        let samples = [
+            sample(0, 10, HttpResult::Status(200), "a"),
+            sample(1000, 10, HttpResult::Status(200), "b"),
+            sample(2000, 4000, HttpResult::Status(200), "a"),
+            sample(7000, 30, HttpResult::Status(502), "b"),
+            sample(8000, 500, HttpResult::Failure(Failure::Timeout), ""),
+        ];
+        let (from, to) = (Duration::ZERO, Duration::from_secs(10));
+        let checked = check_phase(
+            &expecting(expect),
+            from,
+            to,
+            &samples,
+            0..samples.len(),
+            &PodWorkloads::default(),
+        );
+        checked.expectations.iter().map(|one| one.passed).collect()
+    }
+
+    #[test]
+    fn percentage_below_100_is_never_rounded_up_to_100() {
+        let half = Comparison::read(">= 50%", QuantityKind::Share).unwrap();
+        assert_eq!(percent(&half, 6.0 / 7.0), "85.7%");
+        assert_eq!(percent(&half, 1.0), "100.0%");
+        assert_eq!(percent(&half, 3_999.0 / 4_000.0), "99.98%");
+        assert_eq!(percent(&half, 0.999_999_999), "99.9999999%");
+    }
+
+    #[test]
+    fn displayed_metric_is_never_rounded_across_its_threshold() {
+        let share = |wanted| Comparison::read(wanted, QuantityKind::Share).unwrap();
+        assert_eq!(percent(&share(">= 95%"), 0.9497), "94.97%");
+        assert_eq!(percent(&share(">= 95%"), 0.9503), "95.0%");
+        assert_eq!(percent(&share("0%"), 0.0004), "0.04%");
+        let took = |wanted, ms| {
+            let (_, shown, holds) =
+                time(&Comparison::read(wanted, QuantityKind::Time).unwrap(), Some(ms));
+            (shown, holds.unwrap())
+        };
+        assert_eq!(took("<= 300ms", 300.04), ("300.04 ms".to_owned(), false));
+        assert_eq!(took("< 6s", 5_999.7), ("5.9997 s".to_owned(), true));
+        assert_eq!(took("< 6s", 5_012.34), ("5.012 s".to_owned(), true));
+    }
+
+    #[test]
+    fn value_expectation_checks_every_successful_response() {
+        let check = |values: &[Option<i64>]| {
+            let samples: Vec<RequestRecord> = values
+                .iter()
+                .map(|value| RequestRecord {
+                    value: *value,
+                    ..sample(0, 1, HttpResult::Status(200), "a")
+                })
+                .chain([sample(0, 1, HttpResult::Status(503), "a")])
+                .collect();
+            let (expecting, second) = (expecting("values: [3, 4]"), Duration::from_secs(1));
+            let workloads = PodWorkloads::default();
+            let checked = check_phase(
+                &expecting,
+                Duration::ZERO,
+                second,
+                &samples,
+                0..samples.len(),
+                &workloads,
+            );
+            checked.expectations[0].passed
+        };
+        assert_eq!(check(&[Some(3), Some(4)]), Some(true));
+        assert_eq!(check(&[Some(3), Some(2)]), Some(false));
+        assert_eq!(check(&[Some(3), None]), Some(false));
+        assert_eq!(check(&[]), None);
+    }
+
+    #[test]
+    fn phase_metrics_are_computed_from_its_requests() {
+        let samples = [
+            sample(0, 10, HttpResult::Status(200), "a"),
+            sample(1, 20, HttpResult::Status(200), "a"),
+            sample(2, 30, HttpResult::Status(500), "a"),
+            sample(3, 900, HttpResult::Failure(Failure::Refused), ""),
+        ];
+        let checked = check_phase(
+            &expecting("requests: 4"),
+            Duration::ZERO,
+            Duration::from_secs(1),
+            &samples,
+            0..samples.len(),
+            &PodWorkloads::default(),
+        );
+        assert_eq!((checked.requests, checked.ok, checked.failed), (4, 2, 2));
+        assert_eq!(checked.by_status["200"], 2);
+        assert_eq!(checked.by_status["refused"], 1);
+        assert_eq!(checked.by_backend, BTreeMap::from([("a".to_owned(), 2)]));
+        let latency = checked.latency_ms.unwrap();
+        assert_eq!((latency.p50, latency.p99, latency.max), (20.0, 30.0, 30.0));
+        assert_eq!(checked.max_latency_ms, 900.0);
+    }
+
+    #[test]
+    fn each_expectation_kind_passes_and_fails() {
+        let cases = [
+            ("success: 60%", true),
+            ("success: 100%", false),
+            ("status: [200, 502]", false),
+            ("status: {200: '>= 60%', timeout: 20%}", true),
+            ("backends: {a: 60%..70%}", true),
+            ("backends: {a: 40%..60%}", false),
+            ("backends: {c: 0%}", true),
+            ("only_backends: [b, a]", true),
+            ("only_backends: a", false),
+            ("only_backends: [a, b, c]", false),
+            ("max_latency: 3s..5s", true),
+            ("max_latency: < 1s", false),
+            ("longest_outage: < 5s", true),
+            ("longest_outage: < 4s", false),
+            ("latency: {p50: < 1s, max: = 4s}", true),
+            ("latency: {p99: < 1s}", false),
+            ("distinct_backends: 2", true),
+            ("distinct_backends: '> 2'", false),
+            ("distinct_databases: 0", true),
+            ("backends: {'*': 100%}", true),
+            ("only_backends: ['a*', '*b*']", true),
+            ("only_backends: ['a*', 'c*']", false),
+            ("sequence: [{requests: 3, status: 200}, {requests: 1..8}]", true),
+            (
+                "sequence: [{requests: 2, latency: < 1s}, {requests: '>= 0', status: [200, 502, timeout], latency: '> 20ms'}]",
+                true,
+            ),
+            ("sequence: [{requests: 2, backend: a}, {requests: '>= 0'}]", false),
+            ("sequence: [{requests: '>= 0', status: 200}]", false),
+            ("requests: 5", true),
+            ("failed: 2", true),
+            ("failed: 0", false),
+        ];
+        for (expect, holds) in cases {
+            let all = run(expect);
+            assert!(!all.is_empty(), "{expect}");
+            assert!(all.iter().all(|one| *one == Some(holds)), "{expect}: {all:?}");
+        }
+    }
+
+    #[test]
+    fn workload_name_matches_its_pods() {
+        let pod = |name: &str| (Name::from(name), Name::from("backend"));
+        let workloads = PodWorkloads([pod("backend-7d-x"), pod("backend-7d-y")].into());
+        let samples = [
+            sample(0, 10, HttpResult::Status(200), "backend-7d-x"),
+            sample(1, 10, HttpResult::Status(200), "backend-7d-y"),
+            sample(2, 10, HttpResult::Status(200), "backendless"),
+            sample(3, 10, HttpResult::Status(502), "backend-7d-y"),
+        ];
+        for (expect, holds) in [
+            ("backends: {backend: 60%..70%}", true),
+            ("backends: {'backend*': 100%}", true),
+            ("only_backends: [backend, backendless]", true),
+            ("only_backends: backend", false),
+            (
+                "sequence: [{requests: 2, backend: backend}, {requests: 1, backend: '*less'}, {requests: 1, backend: backend, status: 502}]",
+                true,
+            ),
+            ("distinct_backends: 3", true),
+        ] {
+            let (from, to) = (Duration::ZERO, Duration::from_secs(1));
+            let all = 0..samples.len();
+            let checked = check_phase(&expecting(expect), from, to, &samples, all, &workloads);
+            assert_eq!(checked.expectations[0].passed, Some(holds), "{expect}");
+        }
+    }
+
+    #[test]
+    fn sequence_failure_names_the_mismatching_request() {
+        let samples = [
+            sample(0, 10, HttpResult::Status(200), "a"),
+            sample(300, 64_000, HttpResult::Status(502), "b"),
+        ];
+        let expect =
+            "sequence: [{requests: 1, backend: a}, {requests: '>= 1', status: 200, latency: < 1s}]";
+        let (from, to) = (Duration::ZERO, Duration::from_secs(99));
+        let checked = check_phase(
+            &expecting(expect),
+            from,
+            to,
+            &samples,
+            0..samples.len(),
+            &PodWorkloads::default(),
+        );
+        let one = &checked.expectations[0];
+        assert_eq!(
+            (one.what.as_str(), one.expected.as_str(), one.actual.as_str()),
+            (
+                "sequence",
+                "1 with backend a, then >= 1 with status 200 and latency < 1s",
+                "request 1 at 0.300 s: 502 after 64.000 s, backend b does not match `>= 1 with status 200 and latency < 1s` (number 2)",
+            )
+        );
+    }
+
+    #[test]
+    fn expectation_without_data_is_inconclusive() {
+        assert_eq!(run("databases: {d: 100%}"), [None]);
+        assert_eq!(run("only_databases: [d]"), [None]);
+        let expect = "success: 100%, max_latency: < 1s, latency: {p50: < 1s}, failed: 0";
+        let empty = check_phase(
+            &expecting(expect),
+            Duration::ZERO,
+            Duration::from_secs(1),
+            &[],
+            0..0,
+            &PodWorkloads::default(),
+        );
+        assert!(empty.expectations.iter().all(|one| one.passed.is_none()));
+        assert_eq!(empty.expectations.len(), 4);
+    }
+}

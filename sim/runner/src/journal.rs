@@ -1,0 +1,206 @@
+//! Collects the events and log lines of a run.
+//!
+//! The platform writes control plane events and process output, the runner writes faults, and the
+//! run record is built from the result. Lines and events are bounded; overflow is counted.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use squall_host::Mutex;
+use squall_record::{Event, Line, Log, Name, State, StateChange, TimedEvent};
+
+use crate::expectations::PodWorkloads;
+
+const LINES_MAX: usize = 200_000;
+
+/// Maximum length of a stored line, in bytes.
+const LINE_BYTES_MAX: usize = 4096;
+
+/// Number of trailing log lines shown to explain why a process exited.
+const LAST_LINES: usize = 3;
+/// When reporting a process's last output, lines that precede its final line by more than this are
+/// omitted, because they may predate a restart.
+const LAST_LINES_WINDOW_US: u64 = 1_000_000;
+
+/// Maximum number of stored events.
+const EVENTS_MAX: usize = 100_000;
+
+/// Maximum number of stored notes.
+const NOTES_MAX: usize = 30;
+
+#[derive(Debug, Default)]
+pub struct Journal(Mutex<JournalContents>);
+
+#[derive(Debug, Default)]
+pub struct JournalContents {
+    pub events: Vec<TimedEvent>,
+    pub changes: Vec<StateChange>,
+    pub log: Log,
+    /// Notes about things that the report's reader may not expect.
+    pub notes: Vec<String>,
+}
+
+impl Journal {
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Records an event on `host` at the virtual time `at`.
+    pub fn record_event(&self, at: Duration, host: &str, event: Event) {
+        self.record(TimedEvent::new(micros(at), host, event));
+    }
+
+    /// Records a fully specified event.
+    pub fn record(&self, timed: TimedEvent) {
+        let JournalContents { events, log, .. } = &mut *self.0.lock();
+        push_bounded(events, EVENTS_MAX, log, timed);
+    }
+
+    /// Adds a note to the report, unless it is a duplicate.
+    pub fn add_note(&self, what: String) {
+        let notes = &mut self.0.lock().notes;
+        if notes.len() < NOTES_MAX && !notes.contains(&what) {
+            notes.push(what);
+        }
+    }
+
+    /// Records the new state of a pod or of a service's endpoints, effective at time `at`.
+    pub fn record_state(&self, at: Duration, state: State) {
+        let at_us = micros(at);
+        let JournalContents { changes, log, .. } = &mut *self.0.lock();
+        push_bounded(changes, EVENTS_MAX, log, StateChange { at_us, state });
+    }
+
+    /// Records a log line. A proxy's line about a server going up or down is also recorded as an
+    /// event.
+    pub fn record_line(&self, at: Duration, host: &str, text: &str) {
+        if is_server_state_line(text) {
+            self.record_event(at, host, Event::ServerChanged(text.to_owned()));
+        }
+        let log = &mut self.0.lock().log;
+        if log.lines.len() < LINES_MAX {
+            log.lines.push(Line {
+                at_us: micros(at),
+                host: Name::from(host),
+                text: text[..text.floor_char_boundary(LINE_BYTES_MAX)].to_owned(),
+            });
+        } else {
+            log.dropped += 1;
+        }
+    }
+
+    /// Records a panic in a user program.
+    pub fn record_panic(&self, at: Duration, host: &str, text: &str) {
+        self.add_note(format!("{host} {text}"));
+        self.record_event(at, host, Event::Note(text.to_owned()));
+        self.record_line(at, host, text);
+    }
+
+    /// Calls `read` with the events and log lines recorded so far.
+    pub fn with<T>(&self, read: impl FnOnce(&[TimedEvent], &Log) -> T) -> T {
+        let inner = self.0.lock();
+        read(&inner.events, &inner.log)
+    }
+
+    /// Returns a host's last log lines, and the error with which its process exited.
+    pub fn last_output(&self, host: &str) -> String {
+        let inner = self.0.lock();
+        let lines = inner.log.lines.iter().rev();
+        let mut lines = lines.filter(|line| line.host.as_str() == host).peekable();
+        let end_us = lines.peek().map_or(0, |line| line.at_us);
+        let lines = lines.take_while(|line| line.at_us + LAST_LINES_WINDOW_US > end_us);
+        let mut last: Vec<&str> = lines.take(LAST_LINES).map(|line| &*line.text).collect();
+        last.reverse();
+        let mut happened = inner.events.iter().rev();
+        let error = happened.find_map(|timed| {
+            let Event::ProcessFailed(error) = &timed.event else {
+                return None;
+            };
+            (timed.host.as_str() == host).then_some(error.as_str())
+        });
+        last.extend(error.filter(|error| last.last() != Some(error)));
+        last.join("; ")
+    }
+
+    /// Returns the workload of every pod seen so far.
+    pub fn workloads(&self) -> PodWorkloads {
+        let inner = self.0.lock();
+        let pods = inner.changes.iter().filter_map(|change| match &change.state {
+            State::Pod(pod) => Some((pod.name.clone(), pod.workload.clone())),
+            State::PodGone { .. } | State::Endpoints { .. } => None,
+        });
+        PodWorkloads(pods.collect())
+    }
+
+    /// Returns the current pods, grouped by node.
+    pub fn nodes(&self) -> BTreeMap<Name, Vec<Name>> {
+        let mut placed: BTreeMap<Name, Option<Name>> = BTreeMap::new();
+        for change in &self.0.lock().changes {
+            match &change.state {
+                State::Pod(pod) => drop(placed.insert(pod.name.clone(), pod.node.clone())),
+                State::PodGone { name } => drop(placed.remove(name)),
+                State::Endpoints { .. } => {}
+            }
+        }
+        let mut nodes: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
+        for (pod, node) in placed {
+            if let Some(node) = node {
+                nodes.entry(node).or_default().push(pod);
+            }
+        }
+        nodes
+    }
+
+    pub fn take(&self) -> JournalContents {
+        std::mem::take(&mut *self.0.lock())
+    }
+}
+
+/// Appends to a bounded list, or counts the item as dropped.
+fn push_bounded<T>(list: &mut Vec<T>, max: usize, log: &mut Log, item: T) {
+    if list.len() < max { list.push(item) } else { log.dropped += 1 }
+}
+
+/// Returns true for HAProxy's state messages: `Server pg/slave2 is DOWN, reason: …`, `backend pg
+/// has no server …`. HAProxy logs each twice; the stderr copy starts with a bracket and is ignored.
+fn is_server_state_line(line: &str) -> bool {
+    if line.starts_with('[') {
+        return false;
+    }
+    let server = line.contains("Server ") && (line.contains(" is DOWN") || line.contains(" is UP"));
+    server || line.contains(" has no server available!")
+}
+
+pub(crate) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_record::Cause;
+
+    use super::*;
+
+    #[test]
+    fn haproxy_server_down_line_becomes_an_event() {
+        let journal = Journal::new();
+        let at = Duration::from_millis(1500);
+        journal.record_line(at, "haproxy", "Server pg/slave2 is DOWN, reason: Layer4 timeout");
+        journal.record_line(at, "nginx", "GET /data 200");
+        let JournalContents { events, log, .. } = journal.take();
+        assert_eq!(log.lines.len(), 2);
+        assert_eq!(events.len(), 1);
+        assert_eq!((events[0].at_us, events[0].event.cause()), (1_500_000, Cause::Note));
+    }
+
+    #[test]
+    fn stored_log_lines_are_bounded_and_counted() {
+        let journal = Journal::new();
+        for _ in 0..LINES_MAX + 3 {
+            journal.record_line(Duration::ZERO, "h", "x");
+        }
+        journal.record_line(Duration::ZERO, "h", &"é".repeat(LINE_BYTES_MAX));
+        let log = journal.take().log;
+        assert_eq!((log.lines.len(), log.dropped), (LINES_MAX, 4));
+    }
+}

@@ -1,0 +1,33 @@
+//! Runs a scenario on any platform: starts the system and the clients, executes each step on time,
+//! and checks the results.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`runner`] | the sequence of a run; start at [`Runner::run`] |
+//! | [`platform`] | the traits that a platform implements: hosts, links, a control plane |
+//! | [`client`] | the HTTP load client |
+//! | [`recorder`] | the outcome of each request |
+//! | [`journal`] | the events and log lines of a run |
+//! | [`expectations`] | the metrics and expectations of a phase |
+//! | [`interceptor`] | the proxy that injects HTTP faults |
+//! | `calls` | HTTP response counts of workloads |
+//! | `examples` | example response bodies |
+//! | `proxy_log` | attributes requests to databases from a proxy's log |
+//! | `run` | run options and errors |
+//!
+//! Out of scope: the platforms themselves, which are independent crates in `sim/platforms`.
+
+mod calls;
+pub mod client;
+mod examples;
+pub mod expectations;
+pub mod interceptor;
+pub mod journal;
+pub mod platform;
+mod proxy_log;
+pub mod recorder;
+mod run;
+pub mod runner;
+
+pub use run::{RunError, RunOptions};
+pub use runner::{ProgressListener, Runner};

@@ -1,0 +1,207 @@
+//! The traits through which the runner controls a platform and the system on it.
+//!
+//! Both are object-safe: [`Platform`] covers the hosts and the network, and [`SystemUnderTest`] the
+//! control plane. The simulation implements them with `squall_compose` and `squall_kubernetes`;
+//! the Docker and Kubernetes platforms implement them for real. Methods return immediately unless
+//! they return a future, and faults take effect at the current time.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use squall_chaos::{SelectablePod, ServiceRef};
+use squall_container::machine::{MachineExit, NodeId};
+use squall_fault::{Link, MachineFault, http};
+use squall_host::Program;
+use squall_host::command::CommandOutput;
+use squall_yaml::Located;
+
+use squall_scenario::file::{KubectlCommand, ProcessAction};
+
+/// Hosts and the network between them, with fault injection.
+pub trait Platform: Send + Sync + 'static {
+    /// Returns the time since the start of the run, on the platform's clock.
+    fn now(&self) -> Duration;
+
+    /// Adds a host for a client, outside the system. It can resolve the system's names and reach
+    /// its published ports, including through `localhost`.
+    fn add_client(&self, name: &str) -> NodeId;
+
+    /// Starts a client's program, which must not already be running.
+    fn start_client(&self, client: NodeId, program: &Program);
+
+    /// Sends SIGTERM to a client's program, if it is running.
+    fn stop_client(&self, client: NodeId);
+
+    /// Waits for a client's program to exit. Returns immediately if it has already exited.
+    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit>;
+
+    /// Returns a future that completes when a host is added, or immediately if one was added since
+    /// the previous such future completed.
+    fn machines_changed(&self) -> BoxFuture<'static, ()>;
+
+    /// Returns the host that owns the network stack used by `node`, which is usually `node` itself.
+    fn network_of(&self, node: NodeId) -> NodeId {
+        node
+    }
+
+    /// Returns true if the platform counts the packets, requests, lookups and file operations that
+    /// a fault affects.
+    fn tracks_fault_coverage(&self) -> bool {
+        false
+    }
+
+    /// Returns the number of packets sent from one host to another while their link had a fault.
+    fn faulted_packets(&self, _from: NodeId, _to: NodeId) -> u64 {
+        0
+    }
+
+    /// Returns when a host last received traffic. Meaningful only if the platform tracks fault
+    /// coverage.
+    fn last_use(&self, _node: NodeId) -> HostUsage {
+        HostUsage::default()
+    }
+
+    /// Configures the one-way link from `from` to `to`. Packets in flight and loopback traffic are
+    /// not affected.
+    fn set_link(&self, from: NodeId, to: NodeId, link: Link);
+
+    /// Resets every open TCP connection between two hosts. Both ends get `ECONNRESET`.
+    fn reset(&self, a: NodeId, b: NodeId);
+
+    /// Powers a host off or on. Powering off kills its processes, silently drops its packets and
+    /// loses unsynced data. After power-on it has no process until one is started.
+    fn set_power(&self, node: NodeId, on: bool);
+
+    /// Replaces a host's faults of one kind. An empty fault clears them. Open connections are not
+    /// affected.
+    fn set_fault(&self, node: NodeId, fault: MachineFault);
+}
+
+/// When a host last received traffic, as time since the start of the run; `None` for never.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HostUsage {
+    pub last_request: Option<Duration>,
+    pub last_response: Option<Duration>,
+    /// True if the host had listened on a port when its process exited.
+    pub was_server: bool,
+}
+
+/// An asynchronous operation on the system. The error is a user-facing message.
+pub type SystemFuture<T = ()> = BoxFuture<'static, Result<T, String>>;
+
+/// A pod or container that a fault's selector can match, with its hosts.
+#[derive(Clone, Debug)]
+pub struct PodHosts {
+    pub member: SelectablePod,
+    /// The name used in steps and in the record.
+    pub name: String,
+    /// The pod's host. With several containers, the one that owns the network stack.
+    pub node: NodeId,
+    /// The name and host of each container that has been started.
+    pub containers: Vec<(String, NodeId)>,
+}
+
+impl PodHosts {
+    /// Returns the hosts of the named containers, or of the first container if `names` is empty.
+    pub fn container_hosts(&self, names: &[Located<String>]) -> Vec<NodeId> {
+        let is_named = |name: &String| names.iter().any(|wanted| wanted.value == *name);
+        let containers = self.containers.iter();
+        let meant = containers.filter(|(name, _)| names.is_empty() || is_named(name));
+        let mut nodes: Vec<NodeId> = meant.map(|(_, node)| *node).collect();
+        if names.is_empty() {
+            nodes.truncate(1);
+        }
+        nodes.dedup(); // a container may have two names
+        nodes
+    }
+}
+
+/// A host that is a backend of a service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceBackend {
+    pub node: NodeId,
+    /// Pairs of service port and target port, or `None` if they are identical.
+    pub ports: Option<Vec<(u16, u16)>>,
+}
+
+impl ServiceBackend {
+    /// Translates rules for the service's ports to this host's ports.
+    pub(crate) fn map_rule_ports(&self, rules: &[http::HttpRule]) -> Vec<http::HttpRule> {
+        let Some(ports) = &self.ports else {
+            return rules.to_vec();
+        };
+        let of_a_rule = |rule: &http::HttpRule| {
+            let port = rule.port;
+            let led = ports.iter().filter(|(of, _)| port.is_none_or(|port| port == *of));
+            let led = led.map(|(_, own)| http::HttpRule { port: Some(*own), ..rule.clone() });
+            led.collect::<Vec<_>>()
+        };
+        rules.iter().flat_map(of_a_rule).collect()
+    }
+}
+
+/// The control plane of the system under test.
+pub trait SystemUnderTest: Send + Sync + 'static {
+    /// Starts all services in dependency order and waits until they are ready, like `docker compose
+    /// up --wait`.
+    fn up(&self) -> SystemFuture;
+
+    /// Returns the names of all services, in manifest order.
+    fn services(&self) -> Vec<String>;
+
+    /// Returns the hosts of a target: a service (all its containers), a container name, or
+    /// `service-number`. Empty if there is no such target.
+    fn nodes(&self, target: &str) -> Vec<NodeId>;
+
+    /// Returns the service that currently has this address.
+    fn service_at(&self, address: IpAddr) -> Option<String>;
+
+    /// Performs an action on a target's processes, like `docker kill` and related commands.
+    /// Completes when the Docker command would return.
+    fn act(&self, target: &str, process: ProcessAction) -> SystemFuture;
+
+    /// Returns all pods that a fault's selector can currently match, in manifest order.
+    fn members(&self) -> Vec<PodHosts>;
+
+    /// Returns all current backends of a service, whether or not they are ready.
+    fn backends(&self, service: &ServiceRef) -> Vec<ServiceBackend> {
+        let nodes = self.nodes(&service.name).into_iter();
+        nodes.map(|node| ServiceBackend { node, ports: None }).collect()
+    }
+
+    /// Deletes a pod with this grace period, as Chaos Mesh does. Its controller creates a
+    /// replacement.
+    fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture;
+
+    /// Kills these containers of a pod, as Chaos Mesh does. The kubelet restarts them.
+    fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture;
+
+    /// Kills a target's process and prevents its restart until [`ProcessAction::Start`]. Its names
+    /// and address remain, and connections are refused.
+    fn stop_without_restart(&self, target: &str) -> SystemFuture;
+
+    /// Runs a command in a target's first running container, like `docker exec`. A non-zero exit
+    /// status is not an error.
+    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput>;
+
+    /// Scales a service to `replicas` containers.
+    fn scale(&self, service: &str, replicas: u32) -> SystemFuture;
+
+    /// Performs a `kubectl` command and completes when it would return. Fails if the system does
+    /// not run on Kubernetes.
+    fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
+        let sentence = format!("{command}: the system is not defined by Kubernetes manifests");
+        Box::pin(async move { Err(sentence) })
+    }
+
+    /// Waits until all of a target's replicas are updated and ready, like `kubectl rollout status`.
+    fn wait_for_rollout(&self, target: &str) -> SystemFuture {
+        let sentence = format!("{target}: the system is not defined by Kubernetes manifests");
+        Box::pin(async move { Err(sentence) })
+    }
+
+    /// Notifies the control plane that a target's hosts have lost power. A later
+    /// [`ProcessAction::Start`] indicates that power is restored.
+    fn on_power_lost(&self, _target: &str) {}
+}

@@ -1,0 +1,250 @@
+//! Records the outcome of each client request. The cost per request is one lock, and an allocation
+//! only for a new name.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use squall_host::Mutex;
+use squall_record::{Failure, HttpResult, Name, RequestRecord};
+use tokio::time::Instant;
+
+use crate::examples::ResponseExamples;
+use crate::journal::micros;
+
+/// Maximum number of distinct backend and database names. Further names are grouped as one.
+const NAMES_MAX: usize = 10_000;
+
+/// Returns the service that has an address.
+pub type ServiceAt = Arc<dyn Fn(IpAddr) -> Option<String> + Send + Sync>;
+
+/// Records the requests of all clients in a run. Clones share their state.
+#[derive(Clone)]
+pub struct Recorder {
+    /// The start of the scenario, as an `Instant` and as time since the start of the run.
+    began: (Instant, Duration),
+    service_at: ServiceAt,
+    inner: Arc<Mutex<Inner>>,
+}
+
+#[derive(Default)]
+struct Inner {
+    /// Requests in the order of sending. For those in `pending`, the outcome fields are
+    /// placeholders.
+    samples: Vec<RequestRecord>,
+    pending: BTreeSet<usize>,
+    /// Maps the backend and database values extracted from responses to their resolved names.
+    names: BTreeMap<String, Name>,
+    examples: ResponseExamples,
+}
+
+/// A handle to a request that has been sent and has no outcome yet.
+#[derive(Debug)]
+pub struct Ticket(usize);
+
+/// The values that a client extracts from a response.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExtractedValues {
+    pub backend: Option<String>,
+    pub database: Option<String>,
+    /// The number extracted by the client's `value` setting.
+    pub value: Option<i64>,
+    /// The whole body, if the client has `keep_body` and it is not too long.
+    pub body: Option<String>,
+    /// The start of the body, if it may be shown as an example.
+    pub start: Bytes,
+}
+
+impl Recorder {
+    /// Creates a recorder for a scenario that starts now. `began` is the time elapsed since the
+    /// start of the run.
+    pub fn new(began: Duration, service_at: ServiceAt) -> Self {
+        Self { began: (Instant::now(), began), service_at, inner: Arc::default() }
+    }
+
+    /// Returns the start time of the scenario.
+    pub fn scenario_start(&self) -> Instant {
+        self.began.0
+    }
+
+    /// Records that a client sends a request now. `request` is the text to store for it.
+    pub fn record_sent(&self, client: &Name, request: Option<Name>) -> Ticket {
+        let sent_us = self.now_us();
+        let inner = &mut *self.inner.lock();
+        let index = inner.samples.len();
+        inner.samples.push(RequestRecord {
+            client: client.clone(),
+            sent_us,
+            latency_us: 0,
+            outcome: HttpResult::Failure(Failure::Timeout),
+            backend: None,
+            database: None,
+            value: None,
+            request,
+            body: None,
+        });
+        inner.pending.insert(index);
+        Ticket(index)
+    }
+
+    pub fn record_outcome(&self, ticket: Ticket, outcome: HttpResult, servers: &ExtractedValues) {
+        let now_us = self.now_us();
+        let inner = &mut *self.inner.lock();
+        let backend = servers.backend.as_deref().map(|raw| self.name(inner, raw));
+        let database = servers.database.as_deref().map(|raw| self.name(inner, raw));
+        inner.pending.remove(&ticket.0);
+        if let HttpResult::Status(status) = outcome {
+            inner.examples.add(ticket.0, status, &servers.start);
+        }
+        let sample = &mut inner.samples[ticket.0];
+        sample.latency_us = now_us.saturating_sub(sample.sent_us);
+        sample.outcome = outcome;
+        sample.backend = backend;
+        sample.database = database;
+        sample.value = servers.value;
+        sample.body = servers.body.as_deref().map(Name::from);
+    }
+
+    /// Returns true if every request sent before this scenario time has an outcome.
+    pub fn is_settled(&self, before: Duration) -> bool {
+        let before_us = self.in_run_us(before);
+        let inner = self.inner.lock();
+        inner.pending.first().is_none_or(|index| inner.samples[*index].sent_us >= before_us)
+    }
+
+    /// Calls `read` with all requests and the index range of those sent between two times, measured
+    /// from the scenario's start. Pending requests are reported as having timed out at the current
+    /// time.
+    pub fn with_range<T>(
+        &self,
+        from: Duration,
+        to: Duration,
+        read: impl FnOnce(&mut [RequestRecord], Range<usize>) -> T,
+    ) -> T {
+        let now_us = self.now_us();
+        let inner = &mut *self.inner.lock();
+        let range = self.range(&inner.samples, from, to);
+        for index in &inner.pending {
+            let sample = &mut inner.samples[*index];
+            sample.latency_us = now_us.saturating_sub(sample.sent_us);
+        }
+        read(&mut inner.samples, range)
+    }
+
+    /// Returns example bodies, by status, of the requests sent between two scenario times.
+    pub fn response_examples(&self, from: Duration, to: Duration) -> BTreeMap<String, Vec<String>> {
+        let inner = self.inner.lock();
+        inner.examples.for_requests(self.range(&inner.samples, from, to))
+    }
+
+    /// Returns the index range of the requests sent between two scenario times.
+    fn range(&self, samples: &[RequestRecord], from: Duration, to: Duration) -> Range<usize> {
+        let [start, end] = [from, to].map(|time| {
+            let time_us = self.in_run_us(time);
+            samples.partition_point(|sample| sample.sent_us < time_us)
+        });
+        start..end.max(start)
+    }
+
+    pub fn take(&self) -> Vec<RequestRecord> {
+        let inner = &mut *self.inner.lock();
+        inner.pending.clear();
+        std::mem::take(&mut inner.samples)
+    }
+
+    /// Clears the name cache, because addresses may have been reassigned, for example by scaling.
+    pub fn addresses_changed(&self) {
+        self.inner.lock().names.clear();
+    }
+
+    fn name(&self, inner: &mut Inner, raw: &str) -> Name {
+        if let Some(name) = inner.names.get(raw) {
+            return name.clone();
+        }
+        if inner.names.len() >= NAMES_MAX {
+            return Name::from("(others)");
+        }
+        let name = Name::from(self.resolve_name(raw));
+        inner.names.insert(raw.to_owned(), name.clone());
+        name
+    }
+
+    /// Resolves an address to its service name. Other values are returned unchanged.
+    fn resolve_name(&self, raw: &str) -> String {
+        // nginx's `$upstream_addr` lists every server that was tried; the last one responded.
+        let last = raw.rsplit([',', ' ']).next().unwrap_or(raw);
+        let socket = || Some(last.parse::<SocketAddr>().ok()?.ip());
+        let address: Option<IpAddr> = last.parse().ok().or_else(socket);
+        match address {
+            Some(address) => (self.service_at)(address).unwrap_or_else(|| last.to_owned()),
+            None => raw.to_owned(),
+        }
+    }
+
+    fn in_run_us(&self, elapsed: Duration) -> u64 {
+        micros(self.began.1 + elapsed)
+    }
+
+    fn now_us(&self) -> u64 {
+        self.in_run_us(self.began.0.elapsed())
+    }
+}
+
+impl fmt::Debug for Recorder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Recorder").field("began", &self.began).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn recorder() -> Recorder {
+        let service = |address: IpAddr| {
+            (address == IpAddr::from([172, 19, 0, 3])).then(|| "postgres-slave2".to_owned())
+        };
+        Recorder::new(Duration::from_secs(5), Arc::new(service))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn request_belongs_to_the_interval_in_which_it_was_sent() {
+        let recorder = recorder();
+        let second = Duration::from_secs(1);
+        let slow = recorder.record_sent(&"load".into(), None);
+        tokio::time::sleep(second).await;
+        let quick = recorder.record_sent(&"load".into(), None);
+        let servers = ExtractedValues {
+            backend: Some("172.19.0.9:5000, 172.19.0.3:5000".to_owned()),
+            database: Some("172.19.0.3".to_owned()),
+            ..ExtractedValues::default()
+        };
+        recorder.record_outcome(quick, HttpResult::Status(200), &servers);
+        assert!(!recorder.is_settled(second));
+        tokio::time::sleep(second).await;
+        recorder.record_outcome(slow, HttpResult::Status(200), &ExtractedValues::default());
+        assert!(recorder.is_settled(second));
+        recorder.with_range(Duration::ZERO, second, |samples, sent| {
+            assert_eq!(sent, 0..1);
+            assert_eq!((samples[0].sent_us, samples[0].latency_us), (5_000_000, 2_000_000));
+        });
+        let samples = recorder.take();
+        assert_eq!(samples[1].backend.as_ref().unwrap().as_str(), "postgres-slave2");
+        assert_eq!(samples[1].database.as_ref().unwrap().as_str(), "postgres-slave2");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pending_request_counts_as_timed_out() {
+        let recorder = recorder();
+        let _never = recorder.record_sent(&"load".into(), None);
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        recorder.with_range(Duration::ZERO, Duration::from_secs(1), |samples, _| {
+            assert_eq!(samples[0].outcome, HttpResult::Failure(Failure::Timeout));
+            assert_eq!(samples[0].latency_us, 3_000_000);
+        });
+    }
+}

@@ -1,0 +1,28 @@
+//! The options of a run, and the errors that prevent it from producing a result.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Options for a run that are not part of the scenario.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunOptions {
+    /// The seed for all randomness in the run.
+    pub seed: u64,
+    /// The file to which the event trace is written, one line per event.
+    pub trace: Option<PathBuf>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RunError {
+    /// The simulator itself failed, so the run has no result. Exit status 255.
+    #[error("simulator error: {host} at {:.6} s: {what}", at.as_secs_f64())]
+    Simulator {
+        host: String,
+        /// Virtual time since the start of the run.
+        at: Duration,
+        what: String,
+    },
+    /// The trace file cannot be created. This is a usage error.
+    #[error("{}: cannot write the trace", path.display())]
+    Trace { path: PathBuf, source: std::io::Error },
+}

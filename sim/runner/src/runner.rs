@@ -1,0 +1,276 @@
+//! Runs a scenario: starts the system and the clients, executes each step on time, and checks each
+//! phase once all of its requests have an outcome.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `run` | runs the parts of the scenario in order |
+//! | `phases` | checks each phase, concurrently with the run |
+//! | `faults`, `active_faults`, `choose` | executes steps |
+//! | `roles` | resolves the roles that steps target |
+//! | `fault_coverage` | detects faults that had no effect |
+//! | `notes` | unsolicited diagnostics about the run |
+//!
+//! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
+
+mod active_faults;
+mod choose;
+mod fault_coverage;
+mod faults;
+mod notes;
+mod phases;
+mod roles;
+mod run;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::machine::{MachineExit, NodeId};
+use squall_host::Mutex;
+use squall_record::{
+    Event, IneffectiveFault, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
+    Summary, Verdict,
+};
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::calls::ResponseTally;
+use crate::expectations::millis;
+use crate::journal::Journal;
+use crate::platform::{Platform, SystemUnderTest};
+use crate::recorder::Recorder;
+use crate::runner::fault_coverage::FaultCoverage;
+use crate::runner::faults::FaultInjector;
+use crate::runner::run::ScenarioRun;
+use squall_scenario::THE_SYSTEM_STARTS;
+use squall_scenario::file::Scenario;
+use squall_scenario::file::length::TIMEOUT_SLACK;
+use squall_scenario::plan::WorkloadClient;
+use squall_scenario::timeline::Timeline;
+
+/// Receives progress notifications during a run.
+pub trait ProgressListener: Send + Sync + 'static {
+    /// Called when the whole system has started, with the virtual time.
+    fn system_is_up(&self, _at: Duration) {}
+
+    /// Called after startup with the pods on each node. Only Kubernetes has nodes.
+    fn pods_scheduled(&self, _nodes: &BTreeMap<Name, Vec<Name>>) {}
+
+    /// Called when a phase has ended and been checked. Phases are reported in order.
+    fn phase_ended(&self, _view: PhaseView<'_>) {}
+}
+
+/// Ignores all notifications.
+impl ProgressListener for () {}
+
+/// How long a workload may keep running after the scenario ends before it counts as hung.
+const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(600);
+
+pub struct Runner {
+    pub scenario: Arc<Scenario>,
+    /// The workloads that run in addition to the scenario's clients.
+    pub workloads: Vec<WorkloadClient>,
+    pub platform: Arc<dyn Platform>,
+    pub system: Arc<dyn SystemUnderTest>,
+    /// The event journal, shared with the platform.
+    pub journal: Arc<Journal>,
+    pub progress: Arc<dyn ProgressListener>,
+    /// The seed for selecting random fault targets.
+    pub seed: u64,
+    /// Whether the run can pass even if its faults have no effect.
+    pub may_miss: bool,
+}
+
+#[derive(Debug)]
+pub struct RunnerOutcome {
+    scenario: Arc<Scenario>,
+    phases: Vec<squall_record::Phase>,
+    requests: Vec<squall_record::RequestRecord>,
+    /// Checks of the run itself: run errors, and whether the workloads finished.
+    run_checks: Vec<Invariant>,
+    /// The first fault, if none of the faults had any effect.
+    ineffective_fault: Option<IneffectiveFault>,
+}
+
+/// Measurements of a run that only the platform can provide.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunMeasurements {
+    pub seed: u64,
+    /// Virtual time from the start of the run to its end.
+    pub virtual_time: Duration,
+    pub wall_time: Duration,
+    /// The number of events that the engine processed.
+    pub events: u64,
+    /// Hash of the trace, in hexadecimal.
+    pub trace_hash: String,
+    /// The wall-clock time at the start of the run, since the Unix epoch.
+    pub epoch: Duration,
+}
+
+impl Runner {
+    pub async fn run(self) -> RunnerOutcome {
+        let mut reported = RunnerOutcome {
+            scenario: self.scenario.clone(),
+            phases: Vec::new(),
+            requests: Vec::new(),
+            run_checks: Vec::new(),
+            ineffective_fault: None,
+        };
+        let timeline = Timeline::new(&self.scenario);
+        let clients = self.clients().map(|name| self.platform.add_client(name));
+        let clients: Vec<NodeId> = clients.collect();
+        // Apply the baseline link settings before anything starts.
+        let trials = Mutex::new(FaultCoverage::new(self.may_miss));
+        let mut faults = FaultInjector::new(&self, &clients, &trials);
+        if let Err(why) = self.bring_up(&mut faults).await {
+            reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
+            return reported;
+        }
+        let began = self.platform.now();
+        self.progress.system_is_up(began);
+        self.progress.pods_scheduled(&self.journal.nodes());
+        let system = self.system.clone();
+        let recorder = Recorder::new(began, Arc::new(move |address| system.service_at(address)));
+        let (of_scenario, workloads) = clients.split_at(self.scenario.clients.len());
+        let calls: Vec<ResponseTally> =
+            workloads.iter().map(|_| ResponseTally::default()).collect();
+        for ((workload, node), calls) in self.workloads.iter().zip(workloads).zip(&calls) {
+            let program = calls.instrument(&workload.program);
+            self.platform.start_client(*node, &program);
+        }
+        let (known, bounds) = unbounded_channel();
+        let scenario_run = ScenarioRun::new(&self, &recorder, faults, of_scenario);
+        (reported.phases, reported.run_checks) = futures::join!(
+            self.check_phases(bounds, &recorder, &trials),
+            scenario_run.run(&timeline, known),
+        );
+        let ends = self.await_workloads(workloads, &calls).await;
+        reported.run_checks.extend(ends);
+        let (unnoticed, is_all) = {
+            let end = self.platform.now();
+            trials.lock().ineffective_faults(Duration::ZERO, end, &*self.platform)
+        };
+        reported.ineffective_fault = unnoticed.into_iter().next().filter(|_| is_all);
+        reported.requests = recorder.take();
+        reported
+    }
+
+    /// Returns the names of the clients, followed by those of the workloads.
+    fn clients(&self) -> impl Iterator<Item = &str> {
+        let clients = self.scenario.clients.iter().map(|client| &client.name);
+        let workloads = self.workloads.iter().map(|workload| &workload.name);
+        clients.chain(workloads).map(|name| name.value.as_str())
+    }
+
+    /// Returns the maximum time until a request's outcome is recorded, including all retries.
+    fn request_deadline(&self) -> Duration {
+        let clients = self.scenario.clients.iter();
+        let tries = clients.map(|client| client.timeout.saturating_mul(1 + client.retries));
+        tries.max().unwrap_or_default() + TIMEOUT_SLACK
+    }
+
+    async fn bring_up(&self, faults: &mut FaultInjector<'_>) -> Result<(), String> {
+        let within = self.scenario.system.startup_timeout;
+        let mut up = std::pin::pin!(timeout(within, self.system.up()));
+        loop {
+            tokio::select! {
+                biased;
+                result = &mut up => return match result {
+                    Ok(result) => result,
+                    Err(_) => Err(format!("the system has not started within {within:?}")),
+                },
+                () = self.platform.machines_changed() => faults.machines_changed(),
+            }
+        }
+    }
+
+    /// Waits for every workload to exit, and returns a check result for each.
+    async fn await_workloads(&self, nodes: &[NodeId], calls: &[ResponseTally]) -> Vec<Invariant> {
+        let end = Instant::now() + WORKLOAD_TIMEOUT;
+        let mut results = Vec::new();
+        for ((workload, node), calls) in self.workloads.iter().zip(nodes).zip(calls) {
+            let name = &workload.name.value;
+            let ended = timeout_at(end, self.platform.client_exit(*node)).await;
+            let detail = match ended {
+                Ok(MachineExit::Status(0)) => "done",
+                Ok(MachineExit::Status(_)) => "it returned an error",
+                Ok(MachineExit::Killed) => "it was killed",
+                Err(_) => {
+                    &format!("it is still running {WORKLOAD_TIMEOUT:?} after the scenario ended")
+                }
+            };
+            let holds = matches!(ended, Ok(MachineExit::Status(0)));
+            let detail = format!("{detail}{calls}");
+            results.push(run_check(&format!("{name} ends"), Some(holds), detail));
+        }
+        results
+    }
+
+    /// Returns a run error if a step failed.
+    fn step_error(&self, (what, result): (String, Result<(), String>)) -> Option<Invariant> {
+        let why = result.err()?;
+        let text = format!("{what} failed: {why}");
+        self.journal.record_event(self.platform.now(), "scenario", Event::Note(text));
+        Some(run_check("every-step-is-done", None, format!("{what}: {why}")))
+    }
+}
+
+/// Name of the check that is inconclusive if no fault had any effect.
+const FAULTS_ARE_NOTICED: &str = "faults-are-noticed";
+
+pub fn run_check(name: &str, holds: Option<bool>, detail: String) -> Invariant {
+    Invariant {
+        metrics: BTreeMap::new(),
+        blames: Vec::new(),
+        name: name.to_owned(),
+        passed: holds,
+        detail,
+    }
+}
+
+impl RunnerOutcome {
+    /// Builds the run record, checking the invariants and computing the verdict.
+    pub fn into_record(self, measured: RunMeasurements, journal: &Journal) -> RunRecord {
+        let kept = journal.take();
+        let mut record = RunRecord {
+            summary: Summary {
+                scenario: self.scenario.name.clone(),
+                platform: Where::default(),
+                seed: measured.seed,
+                verdict: Verdict::Inconclusive,
+                virtual_ms: millis(measured.virtual_time),
+                wall_ms: millis(measured.wall_time),
+                events: measured.events,
+                trace_hash: measured.trace_hash,
+                phases: self.phases,
+                invariants: self.run_checks,
+                ignored: Vec::new(),
+                notes: kept.notes,
+            },
+            requests: self.requests,
+            request_traces: BTreeMap::new(),
+            events: kept.events,
+            changes: kept.changes,
+            log: kept.log,
+            epoch_us: measured.epoch.as_micros() as u64,
+            origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
+        };
+        let extra_notes = notes::crashed_containers(&record)
+            .into_iter()
+            .chain(notes::not_found_clients(&self.scenario, &record));
+        let extra_notes: Vec<String> = extra_notes.collect();
+        record.summary.notes.extend(extra_notes);
+        let mut results = squall_check::check_invariants(&self.scenario.invariants, &record);
+        if let Some(why) = self.ineffective_fault {
+            for one in results.iter_mut().filter(|one| one.passed == Some(true)) {
+                one.passed = None;
+                one.detail += &format!(", but {why}");
+            }
+            results.push(run_check(FAULTS_ARE_NOTICED, None, why.to_string()));
+        }
+        results.extend(notes::unmatched_values(&self.scenario, &record));
+        record.summary.invariants.extend(results);
+        record.summary.verdict = record.summary.compute_verdict();
+        record
+    }
+}

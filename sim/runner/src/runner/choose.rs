@@ -1,0 +1,66 @@
+//! Selects a fault's targets at the time when it starts.
+//!
+//! Each fault has its own random stream, derived from the run's seed and the fault's name, so
+//! adding or removing a fault does not change the targets of the others.
+
+use std::collections::BTreeMap;
+
+use squall_chaos::PodSelection;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::platform::{PodHosts, SystemUnderTest};
+
+/// Label that separates the random stream for fault target selection from other streams derived
+/// from the seed. Changing it changes the targets that every seed selects.
+const LABEL: &[u8] = b"whom faults befall";
+
+/// Creates the random streams for target selection from the run's seed.
+pub(super) struct TargetChooser {
+    seed: u64,
+    /// The number of streams created for each fault name.
+    turns: BTreeMap<String, u64>,
+}
+
+impl TargetChooser {
+    pub(super) fn new(seed: u64) -> Self {
+        Self { seed: xxh3_64_with_seed(LABEL, seed), turns: BTreeMap::new() }
+    }
+
+    /// Returns the random stream for the next fault with this name.
+    pub(super) fn stream(&mut self, name: &str) -> FaultRandom {
+        let turn = self.turns.entry(name.to_owned()).or_default();
+        *turn += 1;
+        let seed = xxh3_64_with_seed(name.as_bytes(), self.seed ^ *turn);
+        FaultRandom { seed, drawn: 0 }
+    }
+}
+
+pub(super) struct FaultRandom {
+    seed: u64,
+    drawn: u64,
+}
+
+impl FaultRandom {
+    /// Returns a random number less than `below`.
+    fn next_below(&mut self, below: u64) -> u64 {
+        self.drawn += 1;
+        let draw = xxh3_64_with_seed(&self.drawn.to_le_bytes(), self.seed);
+        // Lemire's reduction: the bias is at most `below` in 2^64.
+        ((u128::from(draw) * u128::from(below.max(1))) >> 64) as u64
+    }
+
+    /// Returns the pods that a chaos manifest's selector currently selects. `home` is the
+    /// manifest's namespace.
+    pub(super) fn select(
+        &mut self,
+        selection: &PodSelection,
+        home: &str,
+        system: &dyn SystemUnderTest,
+    ) -> Vec<PodHosts> {
+        let all = system.members().into_iter();
+        let mut matching: Vec<Option<PodHosts>> =
+            all.filter(|pod| selection.selector.matches(&pod.member, home)).map(Some).collect();
+        let places = selection.mode.choose(matching.len(), &mut |below| self.next_below(below));
+        places.into_iter().filter_map(|place| matching[place].take()).collect()
+    }
+}

@@ -1,0 +1,642 @@
+//! Executes scenario steps on services and links. Chaos Mesh and Istio faults are in `inject`.
+
+mod absent;
+mod inject;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::{FutureExt, ready};
+use squall_container::machine::NodeId;
+use squall_fault::{Kind as Wrong, Link, LinkFault, MachineFault};
+use squall_host::Mutex;
+use squall_record::{Event, Name, TimedEvent};
+use tokio::time::sleep;
+
+use super::Runner;
+use super::active_faults::{ActiveFault, ActiveFaults, FaultEffect, LinkEffect, LinkSet};
+use super::choose::TargetChooser;
+use super::fault_coverage::{FaultCoverage, INSTANT_ID};
+use super::roles::RoleBindings;
+use crate::journal::micros;
+use crate::platform::SystemFuture;
+use squall_scenario::file::{
+    ExecStep, HealScope, LinkEnd, Links, LoadChange, Located, ProcessAction, RequestPace,
+    StepAction, texts,
+};
+use squall_scenario::file::{KubectlCommand, KubectlVerb};
+use squall_scenario::timeline::{self, TimelineAction};
+
+/// Delay between power-on and the container start, so that the control plane observes the previous
+/// process's exit first.
+const BOOT: Duration = Duration::from_millis(100);
+
+/// Error message for starting a container on a powered-off host.
+const NO_POWER: &str = "the host is powered off; use `power_on` first";
+
+/// The host name under which link faults are recorded.
+const NETWORK: &str = "network";
+
+/// The host name under which the output of `exec` steps is logged.
+const COMMANDS: &str = "scenario";
+
+/// Maximum number of lines recorded from each of a command's stdout and stderr.
+const LINES_MAX: usize = 200;
+
+/// An asynchronous step: its description and its future.
+pub(super) type RunningStep = (String, SystemFuture);
+
+/// Injects and heals faults, and tracks the active ones.
+pub(super) struct FaultInjector<'a> {
+    runner: &'a Runner,
+    clients: BTreeMap<&'a str, NodeId>,
+    active: ActiveFaults,
+    coverage: &'a Mutex<FaultCoverage>,
+    chooser: TargetChooser,
+    roles: RoleBindings,
+    /// The id in the run record of each ongoing fault, pause or power outage.
+    conditions: BTreeMap<Condition, u32>,
+    numbers: u32,
+    /// The event ids and targets of steps whose target had no running process.
+    missed: BTreeSet<(usize, String)>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Condition {
+    /// An active fault, by event id.
+    Fault(usize),
+    /// A target's processes are paused.
+    Paused(String),
+    /// A target's hosts are powered off.
+    PoweredOff(String),
+}
+
+impl<'a> FaultInjector<'a> {
+    pub(super) fn new(
+        runner: &'a Runner,
+        clients: &[NodeId],
+        trials: &'a Mutex<FaultCoverage>,
+    ) -> Self {
+        let mut faults = Self {
+            runner,
+            clients: runner.clients().zip(clients.iter().copied()).collect(),
+            active: ActiveFaults::new(runner.scenario.network),
+            coverage: trials,
+            chooser: TargetChooser::new(runner.seed),
+            roles: RoleBindings::default(),
+            conditions: BTreeMap::new(),
+            numbers: 0,
+            missed: BTreeSet::new(),
+        };
+        faults.machines_changed();
+        faults
+    }
+
+    /// Called when hosts are added or removed. Reapplies baseline links, and faults that target all
+    /// hosts or a service's backends, to the current hosts.
+    pub(super) fn machines_changed(&mut self) {
+        let (links, platform) = (&self.runner.scenario.links, &*self.runner.platform);
+        if links.is_empty() && !self.active.affects_new_hosts() {
+            return;
+        }
+        let all_hosts = self.all_hosts();
+        let mut normal: BTreeMap<(NodeId, NodeId), Link> = BTreeMap::new();
+        for entry in links {
+            let pairs = self.between(&entry.links).pairs(&all_hosts, platform);
+            normal.extend(pairs.into_iter().map(|pair| (pair, entry.link)));
+        }
+        self.active.set_normal(normal, platform);
+        let system = &*self.runner.system;
+        self.active.machines_changed(&all_hosts, system, platform);
+        self.coverage.lock().update_targets(&self.active.all);
+    }
+
+    /// Executes or undoes a timeline event.
+    pub(super) fn apply(&mut self, event: &timeline::TimelineEvent) -> Vec<RunningStep> {
+        if event.undo
+            && let Some(ended) = self.active.end(event.id, &*self.runner.platform)
+        {
+            return self.on_fault_ended(&ended);
+        }
+        match &event.action {
+            TimelineAction::Act(act) => match self.roles.resolve(event, act, self.runner) {
+                Ok(Some(act)) => self.act(event.id, &act, event.undo),
+                Ok(None) => vec![],
+                Err(why) => vec![("a step".to_owned(), ready(Err(why)).boxed())],
+            },
+            // The fault has already ended, or was instantaneous.
+            TimelineAction::Inject(_) if event.undo => vec![],
+            TimelineAction::Inject(injection) => self.inject(event.id, injection),
+        }
+    }
+
+    fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {
+        match act {
+            StepAction::Process(process, services) => {
+                return self.process(id, *process, undo, services);
+            }
+            StepAction::Power(services, on) => return self.power(services, *on != undo),
+            StepAction::Kubectl(commands) => return self.kubectl(commands, undo),
+            StepAction::Heal(healed) => return self.heal(*healed),
+            StepAction::Scale(service, replicas) => {
+                self.record_event(service, Event::Scaled(*replicas));
+                let done = self.runner.system.scale(service, *replicas);
+                return vec![(format!("scale {} to {replicas}", service.value), done)];
+            }
+            // For the remaining actions, an active fault was already ended in `apply`.
+            _ if undo => {}
+            StepAction::Exec(exec) => return vec![self.exec(exec)],
+            // The timeline has expanded this into separate injections.
+            StepAction::Chaos(_) => {}
+            StepAction::Link(links, fault) => {
+                if *fault == LinkFault::Cut {
+                    self.note_overlapping_partition(links);
+                }
+                let place = format!(": {}", describe(links));
+                let effect = self.on_links(self.between(links), vec![*fault], place);
+                self.begin(id, Event::Fault(fault.to_string()), effect, self.ends(links));
+            }
+            StepAction::Machine(names, fault) => {
+                let nodes = names.iter().flat_map(|name| {
+                    let nodes = self.hosts_named(name).into_iter();
+                    nodes.map(|node| (name.value.clone(), node))
+                });
+                let effect =
+                    FaultEffect::Machines(nodes.collect(), fault.clone().with_hits_reset());
+                self.begin(id, Event::Fault(fault.to_string()), effect, AffectedHosts::default());
+            }
+            StepAction::Reset(links) => {
+                let what = format!("connections reset: {}", describe(links));
+                let (targets, peers) = self.ends(links);
+                let reset = self.new_event(NETWORK, Event::Fault(what));
+                self.runner.journal.record(TimedEvent { targets, peers, ..reset });
+                let platform = &self.runner.platform;
+                let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
+                // One reset affects both directions of a connection.
+                let ends = pairs.iter().map(|(_, to)| *to).collect();
+                self.track_instant(&format!("connections: {}", describe(links)), ends);
+                let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
+                once.for_each(|(a, b)| platform.reset(a, b));
+            }
+            StepAction::Load(loads) => {
+                // Load changes are already part of the clients' schedules.
+                for (client, load) in loads {
+                    self.record_event(client, Event::Note(describe_load(*load)));
+                }
+            }
+        }
+        vec![]
+    }
+
+    fn begin(
+        &mut self,
+        id: usize,
+        event: Event,
+        effect: FaultEffect,
+        (targets, peers): AffectedHosts,
+    ) {
+        let begins = Some(self.start_condition(Condition::Fault(id)));
+        let what = event.to_string();
+        let event = match effect.place() {
+            "" => event,
+            place => Event::Fault(format!("{what}{place}")),
+        };
+        let reported = TimedEvent { targets, peers, begins, ..self.new_event(NETWORK, event) };
+        self.record_effect(&effect, &reported);
+        let fault = ActiveFault { id, what, effect, packets_before: 0 };
+        self.active.begin(fault, &*self.runner.platform);
+        if let Some(fault) = self.active.all.last() {
+            self.track_fault(fault);
+        }
+    }
+
+    /// Tracks an active fault, to report later whether it had any effect.
+    fn track_fault(&self, fault: &ActiveFault) {
+        let platform = &*self.runner.platform;
+        let mut trials = self.coverage.lock();
+        match &fault.effect {
+            // These faults affect everything that the host does.
+            FaultEffect::Machines(nodes, MachineFault::Stress(_) | MachineFault::Clock(_)) => {
+                for (name, node) in nodes {
+                    trials.track_hosts(fault.id, name, vec![*node], platform);
+                }
+            }
+            FaultEffect::NoProcess(names) => {
+                for name in names {
+                    trials.track_hosts(fault.id, name, self.hosts_named(name), platform);
+                }
+            }
+            _ => trials.track_fault(fault, platform.now()),
+        }
+    }
+
+    /// Tracks an instantaneous action on hosts.
+    fn track_instant(&self, name: &str, nodes: Vec<NodeId>) {
+        let platform = &*self.runner.platform;
+        let mut trials = self.coverage.lock();
+        trials.track_hosts(INSTANT_ID, name, nodes, platform);
+        trials.end(INSTANT_ID, platform.now());
+    }
+
+    fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
+        self.coverage.lock().end(fault.id, self.runner.platform.now());
+        let what = format!("{} over{}", fault.what, fault.effect.place());
+        let reported = TimedEvent {
+            ends: self.end_condition(&Condition::Fault(fault.id)),
+            ..self.new_event(NETWORK, Event::Healed(what))
+        };
+        self.record_effect(&fault.effect, &reported);
+        self.recover(&fault.effect)
+    }
+
+    fn recover(&self, effect: &FaultEffect) -> Vec<RunningStep> {
+        let FaultEffect::NoProcess(names) = effect else {
+            return vec![];
+        };
+        // A pod that has been replaced is already running.
+        let members = self.runner.system.members();
+        let is_there = |name: &&String| members.iter().any(|pod| pod.name == **name);
+        let recover = |name: &String| {
+            let done = self.runner.system.act(name, ProcessAction::Start);
+            (format!("start {name} again"), done)
+        };
+        names.iter().filter(is_there).map(recover).collect()
+    }
+
+    /// Registers the start of a fault, pause or power outage, and returns its id in the run record.
+    fn start_condition(&mut self, what: Condition) -> u32 {
+        self.numbers += 1;
+        self.conditions.insert(what, self.numbers);
+        self.numbers
+    }
+
+    /// Ends a fault, pause or power outage. Returns its id in the run record, or nothing if it was
+    /// not ongoing.
+    fn end_condition(&mut self, what: &Condition) -> Vec<u32> {
+        self.conditions.remove(what).into_iter().collect()
+    }
+
+    /// Records an event for each target of an effect, or once for the network.
+    fn record_effect(&self, effect: &FaultEffect, reported: &TimedEvent) {
+        if let FaultEffect::Links(_) = effect {
+            return self.runner.journal.record(reported.clone());
+        }
+        for name in effect.names() {
+            self.runner.journal.record(TimedEvent {
+                host: name.into(),
+                targets: self.target_names([name]),
+                ..reported.clone()
+            });
+        }
+    }
+
+    /// Records an event that starts or ends a target's pause or power outage.
+    fn record_condition(&mut self, target: &str, event: Event, state: Condition, begins: bool) {
+        let ends = self.end_condition(&state);
+        let begins = begins.then(|| self.start_condition(state));
+        self.runner.journal.record(TimedEvent {
+            targets: self.target_names([target]),
+            begins,
+            ends,
+            ..self.new_event(target, event)
+        });
+    }
+
+    fn process(
+        &mut self,
+        id: usize,
+        process: ProcessAction,
+        undo: bool,
+        services: &[Located<String>],
+    ) -> Vec<RunningStep> {
+        let process = match (undo, process) {
+            (false, process) => process,
+            (true, ProcessAction::Pause) => ProcessAction::Unpause,
+            (true, _) => ProcessAction::Start,
+        };
+        let (command, event, starts) = match process {
+            ProcessAction::Kill => ("kill", Event::Killed, false),
+            ProcessAction::Stop => ("stop", Event::StopRequested, false),
+            ProcessAction::Pause => ("pause", Event::Paused, false),
+            ProcessAction::Unpause => ("unpause", Event::Unpaused, false),
+            ProcessAction::Start => ("start", Event::Started, true),
+            ProcessAction::Restart => ("restart", Event::RestartRequested, true),
+            ProcessAction::Recreate => ("recreate", Event::RestartRequested, true),
+        };
+        let needs_process = matches!(process, ProcessAction::Kill | ProcessAction::Pause);
+        let mut doing: Vec<RunningStep> = Vec::new();
+        for service in services {
+            let what = format!("{command} {}", service.value);
+            if needs_process && let Some(why) = self.absence_reason(service) {
+                self.coverage.lock().track_missing_target(service, why, self.runner.platform.now());
+                self.missed.insert((id, service.value.clone()));
+                continue;
+            }
+            // Do not undo a step that was skipped: a job would run again.
+            if undo && self.missed.remove(&(id, service.value.clone())) {
+                continue;
+            }
+            if starts && self.is_powered_off(service) {
+                // When undoing a kill, the container starts later, at power-on.
+                if !undo {
+                    doing.push((what, ready(Err(NO_POWER.to_owned())).boxed()));
+                }
+                continue;
+            }
+            // Any other action on a paused process also ends the pause.
+            let paused = Condition::Paused(service.value.clone());
+            self.record_condition(service, event.clone(), paused, process == ProcessAction::Pause);
+            self.track_process_action(service, process);
+            let done = self.runner.system.act(service, process);
+            // A container that was killed or restarted in the meantime is no longer paused.
+            let may_be_over = undo && process == ProcessAction::Unpause;
+            let done = if may_be_over { done.map(|done| done.or(Ok(()))).boxed() } else { done };
+            doing.push((what, done));
+        }
+        doing
+    }
+
+    /// Tracks an action on a target's processes.
+    fn track_process_action(&self, target: &str, process: ProcessAction) {
+        let (Runner { system, platform, .. }, mut trials) = (self.runner, self.coverage.lock());
+        if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
+            trials.track_hosts(INSTANT_ID, target, system.nodes(target), &**platform);
+        }
+        if !matches!(process, ProcessAction::Kill | ProcessAction::Stop | ProcessAction::Pause) {
+            trials.end_for_target(target, platform.now());
+        }
+    }
+
+    /// Returns true if all of a target's hosts are powered off.
+    fn is_powered_off(&self, target: &str) -> bool {
+        let nodes = |name: &str| self.runner.system.nodes(name);
+        let dark = self.conditions.keys().filter_map(|what| match what {
+            Condition::PoweredOff(name) => Some(nodes(name)),
+            Condition::Fault(_) | Condition::Paused(_) => None,
+        });
+        let dark: Vec<NodeId> = dark.flatten().collect();
+        let of_target = nodes(target);
+        !of_target.is_empty() && of_target.iter().all(|node| dark.contains(node))
+    }
+
+    fn power(&mut self, services: &[Located<String>], on: bool) -> Vec<RunningStep> {
+        let event = if on { Event::PowerRestored } else { Event::PowerLost };
+        let mut doing: Vec<RunningStep> = Vec::new();
+        for service in services {
+            self.record_condition(
+                service,
+                event.clone(),
+                Condition::PoweredOff(service.value.clone()),
+                !on,
+            );
+            let Runner { system, platform, .. } = self.runner;
+            self.track_process_action(
+                service,
+                if on { ProcessAction::Start } else { ProcessAction::Kill },
+            );
+            if !on {
+                // Notify the control plane first, so that it does not observe the processes
+                // exiting.
+                system.on_power_lost(service);
+            }
+            for node in system.nodes(service) {
+                platform.set_power(node, on);
+            }
+            if on {
+                let start = system.act(service, ProcessAction::Start);
+                let done = async move {
+                    sleep(BOOT).await;
+                    start.await
+                };
+                doing.push((format!("start {}", service.value), done.boxed()));
+            }
+        }
+        doing
+    }
+
+    /// Starts `kubectl` commands in order. Undoing a cordon or drain runs `uncordon`.
+    fn kubectl(&self, commands: &[Located<KubectlCommand>], undo: bool) -> Vec<RunningStep> {
+        let mut doing: Vec<RunningStep> = Vec::new();
+        let meant = |one: &&Located<KubectlCommand>| !undo || one.verb.can_be_undone();
+        for command in commands.iter().filter(meant) {
+            let mut command = command.value.clone();
+            if undo {
+                command.verb = KubectlVerb::Uncordon;
+            }
+            let event = match &command.verb {
+                KubectlVerb::DeletePod => Event::Deleted,
+                KubectlVerb::Drain => Event::Drained,
+                KubectlVerb::Cordon => Event::Cordoned,
+                KubectlVerb::Uncordon => Event::Uncordoned,
+                KubectlVerb::RolloutRestart => Event::RolloutRestarted,
+                KubectlVerb::SetImage(image) => Event::ImageSet(image.clone()),
+            };
+            self.record_event(&command.target, event);
+            if !matches!(command.verb, KubectlVerb::Cordon | KubectlVerb::Uncordon) {
+                self.track_instant(&command.target, self.hosts_named(&command.target));
+            }
+            doing.push((command.to_string(), self.runner.system.kubectl(command)));
+        }
+        doing
+    }
+
+    fn heal(&mut self, healed: HealScope) -> Vec<RunningStep> {
+        let what = match healed {
+            HealScope::All => "healed".to_owned(),
+            HealScope::Kind(Wrong::Partition) => "partitions healed".to_owned(),
+            HealScope::Kind(Wrong::Latency) => "latency back to normal".to_owned(),
+            HealScope::Kind(kind) => format!("{} ended", kind.name()),
+        };
+        let ended = self.active.heal(healed, &*self.runner.platform);
+        let mut ends = Vec::new();
+        for fault in &ended {
+            self.coverage.lock().end(fault.id, self.runner.platform.now());
+            // Other parts of a combined netem fault may remain active.
+            if !self.active.has(fault.id) {
+                ends.extend(self.end_condition(&Condition::Fault(fault.id)));
+            }
+        }
+        let reported = self.new_event(NETWORK, Event::Healed(what));
+        self.runner.journal.record(TimedEvent { ends, ..reported });
+        let recovered = ended.iter().flat_map(|fault| self.recover(&fault.effect));
+        recovered.collect()
+    }
+
+    /// Adds a note if a container is on both sides of a partition, which can happen when a role
+    /// resolves to it. Two identical sides get no note: they are the way to isolate the listed
+    /// hosts from each other.
+    fn note_overlapping_partition(&self, links: &Links) {
+        let LinkSet { from: Some(from), towards: Some(towards), both_ways: true } =
+            self.between(links)
+        else {
+            return;
+        };
+        let [from, towards] = [from, towards].map(BTreeSet::from_iter);
+        if from == towards {
+            return;
+        }
+        let is_on_both = |node: &NodeId| from.contains(node) && towards.contains(node);
+        for pod in self.runner.system.members().iter().filter(|pod| is_on_both(&pod.node)) {
+            let (name, sides) = (&pod.name, describe(links));
+            let what = format!(
+                "{name} is on both sides of the partition between {sides}, so it can reach neither"
+            );
+            self.runner.journal.add_note(what);
+        }
+    }
+
+    fn between(&self, links: &Links) -> LinkSet {
+        let end = |names: &LinkEnd| {
+            let names = names.as_ref()?.iter();
+            Some(names.flat_map(|name| self.hosts_named(name)).collect())
+        };
+        LinkSet { from: end(&links.from), towards: end(&links.to), both_ways: links.both_ways }
+    }
+
+    fn on_links(&self, between: LinkSet, faults: Vec<LinkFault>, place: String) -> FaultEffect {
+        FaultEffect::Links(LinkEffect {
+            pairs: between.pairs(&self.all_hosts(), &*self.runner.platform),
+            between,
+            faults,
+            place,
+        })
+    }
+
+    /// Returns the hosts of all clients and services.
+    fn all_hosts(&self) -> Vec<NodeId> {
+        let system = &self.runner.system;
+        let services = system.services().into_iter();
+        let clients = self.clients.values().copied();
+        clients.chain(services.flat_map(|name| system.nodes(&name))).collect()
+    }
+
+    /// Returns the hosts of a client, service, container or IP address.
+    fn hosts_named(&self, name: &str) -> Vec<NodeId> {
+        if let Some(client) = self.clients.get(name) {
+            return vec![*client];
+        }
+        let system = &self.runner.system;
+        match name.parse() {
+            Ok(address) => {
+                let service = system.service_at(address);
+                service.map(|name| system.nodes(&name)).unwrap_or_default()
+            }
+            Err(_) => system.nodes(name),
+        }
+    }
+
+    /// Runs a command in a container and records its status and output.
+    fn exec(&self, exec: &ExecStep) -> RunningStep {
+        // Recorded like a restart: a change to the system, not a fault.
+        self.record_event(&exec.target, Event::Ran(exec.command_line()));
+        let run = self.runner.system.exec(&exec.target, exec.command.clone());
+        let (platform, journal) = (self.runner.platform.clone(), self.runner.journal.clone());
+        let exec = exec.clone();
+        let what = format!("exec `{}` in {}", exec.command_line(), exec.target.value);
+        let done = async move {
+            let output = run.await?;
+            let (now, of, status) = (platform.now(), &exec.target.value, output.status);
+            let text = format!("`{}` ended with status {status}", exec.command_line());
+            journal.record_event(now, of, Event::Note(text.clone()));
+            journal.record_line(now, COMMANDS, &format!("{of}: {text}"));
+            for (mark, text) in [("", &output.stdout), ("stderr: ", &output.stderr)] {
+                for line in truncate_lines(text) {
+                    journal.record_line(now, COMMANDS, &format!("{mark}{line}"));
+                }
+            }
+            if exec.status.is_none_or(|wanted| wanted == status) {
+                return Ok(());
+            }
+            let last = |text: &String| text.lines().last().unwrap_or("").to_owned();
+            let mut message = [&output.stderr, &output.stdout].into_iter().map(last);
+            let why = message.find(|message| !message.is_empty()).unwrap_or_default();
+            Err(format!("the command exited with status {status}: {why}"))
+        };
+        (what, done.boxed())
+    }
+
+    /// Returns the names at both ends of links, for the record.
+    fn ends(&self, links: &Links) -> AffectedHosts {
+        let [from, towards] = [&links.from, &links.to]
+            .map(|end| self.target_names(end.iter().flatten().map(|name| name.value.as_str())));
+        if from.is_empty() { (towards, from) } else { (from, towards) }
+    }
+
+    /// Returns `names` and the names of the containers or pods that they currently match.
+    fn target_names<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> Vec<Name> {
+        let members = self.runner.system.members();
+        let mut targets: Vec<Name> = Vec::new();
+        for name in names {
+            let nodes = self.hosts_named(name);
+            if nodes.is_empty() {
+                continue; // not a host, such as `network`
+            }
+            let meant = members.iter().filter(|pod| nodes.contains(&pod.node));
+            let meant = meant.map(|pod| Name::from(pod.member.name.as_str()));
+            for name in [Name::from(name)].into_iter().chain(meant) {
+                if !targets.contains(&name) {
+                    targets.push(name);
+                }
+            }
+        }
+        targets
+    }
+
+    /// Creates an event at the current time, without targets.
+    fn new_event(&self, host: &str, event: Event) -> TimedEvent {
+        TimedEvent::new(micros(self.runner.platform.now()), host, event)
+    }
+
+    fn record_event(&self, host: &str, event: Event) {
+        self.runner.journal.record(TimedEvent {
+            targets: self.target_names([host]),
+            ..self.new_event(host, event)
+        });
+    }
+}
+
+/// Returns the first lines of a command's output, followed by the number of omitted lines.
+fn truncate_lines(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> = text.lines().take(LINES_MAX).map(str::to_owned).collect();
+    let more = text.lines().skip(LINES_MAX).count();
+    if more > 0 {
+        lines.push(format!("… and {more} more lines omitted"));
+    }
+    lines
+}
+
+/// The targets of a fault and, for a link fault, the hosts at the other end.
+type AffectedHosts = (Vec<Name>, Vec<Name>);
+
+fn describe(links: &Links) -> String {
+    let [from, towards] = [&links.from, &links.to].map(|names| match names {
+        Some(names) => texts(names).join(", "),
+        None => "all hosts".to_owned(),
+    });
+    let arrow = if links.both_ways { "and" } else { "towards" };
+    format!("{from} {arrow} {towards}")
+}
+
+fn describe_load(load: LoadChange) -> String {
+    match load {
+        LoadChange::Off => "load off".to_owned(),
+        LoadChange::On => "load as declared".to_owned(),
+        LoadChange::Pace(RequestPace::Open { period }) => format!("a request every {period:?}"),
+        LoadChange::Pace(RequestPace::Closed { pause }) => {
+            format!("a request {pause:?} after each response")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn truncated_output_reports_omitted_lines() {
+        assert_eq!(truncate_lines("a\nb\n"), ["a", "b"]);
+        let lines = truncate_lines(&"a\n".repeat(LINES_MAX + 3));
+        assert_eq!(lines.len(), LINES_MAX + 1);
+        assert!(lines[LINES_MAX].contains("3 more lines"));
+    }
+}

@@ -1,0 +1,58 @@
+//! Detects targets that have no process when a kill or pause is due, in cases that the step's
+//! author could not foresee.
+//!
+//! Manifests do not mark one-shot containers, and a fault generator cannot predict how long a stop
+//! and start take. Such a fault is reported as ineffective. Any other step that finds no process
+//! fails, and the run is inconclusive.
+
+use squall_chaos::ChaosPodPhase;
+use squall_record::{Event, Name, TimedEvent};
+
+use super::FaultInjector;
+use crate::platform::PodHosts;
+
+impl FaultInjector<'_> {
+    /// Returns the reason if none of a target's containers has a process.
+    pub(super) fn absence_reason(&self, target: &str) -> Option<&'static str> {
+        let nodes = self.hosts_named(target);
+        let mut pods = self.runner.system.members();
+        pods.retain(|pod| nodes.contains(&pod.node));
+        // A server is never a one-shot task, regardless of its exit status.
+        let is_server = nodes.iter().any(|node| self.runner.platform.last_use(*node).was_server);
+        self.runner.journal.with(|events, _| {
+            let all = |is: fn(&PodHosts, &[TimedEvent]) -> bool| {
+                !pods.is_empty() && pods.iter().all(|pod| is(pod, events))
+            };
+            if !is_server && all(has_finished) {
+                Some("it had already exited with status 0")
+            } else {
+                (self.runner.may_miss && all(is_restarting)).then_some("it was still starting")
+            }
+        })
+    }
+}
+
+fn has_finished(pod: &PodHosts, events: &[TimedEvent]) -> bool {
+    pod.member.phase == ChaosPodPhase::Succeeded
+        && !latest_first(pod, events).any(Event::ends_processes)
+}
+
+/// Returns true if the pod has exited and a step has requested its restart.
+fn is_restarting(pod: &PodHosts, events: &[TimedEvent]) -> bool {
+    let starts = |event: &Event| {
+        matches!(event, Event::Started | Event::PowerRestored | Event::RestartRequested)
+    };
+    let since_start =
+        || latest_first(pod, events).take_while(|event| **event != Event::ContainerStarted);
+    let last_step = since_start().find(|event| starts(event) || event.ends_processes());
+    last_step.is_some_and(starts)
+        && since_start().any(|event| matches!(event, Event::ContainerExited(_)))
+}
+
+/// Returns a pod's events, latest first.
+fn latest_first<'a>(pod: &PodHosts, events: &'a [TimedEvent]) -> impl Iterator<Item = &'a Event> {
+    let name = Name::from(pod.member.name.as_str());
+    let own =
+        events.iter().rev().filter(move |one| one.host == name || one.targets.contains(&name));
+    own.map(|one| &one.event)
+}

@@ -1,0 +1,68 @@
+//! Notes for the report that no expectation requested: containers that crashed, and clients that
+//! are probably misconfigured.
+
+use std::collections::BTreeMap;
+
+use squall_record::{Event, HttpResult, Invariant, Name, RunRecord};
+use squall_scenario::file::Scenario;
+
+use super::run_check;
+
+/// Returns a note for each container that exited with an unexpected status and was not restarted.
+pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {
+    let mut last: BTreeMap<&Name, i32> = BTreeMap::new();
+    for timed in &record.events {
+        match timed.event {
+            Event::ContainerExited(status) => {
+                last.insert(&timed.host, status);
+            }
+            Event::ContainerStarted => {
+                last.remove(&timed.host);
+            }
+            _ => {}
+        }
+    }
+    let failed = last.into_iter().filter(|(_, status)| !EXPECTED.contains(status));
+    let texts = failed.map(|(name, status)| {
+        let mut lines = record.log.lines.iter().rev();
+        let output = lines.find(|line| line.host == *name && !line.text.trim().is_empty());
+        let output =
+            output.map_or(String::new(), |line| format!("; last output: {}", line.text.trim()));
+        format!("{name} exited with status {status} and was not running at the end{output}")
+    });
+    texts.collect()
+}
+
+/// Exit codes for success, SIGKILL and SIGTERM.
+const EXPECTED: [i32; 3] = [0, 137, 143];
+
+/// Returns a run error for each client whose `value` matched none of its successful responses.
+pub(super) fn unmatched_values(scenario: &Scenario, record: &RunRecord) -> Vec<Invariant> {
+    let readers = scenario.clients.iter().filter(|client| client.value.is_some());
+    let unread = readers.filter_map(|client| {
+        let name = &client.name.value;
+        let own = record.requests.iter().filter(|one| one.client.as_str() == name && one.is_ok());
+        let count = own.clone().count();
+        let is_unread = count > 0 && own.clone().all(|one| one.value.is_none());
+        let detail = format!("`value` matches none of the {count} successful responses to {name}");
+        is_unread.then(|| run_check("values-are-read", None, detail))
+    });
+    unread.collect()
+}
+
+/// Returns a note for each client that received only 404 responses.
+pub(super) fn not_found_clients(scenario: &Scenario, record: &RunRecord) -> Vec<String> {
+    let astray = scenario.clients.iter().filter_map(|client| {
+        let name = &client.name.value;
+        let own = record.requests.iter().filter(|one| one.client.as_str() == name);
+        let mut answers =
+            own.map(|one| &one.outcome).filter(|one| matches!(one, HttpResult::Status(_)));
+        let is_first_missing = answers.next() == Some(&HttpResult::Status(404));
+        let is_all = is_first_missing && answers.all(|one| *one == HttpResult::Status(404));
+        is_all.then(|| {
+            let line = client.name.line;
+            format!("every response to {name} is a 404: check its URL (line {line})")
+        })
+    });
+    astray.collect()
+}

@@ -1,0 +1,129 @@
+//! Checks each phase once all of its requests have an outcome, while the scenario continues.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use regex::Regex;
+use squall_host::Mutex;
+use squall_record::{Event, Expectation, IneffectiveFault, PhaseView, RequestRecord};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{sleep, sleep_until};
+
+use super::Runner;
+use super::fault_coverage::FaultCoverage;
+use super::run::PhaseBounds;
+use crate::expectations::{self, PodWorkloads};
+use crate::journal::micros;
+use crate::proxy_log;
+use crate::recorder::Recorder;
+use squall_scenario::file::ResponseExtractor;
+use squall_scenario::file::load::off_since;
+
+/// Interval for polling whether a phase's last requests have an outcome. Clients run on other
+/// hosts, so they cannot wake this task.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Marks passed expectations as inconclusive, because the faults had no effect.
+fn mark_inconclusive(expectations: &mut [Expectation], why: &IneffectiveFault) {
+    for one in expectations.iter_mut().filter(|one| one.passed == Some(true)) {
+        one.passed = None;
+        one.actual += &format!(", but {why}");
+    }
+}
+
+impl Runner {
+    /// Checks the expectations of each phase once its start and end times are known.
+    pub(super) async fn check_phases(
+        &self,
+        mut known: UnboundedReceiver<PhaseBounds>,
+        recorder: &Recorder,
+        trials: &Mutex<FaultCoverage>,
+    ) -> Vec<squall_record::Phase> {
+        let began = recorder.scenario_start();
+        let offset = self.platform.now().saturating_sub(began.elapsed());
+        let timeout = self.request_deadline();
+        let mut checked = Vec::new();
+        while let Some(bounds) = known.recv().await {
+            let PhaseBounds { from, to, .. } = bounds;
+            let end = began + to;
+            sleep_until(end).await;
+            while !recorder.is_settled(to) && end.elapsed() < timeout {
+                sleep(POLL_INTERVAL).await;
+            }
+            let workloads = self.journal.workloads();
+            let sources = self.sources();
+            if !sources.is_empty() {
+                sleep(proxy_log::SLACK).await;
+                self.read_databases(&sources, &bounds, offset, recorder, &workloads);
+            }
+            let answers = recorder.response_examples(from, to);
+            let phase = recorder.with_range(from, to, |samples, range| {
+                let phase = &self.scenario.phases[bounds.phase];
+                let (from, to) = (offset + from, offset + to);
+                let mut phase =
+                    expectations::check_phase(phase, from, to, samples, range, &workloads);
+                let (unnoticed, is_all) =
+                    trials.lock().ineffective_faults(from, to, &*self.platform);
+                if let Some(why) = unnoticed.first().filter(|_| is_all) {
+                    mark_inconclusive(&mut phase.expectations, why);
+                }
+                phase.ineffective_faults = unnoticed;
+                phase.off_since = off_since(&self.scenario, bounds.phase);
+                phase.expectations.splice(0..0, bounds.rollout);
+                phase.answers = answers;
+                self.journal.with(|events, log| {
+                    self.progress.phase_ended(PhaseView::new(&phase, samples, events, &log.lines));
+                });
+                phase
+            });
+            checked.push(phase);
+        }
+        checked
+    }
+
+    /// Groups the clients whose database is read from a proxy's log, by proxy and pattern. Each log
+    /// line is matched against the requests of all clients in a group.
+    fn sources(&self) -> Vec<((&str, &str), BTreeSet<&str>)> {
+        let mut sources: Vec<((&str, &str), BTreeSet<&str>)> = Vec::new();
+        for client in &self.scenario.clients {
+            let Some(ResponseExtractor::Log { of, matches }) = &client.database else {
+                continue;
+            };
+            let (source, name) = ((of.as_str(), matches.as_str()), client.name.value.as_str());
+            match sources.iter_mut().find(|(other, _)| *other == source) {
+                Some((_, clients)) => drop(clients.insert(name)),
+                None => sources.push((source, [name].into())),
+            }
+        }
+        sources
+    }
+
+    /// Fills in the database of each request in a phase from the proxy logs.
+    fn read_databases(
+        &self,
+        sources: &[((&str, &str), BTreeSet<&str>)],
+        bounds: &PhaseBounds,
+        offset: Duration,
+        recorder: &Recorder,
+        workloads: &PodWorkloads,
+    ) {
+        for ((of, matches), clients) in sources {
+            let Ok(pattern) = Regex::new(matches) else {
+                continue; // rejected by the scenario parser
+            };
+            let from_us = micros(offset + bounds.from);
+            let sessions = self
+                .journal
+                .with(|_, log| proxy_log::sessions(&log.lines, from_us, of, &pattern, workloads));
+            let open = recorder.with_range(bounds.from, bounds.to, |samples, range| {
+                let asks = |sample: &RequestRecord| clients.contains(sample.client.as_str());
+                proxy_log::attribute(samples, range, asks, &sessions)
+            });
+            if open > 0 {
+                let what = format!("cannot determine the database of {open} requests from its log");
+                let now = self.platform.now();
+                self.journal.record_event(now, of, Event::Note(what));
+            }
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! Runs the parts of a scenario in order: starts the clients, executes steps on time, and detects
+//! the end of each part.
+//!
+//! Out of scope: checking the results, which `phases` does.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::future::Future;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::future::{BoxFuture, join_all};
+use futures::stream::FuturesUnordered;
+use squall_container::machine::NodeId;
+use squall_record::{Expectation, Invariant};
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::time::{sleep_until, timeout, timeout_at};
+
+use super::faults::{FaultInjector, RunningStep};
+use super::{Runner, run_check};
+use crate::client;
+use crate::recorder::Recorder;
+use squall_scenario::file::{KubectlVerb, PhaseLength, StepAction};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
+use squall_scenario::units::text::duration;
+
+/// How long a step such as `stop` may continue after the scenario ends.
+const STEP_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// If a step completes more than this long after the scenario ends, the run is considered not to
+/// have observed its effect.
+const UNSEEN_MAX: Duration = Duration::from_secs(1);
+const EVERY_STEP_IS_SEEN: &str = "every-step-is-seen";
+
+/// The bounds of a phase, relative to the start of the scenario. Its end may be in the future.
+pub(super) struct PhaseBounds {
+    pub(super) phase: usize,
+    pub(super) from: Duration,
+    pub(super) to: Duration,
+    /// The result of the rollout, if the phase waits for one.
+    pub(super) rollout: Option<Expectation>,
+}
+
+struct StepInProgress {
+    what: String,
+    /// The step's start time, relative to the start of the scenario.
+    from: Duration,
+}
+
+pub(super) struct ScenarioRun<'a> {
+    runner: &'a Runner,
+    recorder: &'a Recorder,
+    faults: FaultInjector<'a>,
+    /// The hosts of the scenario's clients.
+    clients: &'a [NodeId],
+    /// The futures of the steps in progress, each with its key in `in_progress`.
+    step_futures: FuturesUnordered<BoxFuture<'static, (u32, Result<(), String>)>>,
+    in_progress: BTreeMap<u32, StepInProgress>,
+    begun: u32,
+    /// The pending events, ordered by time and then by position in the file.
+    pending: VecDeque<TimelineEvent>,
+    run_errors: Vec<Invariant>,
+}
+
+impl<'a> ScenarioRun<'a> {
+    pub(super) fn new(
+        runner: &'a Runner,
+        recorder: &'a Recorder,
+        faults: FaultInjector<'a>,
+        clients: &'a [NodeId],
+    ) -> Self {
+        Self {
+            runner,
+            recorder,
+            faults,
+            clients,
+            step_futures: FuturesUnordered::new(),
+            in_progress: BTreeMap::new(),
+            begun: 0,
+            pending: VecDeque::new(),
+            run_errors: Vec::new(),
+        }
+    }
+
+    /// Runs the whole scenario, sends the bounds of each phase to `known` in order, and returns the
+    /// run errors.
+    pub(super) async fn run(
+        mut self,
+        timeline: &Timeline,
+        known: UnboundedSender<PhaseBounds>,
+    ) -> Vec<Invariant> {
+        let last = timeline.parts.len().saturating_sub(1);
+        for (number, part) in timeline.parts.iter().enumerate() {
+            self.part(part, number == last, &known).await;
+        }
+        drop(known);
+        let scenario_end = self.now();
+        self.run_errors.extend(unfinished_rollouts(self.runner).await);
+        let end = tokio::time::Instant::now() + STEP_TIMEOUT;
+        while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
+            let late = self.now() - scenario_end;
+            let begun = &self.in_progress[&done.0];
+            // Faults that are healed by the end of the scenario need not be observed.
+            if late > UNSEEN_MAX && begun.from < scenario_end && !self.clients.is_empty() {
+                let detail = format!(
+                    "{}: finished {} after the scenario ended, so no request observed its effect; make the last phase longer",
+                    begun.what,
+                    duration(late)
+                );
+                self.run_errors.push(run_check(EVERY_STEP_IS_SEEN, None, detail));
+            }
+            self.done(done);
+        }
+        for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
+            let why = format!("still running {STEP_TIMEOUT:?} after the scenario ended");
+            self.run_errors.extend(self.runner.step_error((what, Err(why))));
+        }
+        self.run_errors
+    }
+
+    fn begin(&mut self, all: Vec<RunningStep>) {
+        for (what, done) in all {
+            self.begun += 1;
+            let number = self.begun;
+            self.in_progress.insert(number, StepInProgress { what, from: self.now() });
+            self.step_futures.push(Box::pin(async move { (number, done.await) }));
+        }
+    }
+
+    fn done(&mut self, (number, result): (u32, Result<(), String>)) {
+        let begun = self.in_progress.remove(&number);
+        let what = begun.map(|begun| begun.what).unwrap_or_default();
+        self.run_errors.extend(self.runner.step_error((what, result)));
+    }
+
+    async fn part(
+        &mut self,
+        part: &TimelinePart,
+        is_last: bool,
+        known: &UnboundedSender<PhaseBounds>,
+    ) {
+        let from = self.now();
+        let events = part.events.iter().cloned();
+        self.pending.extend(events.map(|event| TimelineEvent {
+            at: from + event.at,
+            due: from + event.due,
+            ..event
+        }));
+        self.sort_pending();
+        let started = self.start_clients(part, from);
+        let send_bounds = |phase, from, to, rollout| {
+            // The receiver lives until the last phase has been sent.
+            let _ = known.send(PhaseBounds { phase, from, to, rollout });
+        };
+        if let PartEnd::On(bounds) = &part.ends {
+            for (phase, (start, end)) in part.phases.clone().zip(bounds) {
+                send_bounds(phase, from + *start, from + *end, None);
+            }
+        }
+        let end = wait_for_part_end(self.runner, part, self.recorder, from, is_last, started);
+        let (rollout, silent) = self.run_until(end).await;
+        let to = self.now();
+        if !matches!(part.ends, PartEnd::On(_)) {
+            send_bounds(part.phases.start, from, to, rollout);
+        }
+        if silent {
+            let detail = "a client did not finish its part of the scenario".to_owned();
+            self.run_errors.push(run_check("clients-end", None, detail));
+        }
+        self.finish_part(to);
+    }
+
+    /// Starts the clients that send requests in this timeline segment, and returns their hosts.
+    fn start_clients(&self, part: &TimelinePart, from: Duration) -> Vec<NodeId> {
+        let began = self.recorder.scenario_start() + from;
+        let clients = &self.runner.scenario.clients;
+        let mut started = Vec::new();
+        for ((client, turn), node) in clients.iter().zip(&part.schedules).zip(self.clients) {
+            if !turn.is_empty() {
+                let program = client::program(client, turn, began, self.recorder);
+                self.runner.platform.start_client(*node, &program);
+                started.push(*node);
+            }
+        }
+        started
+    }
+
+    /// Executes due events and collects finished steps until `until` completes.
+    async fn run_until<T>(&mut self, until: impl Future<Output = T>) -> T {
+        tokio::pin!(until);
+        loop {
+            let next = self.pending.front().map(|event| event.at);
+            let at = self.recorder.scenario_start() + next.unwrap_or_default();
+            // `until` may depend on an event that is due now.
+            let is_due = next.is_some_and(|at| at <= self.now());
+            tokio::select! {
+                biased;
+                Some(done) = self.step_futures.next() => {
+                    self.recorder.addresses_changed();
+                    self.faults.machines_changed();
+                    self.done(done);
+                }
+                () = self.runner.platform.machines_changed() => self.faults.machines_changed(),
+                () = sleep_until(at), if next.is_some() => self.execute_next(),
+                value = &mut until, if !is_due => return value,
+            }
+        }
+    }
+
+    /// Executes the next pending event.
+    fn execute_next(&mut self) {
+        if let Some(event) = self.pending.pop_front() {
+            self.recorder.addresses_changed();
+            let doing = self.faults.apply(&event);
+            self.begin(doing);
+        }
+    }
+
+    /// Ends a timeline segment. Its steps that are not yet due are executed now.
+    fn finish_part(&mut self, now: Duration) {
+        for event in &mut self.pending {
+            let early = event.due.saturating_sub(now);
+            event.at -= early;
+            event.due -= early;
+        }
+        self.sort_pending();
+        while self.pending.front().is_some_and(|event| event.at <= now) {
+            self.execute_next();
+        }
+    }
+
+    fn sort_pending(&mut self) {
+        let agenda = self.pending.make_contiguous();
+        agenda.sort_by_key(|event| (event.at, event.id, event.undo));
+    }
+
+    fn now(&self) -> Duration {
+        self.recorder.scenario_start().elapsed()
+    }
+}
+
+/// Returns a run error for each rollout that the scenario started and that has not finished.
+async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
+    let steps = runner.scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let commands = steps.filter_map(|step| match &step.action {
+        StepAction::Kubectl(commands) => Some(commands),
+        _ => None,
+    });
+    let begins =
+        |verb: &KubectlVerb| matches!(verb, KubectlVerb::RolloutRestart | KubectlVerb::SetImage(_));
+    let begun = commands.flatten().filter(|command| begins(&command.value.verb));
+    let targets: BTreeSet<&str> = begun.map(|command| command.value.target.as_str()).collect();
+    let mut found = Vec::new();
+    for target in targets {
+        let done = timeout(UNSEEN_MAX, runner.system.wait_for_rollout(target)).await;
+        if !matches!(done, Ok(Ok(()))) {
+            let detail =
+                format!("the rollout of {target} had not finished when the scenario ended");
+            found.push(run_check(EVERY_STEP_IS_SEEN, None, detail));
+        }
+    }
+    found
+}
+
+/// Waits for the end of a timeline segment. Returns the result of the awaited rollout, if any, and
+/// a flag that is true if a client did not exit in time.
+async fn wait_for_part_end(
+    runner: &Runner,
+    part: &TimelinePart,
+    recorder: &Recorder,
+    from: Duration,
+    is_last: bool,
+    started: Vec<NodeId>,
+) -> (Option<Expectation>, bool) {
+    let began = recorder.scenario_start() + from;
+    let time_limit = runner.request_deadline();
+    let settled = async |time_limit: Duration| {
+        let exits = started.iter().map(|node| runner.platform.client_exit(*node));
+        timeout(time_limit, join_all(exits)).await.is_ok()
+    };
+    match &part.ends {
+        PartEnd::On(bounds) => {
+            let lasts = bounds.last().map_or(Duration::ZERO, |(_, end)| *end);
+            sleep_until(began + lasts).await;
+            // The phase check waits for the scenario's last requests.
+            let silent = !is_last && !settled(time_limit).await;
+            (None, silent)
+        }
+        PartEnd::Sent(at_most) => (None, !settled(*at_most + time_limit).await),
+        PartEnd::RolledOut { of, within } => {
+            let done = timeout(*within, runner.system.wait_for_rollout(&of.value)).await;
+            let holds = matches!(done, Ok(Ok(())));
+            let actual = match done {
+                Ok(Ok(())) => format!("after {:.3} s", began.elapsed().as_secs_f64()),
+                Ok(Err(why)) => why,
+                Err(_) => "not done by then".to_owned(),
+            };
+            let rollout = Expectation {
+                what: PhaseLength::rollout_check_name(&of.value),
+                expected: format!("within {}", duration(*within)),
+                actual,
+                passed: Some(holds),
+            };
+            for node in &started {
+                runner.platform.stop_client(*node);
+            }
+            (Some(rollout), !settled(time_limit).await)
+        }
+    }
+}

@@ -1,0 +1,378 @@
+//! A fake platform without the engine: hosts are tasks, connections are pipes, and time is tokio's.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use squall_chaos::SelectablePod;
+use squall_container::machine::{MachineExit, NodeId};
+use squall_fault::{Link, MachineFault};
+use squall_host::command::CommandOutput;
+use squall_host::disk::{Disk, DiskDriver, DiskReply, DiskRequest};
+use squall_host::net::{
+    DriverStream, KeepaliveSettings, Net, NetDriver, TcpListener, TcpStream, UdpSocket,
+};
+use squall_host::output::{OutputDriver, StandardOutput};
+use squall_host::shutdown::Trigger;
+use squall_host::{Host, Program, Shutdown};
+use squall_runner::journal::Journal;
+use squall_runner::platform::{Platform, PodHosts, SystemFuture, SystemUnderTest};
+use squall_scenario::file::KubectlCommand;
+use squall_scenario::file::ProcessAction;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// A fake platform and system with the services `a` and `b`, which respond in round-robin order
+/// while they are alive.
+pub(crate) struct Fake {
+    pub(crate) began: Instant,
+    pub(crate) state: Mutex<State>,
+    pub(crate) up: Result<(), String>,
+    pub(crate) seed: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// The journal to which the fake proxy logs.
+    pub(crate) log: Option<Arc<Journal>>,
+    pub(crate) dead: BTreeMap<String, bool>,
+    pub(crate) turn: usize,
+    pub(crate) clients: u32,
+    pub(crate) links: Vec<(u32, u32, Link)>,
+    /// The faults set on each host, in `Debug` format.
+    pub(crate) faults: Vec<(u32, String)>,
+    pub(crate) resets: Vec<(u32, u32)>,
+    pub(crate) power: Vec<(u32, bool)>,
+    pub(crate) acts: Vec<(String, ProcessAction)>,
+    /// The shutdown trigger and exit flag of each client process.
+    pub(crate) processes: BTreeMap<u32, (Trigger, watch::Receiver<bool>)>,
+    /// A log of pod operations.
+    pub(crate) pods: Vec<String>,
+}
+
+const SERVICES: [&str; 2] = ["a", "b"];
+
+impl Fake {
+    pub(crate) fn new() -> Self {
+        Self { began: Instant::now(), state: Mutex::default(), up: Ok(()), seed: 3 }
+    }
+
+    /// Returns the service that responds next, or `None` if all are dead.
+    fn next(&self) -> Option<&'static str> {
+        let mut state = self.state.lock().unwrap();
+        let alive: Vec<&str> =
+            SERVICES.into_iter().filter(|s| !state.dead.contains_key(*s)).collect();
+        state.turn += 1;
+        alive.get(state.turn % alive.len().max(1)).copied()
+    }
+}
+
+/// A shared handle, because the traits require `'static` values.
+#[derive(Clone)]
+pub(crate) struct Handle(pub(crate) Arc<Fake>);
+
+impl Handle {
+    fn set(&self, node: NodeId, what: &dyn std::fmt::Debug) {
+        let mut state = self.0.state.lock().unwrap();
+        state.faults.push((node.0, format!("{what:?}")));
+    }
+}
+
+impl Platform for Handle {
+    fn now(&self) -> Duration {
+        self.0.began.elapsed()
+    }
+    fn add_client(&self, _: &str) -> NodeId {
+        let mut state = self.0.state.lock().unwrap();
+        state.clients += 1;
+        NodeId(100 + state.clients)
+    }
+    fn start_client(&self, client: NodeId, program: &Program) {
+        let host = Host::new(
+            "client",
+            Net::new(self.clone()),
+            Disk::new(NoDisk),
+            StandardOutput::new(NoOutput),
+        );
+        let (trigger, shutdown) = Shutdown::new();
+        let (ended, ending) = watch::channel(false);
+        let run = program.start(host, shutdown);
+        tokio::spawn(async move {
+            let _ = run.await;
+            let _ = ended.send(true);
+        });
+        let mut state = self.0.state.lock().unwrap();
+        state.processes.insert(client.0, (trigger, ending));
+    }
+    fn stop_client(&self, client: NodeId) {
+        self.0.state.lock().unwrap().processes[&client.0].0.request();
+    }
+    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+        let mut ending = self.0.state.lock().unwrap().processes[&client.0].1.clone();
+        Box::pin(async move {
+            let _ = ending.wait_for(|ended| *ended).await;
+            MachineExit::Status(0)
+        })
+    }
+    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::pending())
+    }
+    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+        self.0.state.lock().unwrap().links.push((from.0, to.0, link));
+    }
+    fn reset(&self, a: NodeId, b: NodeId) {
+        self.0.state.lock().unwrap().resets.push((a.0, b.0));
+    }
+    fn set_power(&self, node: NodeId, on: bool) {
+        self.0.state.lock().unwrap().power.push((node.0, on));
+    }
+    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+        match fault {
+            MachineFault::Stress(stressors) => self.set(node, &stressors),
+            MachineFault::Disk(rules) => self.set(node, &rules),
+            MachineFault::Clock(skew) => self.set(node, &skew),
+            MachineFault::Http(rules) => self.set(node, &rules),
+            MachineFault::Dns(rules) => self.set(node, &rules),
+        }
+    }
+}
+
+impl SystemUnderTest for Handle {
+    fn up(&self) -> SystemFuture {
+        let up = self.0.up.clone();
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            up
+        })
+    }
+    fn services(&self) -> Vec<String> {
+        SERVICES.map(str::to_owned).to_vec()
+    }
+    fn nodes(&self, target: &str) -> Vec<NodeId> {
+        let at = SERVICES.iter().position(|name| *name == target);
+        at.map(|at| NodeId(1 + at as u32)).into_iter().collect()
+    }
+    fn service_at(&self, _: IpAddr) -> Option<String> {
+        Some("database".to_owned())
+    }
+    fn act(&self, target: &str, process: ProcessAction) -> SystemFuture {
+        let (fake, target) = (self.0.clone(), target.to_owned());
+        // As with Compose, nothing happens until the future is polled.
+        Box::pin(async move {
+            let mut state = fake.state.lock().unwrap();
+            state.acts.push((target.clone(), process));
+            match process {
+                ProcessAction::Kill => drop(state.dead.insert(target, true)),
+                ProcessAction::Start => {
+                    state.dead.remove(&target);
+                    if let Some(log) = &state.log {
+                        log.record_line(fake.began.elapsed(), &target, "I lead now");
+                    }
+                }
+                ProcessAction::Unpause if state.dead.contains_key(&target) => {
+                    return Err(format!("{target} is not running"));
+                }
+                ProcessAction::Stop => return Err("injected failure".to_owned()),
+                _ => {}
+            }
+            Ok(())
+        })
+    }
+    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
+        let (target, text) = (target.to_owned(), command.join(" "));
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            Ok(CommandOutput {
+                status: i32::from(text.contains("false")),
+                stdout: format!("{text} in {target}\nand more\n"),
+                stderr: "an error\n".to_owned(),
+            })
+        })
+    }
+    fn members(&self) -> Vec<PodHosts> {
+        let pod = |(at, name): (usize, &str)| PodHosts {
+            member: SelectablePod {
+                name: name.to_owned(),
+                containers: vec![name.to_owned()],
+                namespaces: vec!["default".to_owned()],
+                labels: [("app".to_owned(), name.to_owned())].into(),
+                phase: squall_chaos::ChaosPodPhase::Running,
+            },
+            name: name.to_owned(),
+            node: NodeId(1 + at as u32),
+            containers: vec![(name.to_owned(), NodeId(1 + at as u32))],
+        };
+        SERVICES.into_iter().enumerate().map(pod).collect()
+    }
+    fn kill_pod(&self, pod: &str, grace: Duration) -> SystemFuture {
+        let (fake, what) = (self.0.clone(), format!("{pod} killed within {grace:?}"));
+        Box::pin(async move {
+            fake.state.lock().unwrap().pods.push(what);
+            Ok(())
+        })
+    }
+    fn kill_containers(&self, pod: &str, containers: &[String]) -> SystemFuture {
+        let (fake, what) = (self.0.clone(), format!("{pod}: {containers:?} killed"));
+        Box::pin(async move {
+            fake.state.lock().unwrap().pods.push(what);
+            Ok(())
+        })
+    }
+    fn stop_without_restart(&self, target: &str) -> SystemFuture {
+        let (fake, target) = (self.0.clone(), target.to_owned());
+        Box::pin(async move {
+            let at = fake.began.elapsed();
+            let mut state = fake.state.lock().unwrap();
+            state.pods.push(format!("{target} hollow at {at:?}"));
+            state.dead.insert(target, true);
+            Ok(())
+        })
+    }
+    fn scale(&self, _: &str, _: u32) -> SystemFuture {
+        Box::pin(async { Ok(()) })
+    }
+    fn kubectl(&self, command: KubectlCommand) -> SystemFuture {
+        let fake = self.0.clone();
+        Box::pin(async move {
+            let at = fake.began.elapsed();
+            let text = format!("{command} at {at:?}");
+            fake.state.lock().unwrap().pods.push(text);
+            Ok(())
+        })
+    }
+    fn on_power_lost(&self, target: &str) {
+        let mut state = self.0.state.lock().unwrap();
+        let off = state.power.iter().filter(|(_, on)| !on).count();
+        state.pods.push(format!("{target} dark, {off} off before"));
+    }
+    /// Completes one second after the target is running.
+    fn wait_for_rollout(&self, target: &str) -> SystemFuture {
+        let (fake, target) = (self.0.clone(), target.to_owned());
+        Box::pin(async move {
+            if target == "missing" {
+                return Err("no such workload".to_owned());
+            }
+            while fake.state.lock().unwrap().dead.contains_key(&target) {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            Ok(())
+        })
+    }
+}
+
+impl NetDriver for Handle {
+    fn listen(&self, _: SocketAddr, _: u32) -> io::Result<TcpListener> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    fn connect(&self, _: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
+        let server = self.0.next();
+        let fake = self.0.clone();
+        Box::pin(async move {
+            let name = server.ok_or(io::ErrorKind::ConnectionRefused)?;
+            let (here, mut there) = tokio::io::duplex(4096);
+            tokio::spawn(async move {
+                let mut request = [0; 1024];
+                let _ = there.read(&mut request).await;
+                tokio::time::sleep(Duration::from_millis(10)).await;
+                let body = format!("{{\"backend_id\":\"{name}\",\"postgres_ip\":\"10.0.0.1\"}}");
+                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", body.len());
+                let _ = there.write_all(format!("{head}{body}").as_bytes()).await;
+                // The proxy's connection closes well after the response.
+                tokio::time::sleep(Duration::from_millis(45)).await;
+                let log = fake.state.lock().unwrap().log.clone();
+                let text =
+                    format!("10.0.0.9:1 [x] front pool/pg_{name} 1/0/50 99 -- 1/1/0/0/0 0/0");
+                if let Some(log) = log {
+                    log.record_line(fake.began.elapsed(), "haproxy-7d-x", &text);
+                }
+            });
+            Ok(TcpStream::from_driver(Pipe(here)))
+        })
+    }
+    fn udp(&self, _: SocketAddr) -> io::Result<UdpSocket> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+    fn resolve(&self, name: &str) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> {
+        let known = name == "localhost";
+        Box::pin(async move {
+            if known {
+                Ok(vec![[127, 0, 0, 1].into()])
+            } else {
+                Err(io::ErrorKind::NotFound.into())
+            }
+        })
+    }
+    fn nameservers(&self) -> Vec<SocketAddr> {
+        vec![]
+    }
+}
+
+struct Pipe(DuplexStream);
+
+impl DriverStream for Pipe {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        Ok(([127, 0, 0, 1], 1).into())
+    }
+    fn peer_addr(&self) -> io::Result<SocketAddr> {
+        self.local_addr()
+    }
+    fn set_reset_on_drop(&mut self) {}
+    fn set_keepalive(&self, _: KeepaliveSettings) -> io::Result<()> {
+        Ok(())
+    }
+    fn set_user_timeout(&self, _: Duration) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl AsyncRead for Pipe {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(cx, buf)
+    }
+}
+
+impl AsyncWrite for Pipe {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, buf)
+    }
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}
+
+struct NoDisk;
+
+impl DiskDriver for NoDisk {
+    fn execute(&self, request: DiskRequest) -> BoxFuture<'static, io::Result<DiskReply>> {
+        Box::pin(async move {
+            match request {
+                DiskRequest::List(_) => Ok(DiskReply::Names(vec![])),
+                _ => Err(io::ErrorKind::Unsupported.into()),
+            }
+        })
+    }
+}
+
+struct NoOutput;
+
+impl OutputDriver for NoOutput {
+    fn line(&self, _: &str) {}
+}

@@ -1,0 +1,6 @@
+//! Integration tests of the runner and the load client.
+#![allow(clippy::unwrap_used)]
+
+mod client;
+mod fake;
+mod runner;

@@ -1,0 +1,839 @@
+//! Tests the runner against a fake platform, on tokio's paused clock.
+
+use squall_fault::link::PacketLoss;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use squall_record::{Cause, Event, PhaseView, RunRecord, Verdict};
+use squall_runner::journal::Journal;
+use squall_runner::runner::RunMeasurements;
+use squall_runner::{ProgressListener, Runner};
+use squall_scenario::Scenario;
+use squall_scenario::file::ProcessAction;
+
+use crate::fake::{Fake, Handle};
+
+/// Records progress notifications.
+#[derive(Default)]
+struct ProgressLog(Mutex<Vec<String>>);
+
+impl ProgressListener for ProgressLog {
+    fn system_is_up(&self, at: Duration) {
+        self.0.lock().unwrap().push(format!("up at {at:?}"));
+    }
+    fn phase_ended(&self, view: PhaseView<'_>) {
+        let (phase, samples, events) = (view.phase, view.requests.len(), view.events.len());
+        let text = format!(
+            "{}: {} requests, {samples} samples, {events} events",
+            phase.name, phase.requests
+        );
+        self.0.lock().unwrap().push(text);
+    }
+}
+
+const HEAD: &str = "
+scenario: fake
+system: {compose: c.yml}
+clients:
+  - name: load
+    get: http://localhost:8080/data
+    rate: 10/s
+    timeout: 2s
+    backend: $.backend_id
+    database: $.postgres_ip
+";
+
+async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
+    let handle = Handle(fake.clone());
+    let (journal, progress) = (Arc::new(Journal::new()), Arc::new(ProgressLog::default()));
+    fake.state.lock().unwrap().log = Some(journal.clone());
+    let runner = Runner {
+        scenario: Arc::new(Scenario::read("x.yaml".into(), text).unwrap()),
+        workloads: Vec::new(),
+        platform: Arc::new(handle.clone()),
+        system: Arc::new(handle),
+        journal: journal.clone(),
+        progress: progress.clone(),
+        seed: fake.seed,
+        may_miss: false,
+    };
+    // Run the scenario as a separate task, as the engine does.
+    let reported = tokio::spawn(runner.run()).await.unwrap();
+    let measured = RunMeasurements {
+        seed: 3,
+        virtual_time: fake.began.elapsed(),
+        ..RunMeasurements::default()
+    };
+    let record = reported.into_record(measured, &journal);
+    let progress = progress.0.lock().unwrap().clone();
+    (record, progress)
+}
+
+#[tokio::test(start_paused = true)]
+async fn scenario_phases_and_invariants_are_checked() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+phases:
+  - phase: both
+    for: 10s
+    expect: {{success: 100%, backends: {{a: 50%, b: 50%}}, only_databases: database, max_latency: < 50ms}}
+  - phase: b alone
+    for: 10s
+    steps: [{{kill: a, for: 12s}}]
+    expect: {{success: 100%, only_backends: b}}
+  - phase: outage
+    for: 10s
+    steps: [{{kill: b, for: 1s}}]
+    expect: {{status: {{200: 90%, refused: 10%}}, longest_outage: 1s..1200ms}}
+invariants: [every-request-answered, {{recovers: {{within: 1s}}}}, balanced-after-recovery]
+"
+    );
+    let (record, progress) = run_scenario(&fake, &text).await;
+    let summary = &record.summary;
+    let checks: Vec<_> = summary.phases.iter().flat_map(|p| &p.expectations).collect();
+    assert_eq!(checks.len(), 10);
+    assert!(checks.iter().all(|one| one.passed == Some(true)), "{checks:#?}");
+    assert_eq!(
+        progress,
+        [
+            "up at 5s",
+            "both: 100 requests, 100 samples, 0 events",
+            "b alone: 100 requests, 100 samples, 1 events",
+            "outage: 100 requests, 100 samples, 3 events",
+        ]
+    );
+    let holds: Vec<Option<bool>> = summary.invariants.iter().map(|one| one.passed).collect();
+    // No requests are sent ten seconds after the last change, so the third invariant is
+    // inconclusive.
+    assert_eq!(holds, [Some(false), Some(true), None], "{:#?}", summary.invariants);
+    assert_eq!(summary.verdict, Verdict::Failed);
+    assert_eq!(
+        (summary.seed, summary.phases[1].from_ms, summary.phases[1].to_ms),
+        (3, 15_000, 25_000)
+    );
+    let happened: Vec<String> = record
+        .events
+        .iter()
+        .map(|h| format!("{} {} {} {:?}", h.at_us / 1000, h.host, h.event, h.event.cause()))
+        .collect();
+    assert_eq!(
+        happened,
+        [
+            "15000 a killed Fault",
+            "25000 b killed Fault",
+            "26000 b started Repair",
+            "27000 a started Repair"
+        ]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn link_faults_are_applied_and_healed() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+phases:
+  - phase: network
+    for: 10s
+    steps:
+      - {{at: 1s, loss: {{percent: 25%, to: a}}, for: 1s}}
+      - {{at: 3s, partition: {{between: a, and: b}}}}
+      - {{at: 4s, latency: {{delay: 50ms, from: a, to: b}}}}
+      - {{at: 5s, heal: partitions}}
+      - {{at: 6s, heal: }}
+      - {{at: 7s, reset: {{between: a, and: load}}}}
+      - {{at: 8s, power_off: b, for: 1s}}
+      - {{at: 9500ms, load: off}}
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let state = fake.state.lock().unwrap();
+    let shown: Vec<String> = state
+        .links
+        .iter()
+        .map(|(from, to, link)| {
+            let PacketLoss::Random(loss) = link.loss else { panic!("{link:?}") };
+            let probability = loss.probability;
+            format!("{from}-{to} {} {probability} {:?}", link.is_cut, link.latency)
+        })
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            // Loss towards a, from b (2) and from the client (101), then healed.
+            "2-1 false 0.25 200µs",
+            "101-1 false 0.25 200µs",
+            "2-1 false 0 200µs",
+            "101-1 false 0 200µs",
+            "1-2 true 0 200µs",
+            "2-1 true 0 200µs",
+            "1-2 true 0 50ms",
+            "1-2 false 0 50ms",
+            "2-1 false 0 200µs",
+            "1-2 false 0 200µs",
+        ]
+    );
+    assert_eq!(state.resets, [(1, 101)]);
+    assert_eq!(state.power, [(2, false), (2, true)]);
+    assert_eq!(state.acts, [("b".to_owned(), ProcessAction::Start)]);
+    assert_eq!(record.summary.phases[0].requests, 95);
+    let faults = record.events.iter().filter(|h| h.is_fault()).count();
+    assert_eq!(faults, 5);
+    // Without expectations, the run is inconclusive.
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_responses_belong_to_the_phase_of_their_request() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+phases:
+  - {{phase: one, for: 1s, load: 100/s}}
+  - {{phase: two, for: 1s, load: off, expect: {{requests: 0}}}}
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let phases = &record.summary.phases;
+    assert_eq!((phases[0].requests, phases[0].ok, phases[1].requests), (100, 100, 0));
+    assert_eq!(record.summary.verdict, Verdict::Passed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_step_makes_the_run_inconclusive() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+phases: [{{phase: one, for: 1s, steps: [{{stop: a}}], expect: {{success: 100%}}}}]
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    let error = &record.summary.invariants[0];
+    assert_eq!((error.name.as_str(), error.passed), ("every-step-is-done", None));
+    assert_eq!(error.detail, "stop a: injected failure");
+}
+
+#[tokio::test(start_paused = true)]
+async fn run_fails_if_system_does_not_start() {
+    let fake = Arc::new(Fake { up: Err("nginx exited with status 1".to_owned()), ..Fake::new() });
+    let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, expect: {{success: 100%}}}}]\n");
+    let (record, progress) = run_scenario(&fake, &text).await;
+    assert_eq!(record.summary.verdict, Verdict::Failed);
+    assert_eq!(record.summary.invariants[0].detail, "nginx exited with status 1");
+    assert!(progress.is_empty() && record.requests.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn unresolvable_name_is_a_failed_request() {
+    let fake = Arc::new(Fake::new());
+    let head = HEAD.replace("localhost", "nowhere");
+    let text = format!(
+        "{head}\nphases: [{{phase: one, for: 1s, expect: {{status: {{no such name: 100%}}}}}}]\n"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
+}
+
+/// Runs `steps` for ten seconds at 0.5 requests per second and returns the record.
+async fn steps(fake: &Arc<Fake>, more: &str, steps: &str) -> RunRecord {
+    let head = HEAD.replace("10/s", "0.5/s");
+    let text = format!("{head}{more}\nphases:\n  - phase: p\n    for: 10s\n    steps:\n{steps}");
+    run_scenario(fake, &text).await.0
+}
+
+fn event_lines(record: &RunRecord) -> Vec<String> {
+    let reported = record.events.iter();
+    reported.map(|h| format!("{} {}: {}", h.at_us / 1_000_000 - 5, h.host, h.event)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn healing_one_overlapping_fault_leaves_the_others() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, latency: {delay: 50ms, from: a, to: b}, for: 6s}
+      - {at: 2s, loss: {percent: 50%, from: a, to: b}, for: 2s}
+      - {at: 3s, loss: {percent: 50%, correlation: 10%, from: a, to: b}, for: 3s}
+      - at: 5s
+        for: 4s
+        chaos:
+          apiVersion: chaos-mesh.org/v1alpha1
+          kind: NetworkChaos
+          metadata: {name: slow}
+          spec:
+            action: netem
+            mode: all
+            selector: {labelSelectors: {app: a}}
+            target: {mode: all, selector: {labelSelectors: {app: b}}}
+            delay: {latency: 10ms, jitter: 1ms}
+            duplicate: {duplicate: '1'}
+      - {at: 8s, heal: latency}
+",
+    )
+    .await;
+    let state = fake.state.lock().unwrap();
+    let shown: Vec<String> = state
+        .links
+        .iter()
+        .map(|(from, to, link)| {
+            let PacketLoss::Random(loss) = link.loss else { panic!("{link:?}") };
+            let (loss, twice) = (loss.probability, link.duplicate.probability);
+            format!("{from}-{to} {:?} {loss} {twice}", link.latency)
+        })
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            "1-2 50ms 0 0",
+            "1-2 50ms 0.5 0",
+            "1-2 50ms 0.75 0",
+            "1-2 50ms 0.5 0",
+            // The NetworkChaos delay adds to the `latency` step's.
+            "1-2 60ms 0.5 0.01",
+            "1-2 60ms 0 0.01",
+            "1-2 10.2ms 0 0.01",
+            // The delay is healed, but the same experiment's duplication lasts until it ends.
+            "1-2 200µs 0 0.01",
+            "1-2 200µs 0 0",
+        ]
+    );
+    let reported = event_lines(&record);
+    assert!(
+        reported.contains(
+            &"5 network: NetworkChaos slow: delay 10ms + 1ms, 1% duplicates: a towards b"
+                .to_owned()
+        ),
+        "{reported:#?}"
+    );
+    assert_eq!(
+        reported.last().unwrap(),
+        "9 network: NetworkChaos slow: delay 10ms + 1ms, 1% duplicates over: a towards b"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn host_faults_are_applied_and_healed() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, stress: {cpu: 2, load: 50%, target: a}, for: 3s}
+      - {at: 2s, stress: {cpu: 1, target: a}, for: 1s}
+      - {at: 5s, clock: {offset: -5m, drift: 100ppm, target: b}}
+      - {at: 5s, disk: {errors: EIO, percent: 10%, target: b}}
+      - {at: 5s, http: {port: 80, respond: 503, target: a}, for: 4s}
+      - {at: 5s, dns: {respond: error, names: [b], target: load}}
+      - {at: 6s, heal: disk}
+      - {at: 7s, heal: all}
+",
+    )
+    .await;
+    let state = fake.state.lock().unwrap();
+    let shown: Vec<String> = state.faults.iter().map(|(n, what)| format!("{n} {what}")).collect();
+    assert_eq!(
+        shown,
+        [
+            "1 [CpuLoad { workers: 2, load: 0.5 }]",
+            "1 [CpuLoad { workers: 2, load: 0.5 }, CpuLoad { workers: 1, load: 1.0 }]",
+            "1 [CpuLoad { workers: 2, load: 0.5 }]",
+            "1 []",
+            "2 ClockSkew { offset_ns: -300000000000, drift_ppm: 100.0 }",
+            "2 [DiskRule { path: None, operations: [], probability: 0.1, effect: Errno(5), hit: _ }]",
+            "1 [HttpRule { port: Some(80), side: Request, matches: HttpMatch { path: None, method: None, status: None, request_headers: [], response_headers: [], parts: [] }, unless: [], probability: 1.0, effect: HttpEffect { abort: false, delay: None, respond: Some(503), replace: MessageParts { path: None, method: None, status: None, body: None, queries: [], headers: [] }, patch: MessageParts { path: None, method: None, status: None, body: None, queries: [], headers: [] } }, hit: _ }]",
+            "101 [DnsRule { patterns: [\"b\"], effect: Error, hit: _ }]",
+            "2 []",
+            "2 ClockSkew { offset_ns: 0, drift_ppm: 0.0 }",
+            "1 []",
+            "101 []",
+        ]
+    );
+    // A healed fault does not end a second time.
+    let reported = event_lines(&record);
+    assert_eq!(reported.last().unwrap(), "7 network: healed", "{reported:#?}");
+    assert!(reported.contains(&"1 a: stress 2 x 50%".to_owned()), "{reported:#?}");
+    assert!(reported.contains(&"4 a: stress 2 x 50% over".to_owned()), "{reported:#?}");
+}
+
+fn pod_chaos(at: u32, name: &str, spec: &str) -> String {
+    format!(
+        "      - at: {at}s
+        chaos: {{apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: {{name: {name}}}, spec: {{{spec}}}}}\n"
+    )
+}
+
+#[tokio::test(start_paused = true)]
+async fn pod_chaos_kills_fails_and_restarts_pods() {
+    let fake = Arc::new(Fake::new());
+    let of_a = "mode: all, selector: {labelSelectors: {app: a}}";
+    let text = [
+        pod_chaos(1, "kill", &format!("action: pod-kill, {of_a}")),
+        pod_chaos(2, "gently", &format!("action: pod-kill, gracePeriod: 5, {of_a}")),
+        pod_chaos(3, "fail", &format!("action: pod-failure, duration: 2s, {of_a}")),
+        pod_chaos(6, "container", &format!("action: container-kill, containerNames: [a], {of_a}")),
+        pod_chaos(7, "container", &format!("action: container-kill, containerNames: [a], {of_a}")),
+    ]
+    .concat();
+    let record = steps(&fake, "", &text).await;
+    let state = fake.state.lock().unwrap();
+    let acts: Vec<ProcessAction> = state.acts.iter().map(|(_, process)| *process).collect();
+    assert_eq!(acts, [ProcessAction::Start], "the pod that was emptied");
+    assert_eq!(
+        state.pods,
+        [
+            "a killed within 0ns",
+            "a killed within 5s",
+            "a hollow at 8s",
+            "a: [\"a\"] killed",
+            "a: [\"a\"] killed",
+        ]
+    );
+    let reported = event_lines(&record);
+    assert!(
+        reported.contains(&"1 a: PodChaos kill: killed, will be replaced".to_owned()),
+        "{reported:#?}"
+    );
+    assert!(reported.contains(&"5 a: PodChaos fail: pod failure over".to_owned()), "{reported:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn fault_target_selection_follows_the_seed() {
+    let one = "action: pod-kill, mode: one, selector: {namespaces: [default]}";
+    let text: String = (0..8).map(|at| pod_chaos(at, "one", one)).collect();
+    let mut seen = Vec::new();
+    for seed in [1, 1, 2] {
+        let fake = Arc::new(Fake { seed, ..Fake::new() });
+        // A fault with a different name does not change these selections.
+        let text = match seen.len() {
+            1 => text.clone() + &pod_chaos(0, "other", one).replace("pod-kill", "pod-failure"),
+            _ => text.clone(),
+        };
+        let record = steps(&fake, "", &text).await;
+        let reported = event_lines(&record).into_iter();
+        let reported: Vec<String> = reported.filter(|one| one.contains("killed")).collect();
+        assert_eq!(reported.len(), 8);
+        seen.push(reported);
+    }
+    assert_eq!(seen[0], seen[1]);
+    assert_ne!(seen[0], seen[2]);
+    assert!(seen[0].iter().any(|one| one.contains("a:")));
+    assert!(seen[0].iter().any(|one| one.contains("b:")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn link_baseline_is_restored_after_a_fault() {
+    let fake = Arc::new(Fake::new());
+    let more = "links:\n  - {between: a, and: b, latency: 20ms, rate: 100mbit}\n  - {from: a, to: b, mtu: 1400}\n";
+    steps(&fake, more, "      - {at: 1s, partition: {from: b, to: a}, for: 1s}\n").await;
+    let state = fake.state.lock().unwrap();
+    let shown: Vec<_> = state
+        .links
+        .iter()
+        .map(|(from, to, link)| {
+            let rate = link.rate.map(|rate| rate.bytes_per_second);
+            (*from, *to, link.is_cut, link.latency.as_millis(), rate, link.mtu)
+        })
+        .collect();
+    let slow = |is_cut| (2, 1, is_cut, 20, Some(12_500_000), 1500);
+    // The last entry for a link takes precedence.
+    assert_eq!(shown, [(1, 2, false, 0, None, 1400), slow(false), slow(true), slow(false)]);
+}
+
+fn closed_loop() -> String {
+    HEAD.replace("rate: 10/s", "think_time: 300ms")
+}
+
+/// Returns the name, start, duration and request count of each phase.
+fn phases(record: &RunRecord) -> Vec<(String, u64, u64, u64)> {
+    let phases = record.summary.phases.iter();
+    let show = |p: &squall_record::Phase| {
+        let lasts_ms = p.to_ms - p.from_ms;
+        (p.name.clone(), p.from_ms - 5000, lasts_ms, p.requests)
+    };
+    phases.map(show).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn phase_ends_when_all_its_requests_complete() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{}
+phases:
+  - {{phase: before, for: 1s}}
+  - {{phase: a, requests: 12, steps: [{{at: 2s, kill: a, for: 5s}}, {{at: 3s, pause: b, for: 100ms}}]}}
+  - {{phase: b, requests: 5, load: 100ms, steps: [{{at: 10s, kill: b, for: 2s}}]}}
+  - {{phase: after, for: 10s, load: off}}
+",
+        closed_loop()
+    );
+    let (record, progress) = run_scenario(&fake, &text).await;
+    // A response takes 10 ms.
+    let named = |name: &str, from, lasts, requests| (name.to_owned(), from, lasts, requests);
+    assert_eq!(
+        phases(&record),
+        [
+            named("before", 0, 1000, 4),
+            named("a", 1000, 12 * 310, 12),
+            named("b", 4720, 5 * 110, 5),
+            named("after", 5270, 10_000, 0),
+        ]
+    );
+    assert_eq!(progress.len(), 5, "{progress:?}");
+    let reported: Vec<String> = record
+        .events
+        .iter()
+        .map(|h| format!("{} {} {}", h.at_us / 1000 - 5000, h.host, h.event))
+        .collect();
+    assert_eq!(
+        reported,
+        [
+            "3000 a killed",
+            "4000 b paused",
+            "4100 b unpaused",
+            // Its phase ends earlier, so the step runs at the end of the phase.
+            "5270 b killed",
+            "7270 b started",
+            // Seven seconds after the start of its phase, which started at one second.
+            "8000 a started",
+        ]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn phase_request_count_is_divided_among_virtual_users() {
+    let fake = Arc::new(Fake::new());
+    let head = closed_loop().replace("300ms", "300ms\n    users: 3");
+    let text = format!("{head}\nphases: [{{phase: p, requests: 7}}]\n");
+    let (record, _) = run_scenario(&fake, &text).await;
+    // Three rounds: three, three and one request.
+    assert_eq!(phases(&record), [("p".to_owned(), 0, 3 * 310, 7)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn phase_ends_when_rollout_completes() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+phases:
+  - {{phase: before, for: 1s, steps: [{{kill: a, for: 4s}}], load: off}}
+  - {{phase: in time, wait: {{rollout: a, within: 60s}}, load: on, expect: {{success: 100%}}}}
+  - {{phase: late, wait: {{rollout: b, within: 3s}}, steps: [{{kill: b}}]}}
+  - {{phase: wrong, wait: {{rollout: missing, within: 3s}}}}
+  - {{phase: after, for: 1s}}
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let named = |name: &str, from, lasts, requests| (name.to_owned(), from, lasts, requests);
+    assert_eq!(
+        phases(&record),
+        [
+            named("before", 0, 1000, 0),
+            // One second after a restarts.
+            named("in time", 1000, 4000, 40),
+            named("late", 5000, 3000, 30),
+            named("wrong", 8000, 0, 0),
+            named("after", 8000, 1000, 10),
+        ]
+    );
+    let checks: Vec<(String, Option<bool>)> = record.summary.phases[1..4]
+        .iter()
+        .map(|phase| &phase.expectations[0])
+        .map(|one| (format!("{} {}: {}", one.what, one.expected, one.actual), one.passed))
+        .collect();
+    let check = |text: &str, holds| (text.to_owned(), Some(holds));
+    assert_eq!(
+        checks,
+        [
+            check("rollout of a within 60s: after 4.000 s", true),
+            check("rollout of b within 3s: not done by then", false),
+            check("rollout of missing within 3s: no such workload", false),
+        ]
+    );
+    assert_eq!(record.summary.verdict, Verdict::Failed);
+}
+
+#[tokio::test(start_paused = true)]
+async fn start_fails_on_a_powered_off_host() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, power_off: b}
+      - {at: 2s, start: b}
+",
+    )
+    .await;
+    assert_eq!(fake.state.lock().unwrap().acts, []);
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    let reported = record.events.iter().map(|one| one.event.to_string());
+    assert!(
+        reported.clone().any(|what| what.contains("`power_on`")),
+        "{:?}",
+        reported.collect::<Vec<_>>()
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn kubernetes_steps_become_kubectl_commands() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, delete_pod: [a, b]}
+      - {at: 2s, rollout_restart: a}
+      - {at: 3s, set_image: {a: 'registry/a:2'}}
+      - {at: 4s, drain: agent-0, for: 2s}
+      - {at: 6500ms, cordon: agent-1}
+      - {at: 7s, uncordon: agent-1}
+      - {at: 8s, power_off: b}
+",
+    )
+    .await;
+    let state = fake.state.lock().unwrap();
+    assert_eq!(
+        state.pods,
+        [
+            "delete pod a at 6s",
+            "delete pod b at 6s",
+            "rollout restart a at 7s",
+            "set image a registry/a:2 at 8s",
+            "drain agent-0 at 9s",
+            "uncordon agent-0 at 11s",
+            "cordon agent-1 at 11.5s",
+            "uncordon agent-1 at 12s",
+            "b dark, 0 off before",
+        ]
+    );
+    assert_eq!(state.power, [(2, false)]);
+    let reported: Vec<(String, Cause)> = record
+        .events
+        .iter()
+        .map(|one| (format!("{} {}", one.host, one.event), one.event.cause()))
+        .collect();
+    let one = |text: &str, kind| (text.to_owned(), kind);
+    assert_eq!(
+        reported,
+        [
+            one("a deleted", Cause::Fault),
+            one("b deleted", Cause::Fault),
+            one("a rollout restarted", Cause::Note),
+            one("a image set to registry/a:2", Cause::Note),
+            one("agent-0 drained", Cause::Fault),
+            one("agent-0 uncordoned", Cause::Note),
+            one("agent-1 cordoned", Cause::Note),
+            one("agent-1 uncordoned", Cause::Note),
+            one("b power lost", Cause::Fault),
+        ]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn database_that_served_a_request_is_read_from_proxy_log() {
+    let fake = Arc::new(Fake::new());
+    // A request's log line is written while the next request is in flight.
+    let head = closed_loop()
+        .replace("300ms", "20ms")
+        .replace("$.postgres_ip", "{log: haproxy, matches: 'pool/(pg_[a-z]+)'}");
+    let text = format!(
+        "{head}
+phases:
+  - {{phase: one, requests: 10, expect: {{databases: {{pg_a: 50%, pg_b: 50%}}, distinct_databases: 2}}}}
+  - phase: two
+    requests: 3
+    expect:
+      only_databases: [pg_a, pg_b]
+      sequence: [{{requests: 1, database: pg_b}}, {{requests: 1, database: pg_a}}, {{requests: 1}}]
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary.phases);
+    for sample in &record.requests {
+        let (backend, database) = (sample.backend.clone().unwrap(), sample.database.clone());
+        assert_eq!(database.unwrap().as_str(), format!("pg_{backend}"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn role_is_resolved_when_the_step_starts() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+roles:
+  leader: {{among: [a, 'b*'], last_logged: I lead}}
+  other: {{among: [a, b], not: leader}}
+phases:
+  - phase: one
+    for: 10s
+    steps:
+      - {{at: 1s, start: b}}
+      - {{at: 2s, kill: leader, for: 2s}}
+      - {{at: 3s, start: a}}
+      - {{at: 5s, pause: other, for: 2s}}
+      - {{at: 6s, start: a}}
+      - {{at: 8s, isolate: leader}}
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let state = fake.state.lock().unwrap();
+    let acts: Vec<(&str, ProcessAction)> =
+        state.acts.iter().map(|(of, act)| (of.as_str(), *act)).collect();
+    use ProcessAction::{Kill, Pause, Start, Unpause};
+    let wanted = [
+        ("b", Start),
+        ("b", Kill),
+        ("a", Start),
+        // Not a, although it is the leader by now.
+        ("b", Start),
+        ("a", Pause),
+        ("a", Start),
+        // Not b, although it is no longer the leader.
+        ("a", Unpause),
+    ];
+    assert_eq!(acts, wanted);
+    let cut = state.links.iter().filter(|(_, _, link)| link.is_cut);
+    assert!(cut.clone().count() > 0 && cut.clone().all(|(from, to, _)| *from == 1 || *to == 1));
+    let reported: Vec<&str> = record.events.iter().map(|one| one.host.as_str()).collect();
+    assert!(!reported.contains(&"leader") && !reported.contains(&"other"), "{reported:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn role_selector_can_exclude_several_other_roles() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+roles:
+  leader: {{among: [a, b], last_logged: I lead}}
+  second: {{among: [a, b], not: leader}}
+  third: {{among: [a, b], not: [leader, second]}}
+phases: [{{phase: one, for: 3s, steps: [{{at: 1s, start: b}}, {{at: 2s, kill: third}}]}}]
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let why = &record.summary.invariants[0];
+    assert_eq!(why.detail, "a step: no container has the role `third`: there is only b, a");
+}
+
+#[tokio::test(start_paused = true)]
+async fn container_on_both_sides_of_partition_is_reported() {
+    for (sides, is_reported) in
+        [("[a, b], and: b", true), ("a, and: b", false), ("[a, b], and: [b, a]", false)]
+    {
+        let steps = format!("[{{partition: {{between: {sides}}}}}]");
+        let text = format!("{HEAD}\nphases: [{{phase: one, for: 1s, steps: {steps}}}]");
+        let (record, _) = run_scenario(&Arc::new(Fake::new()), &text).await;
+        let reported = record.summary.notes.iter().filter(|it| it.contains("on both sides"));
+        let reported: Vec<&str> = reported.filter_map(|it| it.split(' ').next()).collect();
+        assert_eq!(reported, if is_reported { &["b"][..] } else { &[] }, "{sides}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unresolved_role_fails_the_step() {
+    let fake = Arc::new(Fake::new());
+    let text = format!(
+        "{HEAD}
+roles: {{leader: {{among: [a, b], last_logged: I lead}}}}
+phases: [{{phase: one, for: 3s, steps: [{{at: 1s, kill: leader, for: 1s}}]}}]
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+    let why = &record.summary.invariants[0];
+    assert_eq!(
+        why.detail,
+        "a step: no container has the role `leader`: none of a, b has logged `I lead`"
+    );
+    assert!(fake.state.lock().unwrap().acts.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn automatic_unpause_ignores_a_killed_container() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, pause: a, for: 4s}
+      - {at: 2s, kill: a}
+      - {at: 3s, pause: b, for: 1s}
+      - {at: 6s, kill: b}
+      - {at: 7s, unpause: b}",
+    )
+    .await;
+    // An explicit `unpause` step does fail.
+    let undone = record.summary.invariants.iter();
+    let undone: Vec<&str> = undone
+        .filter(|one| one.name == "every-step-is-done")
+        .map(|one| one.detail.as_str())
+        .collect();
+    assert_eq!(undone, ["unpause b: b is not running"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn exec_step_output_is_recorded() {
+    let fake = Arc::new(Fake::new());
+    let head = "roles: {leader: {among: [a, b], last_logged: I lead}}\n";
+    let record = steps(
+        &fake,
+        head,
+        "      - {at: 1s, kill: b, for: 1s}
+      - {at: 3s, exec: {target: leader, command: [patronictl, list]}}
+      - {at: 5s, exec: {target: a, command: [sh, -c, false], status: any}}
+      - {at: 6s, exec: {target: a, command: ['false'], status: 1}}
+      - {at: 7s, exec: {target: a, command: ['false']}}",
+    )
+    .await;
+    let ran = record.events.iter();
+    let ran = ran.filter(|one| matches!(one.event, Event::Ran(_)));
+    let ran: Vec<_> = ran.map(|one| (one.event.clone(), one.targets[0].as_str())).collect();
+    assert_eq!(ran[0], (Event::Ran("patronictl list".to_owned()), "b"));
+    assert_eq!(ran.len(), 4);
+    let lines = record.log.lines.iter();
+    let lines = lines.filter(|line| line.host.as_str() == "scenario");
+    let lines: Vec<&str> = lines.map(|line| line.text.as_str()).collect();
+    assert_eq!(
+        lines[..4],
+        [
+            "b: `patronictl list` ended with status 0",
+            "patronictl list in b",
+            "and more",
+            "stderr: an error"
+        ]
+    );
+    let undone = record.summary.invariants.iter();
+    let undone: Vec<&str> = undone.map(|one| one.detail.as_str()).collect();
+    assert_eq!(undone, ["exec `false` in a: the command exited with status 1: an error"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn record_lists_the_targets_of_each_step() {
+    let fake = Arc::new(Fake::new());
+    let record = steps(
+        &fake,
+        "",
+        "      - {at: 1s, kill: a, for: 1s}
+      - {at: 3s, isolate: a, for: 1s}
+      - {at: 5s, partition: {between: a, and: b}, for: 1s}
+      - {at: 7s, stress: {cpu: 1, target: b}, for: 1s}",
+    )
+    .await;
+    let faults = record.events.iter();
+    let faults = faults.filter(|one| one.is_fault());
+    let names = |names: &[squall_record::Name]| -> Vec<String> {
+        names.iter().map(ToString::to_string).collect()
+    };
+    let targets: Vec<(Vec<String>, Vec<String>)> =
+        faults.map(|one| (names(&one.targets), names(&one.peers))).collect();
+    let of = |all: &[&str]| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>();
+    assert_eq!(
+        targets,
+        [
+            (of(&["a"]), of(&[])),
+            (of(&["a"]), of(&[])),
+            (of(&["a"]), of(&["b"])),
+            (of(&["b"]), of(&[])),
+        ]
+    );
+    assert!(record.events[0].event.ends_processes());
+}

@@ -1,0 +1,39 @@
+//! Compares the result of a run with the `expected` key of its scenario.
+//!
+//! If the scenario sets `seed`, `expected` applies to that seed only; otherwise it applies to every
+//! seed. Out of scope: acting on a mismatch. `expected` never changes the verdict of a run.
+
+use std::collections::BTreeSet;
+
+use squall_record::{FailedCheck, Summary, Verdict};
+
+use crate::file::Scenario;
+
+impl Scenario {
+    /// Describes how the result of a run differs from the scenario's `expected` key. Returns `None`
+    /// if they agree.
+    pub fn expected_mismatch(&self, summary: &Summary) -> Option<String> {
+        let (declared, verdict) = (self.verdict, summary.verdict);
+        if declared != verdict {
+            return Some(format!(
+                "`expected.verdict` is {}, but the verdict is {}",
+                declared.as_str(),
+                verdict.as_str()
+            ));
+        }
+        let fails = FailedCheck::from_summary(summary);
+        let fails: Vec<String> = fails.iter().map(FailedCheck::to_string).collect();
+        let declared: BTreeSet<&str> =
+            self.expected_failures.iter().map(|one| one.value.as_str()).collect();
+        let is_silent = declared.is_empty() || verdict != Verdict::Failed;
+        if is_silent || declared == fails.iter().map(String::as_str).collect() {
+            return None;
+        }
+        let declared: Vec<&str> = declared.into_iter().collect();
+        Some(format!(
+            "`expected.failures` is [{}], but these checks failed: {}",
+            declared.join(", "),
+            fails.join(", ")
+        ))
+    }
+}

@@ -1,0 +1,229 @@
+//! The scenario file as typed values, with source line numbers.
+//!
+//! Parsing validates everything that depends only on the file: keys, quantities, client names, and
+//! step times. [`crate::plan`] validates references to the system, such as service names.
+//!
+//! | part of the file | module |
+//! |---|---|
+//! | `scenario`, `description`, `seed`, `expected` | `raw` |
+//! | `allow_failure` | `allow_failure` |
+//! | `system` | [`system`] |
+//! | `variants` | `variant` |
+//! | `system.programs` | [`program`] |
+//! | `compose`, `kubernetes` and related keys | [`manifests`] |
+//! | `network`, `links` | [`link`] |
+//! | `cpu`, `tolerance` | `settings` |
+//! | `invariants` | `squall_check` |
+//! | `clients` | [`client`] |
+//! | a client's `generate` and `distinct` | [`generate`], [`template`] |
+//! | `roles` | [`role`] |
+//! | `phases` | [`phase`] |
+//! | a phase's `for`, `requests` and `wait` | [`length`] |
+//! | `load` in a phase or step | [`load`] |
+//! | a phase's `steps` | [`step`] |
+//! | a phase's `expect` | [`expect`] |
+//! | a phase's `explore` | [`explore`] |
+//! | the default scenario for a Compose file | `starter` |
+//! | serialization | [`mod@write`] |
+//! | value types shared by many keys | `values` |
+//!
+//! Most parsed types have a `Raw…` counterpart that mirrors the YAML. The doc comments on the raw
+//! types become the JSON schema ([`schema()`]) and the key reference in the book.
+
+mod allow_failure;
+pub mod client;
+pub mod expect;
+pub mod explore;
+pub mod generate;
+pub mod length;
+pub mod link;
+pub mod load;
+pub mod manifests;
+pub mod phase;
+pub mod program;
+mod raw;
+pub mod role;
+mod settings;
+mod starter;
+pub mod step;
+pub mod system;
+pub mod template;
+mod values;
+mod variant;
+pub mod write;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_check::{Invariant, InvariantRegistry};
+use squall_fault::Link;
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::Verdict;
+use squall_yaml::{FileProblems, YamlValue, parse};
+
+pub use allow_failure::KnownFailure;
+pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
+pub use expect::{ExpectedQuantity, PhaseExpectation, RequestRun, ServingLayer};
+pub use explore::ExploreBudget;
+pub use generate::{GeneratedVariable, RequestVariables, VariableValues};
+pub use length::PhaseLength;
+pub use link::LinkBaseline;
+pub use load::LoadChange;
+pub use manifests::{KubernetesManifests, PortForward, SystemManifests};
+pub use phase::ScenarioPhase;
+pub use program::ScenarioProgram;
+pub use raw::schema;
+pub use role::{RoleRule, ScenarioRole};
+pub use settings::{CpuSettings, ToleranceSettings};
+pub use squall_yaml::Located;
+pub use starter::HostPortLookup;
+pub use step::{
+    AppliedDocuments, DocumentSource, ExecStep, HealScope, KubectlCommand, KubectlVerb, LinkEnd,
+    Links, ProcessAction, ScenarioStep, StepAction,
+};
+pub use system::{DEFAULT_STARTUP_TIMEOUT, StartMode, SystemSpec};
+pub use values::texts;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Scenario {
+    /// Path of the scenario file, as shown in diagnostics.
+    pub file: Arc<str>,
+    pub name: String,
+    pub description: Option<String>,
+    pub system: SystemSpec,
+    /// Seed of the run, unless `--seed` overrides it.
+    pub seed: Option<u64>,
+    /// Expected verdict of the run (`expected.verdict`).
+    pub verdict: Verdict,
+    /// Names of exactly the checks that are expected to fail (`expected.failures`), formatted as in
+    /// run summaries. Empty if unspecified.
+    pub expected_failures: Vec<Located<String>>,
+    /// A known failure that a sweep tolerates in a fraction of its seeds.
+    pub allow_failure: Option<KnownFailure>,
+    /// Properties of every link in the absence of faults.
+    pub network: Link,
+    /// Per-link overrides of `network`. If several entries match a link, the last one wins.
+    pub links: Vec<LinkBaseline>,
+    /// CPU model of the containers.
+    pub cpu: CpuSettings,
+    /// Allowed difference between simulated and real metrics in `squall compare`.
+    pub tolerance: ToleranceSettings,
+    pub clients: Vec<ScenarioClient>,
+    /// Named roles, each resolved to a container when a step runs.
+    pub roles: Vec<ScenarioRole>,
+    pub phases: Vec<ScenarioPhase>,
+    /// Invariants that are checked over the whole run.
+    pub invariants: Vec<Invariant>,
+}
+
+/// The first key of every scenario file. `squall list` uses it to recognize scenarios.
+pub const FIRST_KEY: &str = "scenario";
+
+/// Returns true if `text` is YAML whose first key is `scenario`.
+pub fn is_scenario(text: &str) -> bool {
+    text.lines()
+        .map(str::trim_end)
+        .find(|line| !line.is_empty() && !line.starts_with('#') && *line != "---")
+        .and_then(|line| line.strip_prefix(FIRST_KEY))
+        .is_some_and(|rest| rest.trim_start().starts_with(':'))
+}
+
+/// The name, description and variants of a scenario, for `squall list`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Title {
+    pub name: String,
+    pub description: Option<String>,
+    /// Variant names, in file order.
+    pub variants: Vec<String>,
+}
+
+/// Reads the [`Title`] of a scenario file without validating the rest.
+pub fn title(file: &Arc<str>, text: &str) -> Result<Title, Diagnostics> {
+    let root = parse(file, text)?;
+    let text_of = |key: &str| Some(root.get(key)?.text()?.trim().to_owned());
+    Ok(Title {
+        name: text_of(FIRST_KEY).unwrap_or_default(),
+        description: text_of("description").filter(|about| !about.is_empty()),
+        variants: variant::names(&root),
+    })
+}
+
+impl Scenario {
+    /// Returns the maximum duration of each phase. For a phase that ends after N requests, assumes
+    /// that every request times out.
+    pub fn max_phase_durations(&self) -> Vec<Duration> {
+        length::max_durations(&self.clients, &self.phases)
+    }
+
+    /// Returns true if this is the default scenario generated from a Compose file.
+    pub fn is_generated(&self) -> bool {
+        let SystemManifests::Compose(files) = &self.system.manifests else {
+            return false;
+        };
+        let own = Path::new(&*self.file).file_name();
+        files.iter().any(|file| own == Some(file.value.as_ref()))
+    }
+
+    /// Reads the scenario file at `path` without applying a variant. If `path` is a Compose file,
+    /// generates a scenario that kills each service in turn. Accepts only the generic invariants.
+    pub fn open(path: &Path) -> Result<Self, Diagnostics> {
+        Self::open_as(path, None, &InvariantRegistry::default(), &|_| Ok(Vec::new()))
+    }
+
+    /// Reads the scenario file at `path` and applies `variant`, if any.
+    pub fn open_as(
+        path: &Path,
+        variant: Option<&str>,
+        invariants: &InvariantRegistry,
+        on_host: HostPortLookup<'_>,
+    ) -> Result<Self, Diagnostics> {
+        let shown: Arc<str> = path.display().to_string().into();
+        match std::fs::read(path).and_then(squall_host::launch::text) {
+            Ok(text) => {
+                let text = starter::default_scenario(path, &text, on_host).unwrap_or(Ok(text))?;
+                Self::read_as(shown, &text, variant, invariants)
+            }
+            Err(error) => {
+                let message = format!("cannot read the scenario: {error}");
+                Err(Diagnostic::at(Origin::new(shown, 0), message)
+                    .help("`squall list` shows the scenarios in a directory")
+                    .into())
+            }
+        }
+    }
+
+    /// Parses the text of a scenario file. Reports all errors, not only the first. Accepts only
+    /// the generic invariants.
+    pub fn read(file: Arc<str>, text: &str) -> Result<Self, Diagnostics> {
+        Self::read_as(file, text, None, &InvariantRegistry::default())
+    }
+
+    /// Parses the text of a scenario file and applies `variant`, if any. The variant name is
+    /// appended to the scenario name: `store-killed (kvstore)`.
+    pub fn read_as(
+        file: Arc<str>,
+        text: &str,
+        variant: Option<&str>,
+        invariants: &InvariantRegistry,
+    ) -> Result<Self, Diagnostics> {
+        let mut root = parse(&file, text)?;
+        let mut problems = FileProblems::new(file.clone());
+        variant::apply(&mut root, variant, &mut problems);
+        if let YamlValue::Map(entries) = &root.value
+            && let Some((key, _)) = entries.first()
+            && key.text != FIRST_KEY
+        {
+            let message =
+                format!("a scenario file must begin with `{FIRST_KEY}:`, found `{}:`", key.text);
+            problems.add_with_help(key.line, message, format!("begin it with `{FIRST_KEY}: NAME`"));
+        }
+        let invariants = invariants.parse(&root, &mut problems);
+        let form = problems.read(&root).filter(|_| problems.is_empty());
+        let mut scenario = form.and_then(|form| raw::read(form, invariants, file, &mut problems));
+        if let (Some(scenario), Some(variant)) = (&mut scenario, variant) {
+            scenario.name = format!("{} ({variant})", scenario.name);
+        }
+        problems.finish(scenario)
+    }
+}

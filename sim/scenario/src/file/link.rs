@@ -1,0 +1,330 @@
+//! Link properties, as written in `network`, `links` and network fault steps.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_fault::LinkDelay;
+use squall_fault::link::{
+    GilbertElliott, JitterDistribution, Link, LinkRate, PacketLoss, PacketProbability,
+    PacketReorder,
+};
+use squall_yaml::{Either, InvalidValue};
+
+use super::step::Links;
+use super::values::{BoundedInteger, long, non_default, usual};
+use crate::units::{Bandwidth, Bytes, Share, Time};
+
+/// Default link latency, typical of a switch with a few metres of cable or of a bridge on one host.
+const LATENCY: Duration = Duration::from_micros(200);
+
+/// An override of `network` for some links, in the absence of faults.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LinkBaseline {
+    pub line: u32,
+    pub links: Links,
+    /// Properties of these links. Unspecified properties come from `network`.
+    pub link: Link,
+}
+
+/// Returns the default properties of a link.
+pub fn network() -> Link {
+    Link { latency: LATENCY, ..Link::default() }
+}
+
+/// Properties of a link in the absence of faults. In `links`, omitted keys are inherited from
+/// `network`.
+#[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct RawLink {
+    /// One-way packet latency. Default: 200us.
+    latency: Option<Time>,
+    /// Random variation of the latency. Default: 0.
+    jitter: Option<Time>,
+    /// Distribution of the jitter. Default: `above`.
+    distribution: Option<JitterDistribution>,
+    /// Correlation between the jitter of consecutive packets. Default: 0%.
+    correlation: Option<Share>,
+    /// Packet loss: a percentage, or a mapping for correlated or bursty loss. Default: 0%.
+    loss: Option<Either<Share, RawLoss>>,
+    /// Percentage of packets that are duplicated. Default: 0%.
+    duplicate: Option<Either<Share, RawProbability>>,
+    /// Percentage of packets that are corrupted, and so dropped by the receiver. Default: 0%.
+    corrupt: Option<Either<Share, RawProbability>>,
+    /// Percentage of packets that are reordered. Default: 0%.
+    reorder: Option<Either<Share, RawReorder>>,
+    /// Bandwidth limit, such as `10mbit`. Default: unlimited.
+    rate: Option<Either<Bandwidth, RawRate>>,
+    /// Maximum IP packet size, in bytes. Default: 1500.
+    mtu: Option<BoundedInteger<68, 65_535>>,
+}
+
+impl RawLink {
+    /// Returns `base` with the specified properties overridden.
+    pub(super) fn apply_to(self, base: Link) -> Result<Link, InvalidValue> {
+        Ok(Link {
+            is_cut: base.is_cut,
+            latency: self.latency.map_or(base.latency, |time| time.0),
+            jitter: self.jitter.map_or(base.jitter, |time| time.0),
+            distribution: self.distribution.unwrap_or(base.distribution),
+            jitter_correlation: self.correlation.map_or(base.jitter_correlation, |own| own.0),
+            loss: match self.loss {
+                Some(loss) => long::<_, _, RawLoss>(loss).try_into()?,
+                None => base.loss,
+            },
+            duplicate: self.duplicate.map_or(base.duplicate, long),
+            corrupt: self.corrupt.map_or(base.corrupt, long),
+            reorder: self.reorder.map_or(base.reorder, long),
+            rate: self.rate.map(long).or(base.rate),
+            mtu: self.mtu.map_or(base.mtu, |mtu| mtu.0 as u16),
+        })
+    }
+
+    /// Returns the properties in which `link` differs from `base`.
+    pub(super) fn from_diff(link: &Link, base: &Link) -> Self {
+        let correlation = (base.jitter_correlation, link.jitter_correlation);
+        Self {
+            latency: non_default(base.latency, link.latency, Time),
+            jitter: non_default(base.jitter, link.jitter, Time),
+            distribution: non_default(base.distribution, link.distribution, |is| is),
+            correlation: non_default(correlation.0, correlation.1, Share),
+            loss: non_default(base.loss, link.loss, to_long_form),
+            duplicate: non_default(base.duplicate, link.duplicate, to_long_form),
+            corrupt: non_default(base.corrupt, link.corrupt, to_long_form),
+            reorder: non_default(base.reorder, link.reorder, to_long_form),
+            rate: link.rate.filter(|_| link.rate != base.rate).map(to_long_form),
+            mtu: non_default(base.mtu, link.mtu, |mtu| BoundedInteger(mtu.into())),
+        }
+    }
+}
+
+fn to_long_form<T: Into<L>, S, L>(value: T) -> Either<S, L> {
+    Either::Right(value.into())
+}
+
+/// Parameters of a `latency` step.
+#[derive(Deserialize, Serialize, JsonSchema)]
+pub(super) struct RawLatency {
+    /// One-way packet latency while the fault is active.
+    delay: Time,
+    /// Random variation of the delay. Default: 0.
+    #[serde(default, skip_serializing_if = "usual")]
+    jitter: Time,
+    /// Distribution of the jitter. Default: `above`.
+    distribution: Option<JitterDistribution>,
+    /// Correlation between the jitter of consecutive packets. Default: 0%.
+    #[serde(default, skip_serializing_if = "usual")]
+    correlation: Share,
+}
+
+impl From<RawLatency> for LinkDelay {
+    fn from(form: RawLatency) -> Self {
+        Self {
+            latency: form.delay.0,
+            jitter: form.jitter.0,
+            distribution: form.distribution.unwrap_or_default(),
+            correlation: form.correlation.0,
+        }
+    }
+}
+
+impl From<LinkDelay> for RawLatency {
+    fn from(delay: LinkDelay) -> Self {
+        Self {
+            delay: Time(delay.latency),
+            jitter: Time(delay.jitter),
+            distribution: non_default(JitterDistribution::default(), delay.distribution, |is| is),
+            correlation: Share(delay.correlation),
+        }
+    }
+}
+
+/// The probability that a packet is affected.
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+pub(super) struct RawProbability {
+    /// Percentage of packets that are affected.
+    percent: Share,
+    /// Correlation with the outcome for the previous packet. Default: 0%.
+    #[serde(default, skip_serializing_if = "usual")]
+    correlation: Share,
+}
+
+impl From<Share> for RawProbability {
+    fn from(percent: Share) -> Self {
+        let correlation = Share::default();
+        Self { percent, correlation }
+    }
+}
+
+impl From<RawProbability> for PacketProbability {
+    fn from(form: RawProbability) -> Self {
+        Self { probability: form.percent.0, correlation: form.correlation.0 }
+    }
+}
+
+impl From<PacketProbability> for RawProbability {
+    fn from(chance: PacketProbability) -> Self {
+        Self { percent: Share(chance.probability), correlation: Share(chance.correlation) }
+    }
+}
+
+/// Packet loss, either random or in bursts.
+#[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct RawLoss {
+    /// Percentage of packets that are lost. Set either `percent` or `bursts`.
+    percent: Option<Share>,
+    /// Correlation with the outcome for the previous packet. Default: 0%.
+    #[serde(skip_serializing_if = "usual")]
+    correlation: Share,
+    /// Bursty loss (Gilbert-Elliott model). Alternative to `percent` and `correlation`.
+    bursts: Option<Bursts>,
+}
+
+/// Gilbert-Elliott loss model: the link alternates between a good and a bad state.
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+struct Bursts {
+    /// Per-packet probability of moving from the good state to the bad state.
+    to_bad: Share,
+    /// Per-packet probability of moving from the bad state to the good state.
+    to_good: Share,
+    /// Packet loss in the bad state. Default: 100%.
+    loss_when_bad: Option<Share>,
+    /// Packet loss in the good state. Default: 0%.
+    loss_when_good: Option<Share>,
+}
+
+impl From<Share> for RawLoss {
+    fn from(percent: Share) -> Self {
+        PacketLoss::independent(percent.0).into()
+    }
+}
+
+impl TryFrom<RawLoss> for PacketLoss {
+    type Error = InvalidValue;
+
+    fn try_from(form: RawLoss) -> Result<Self, InvalidValue> {
+        match (form.percent, form.bursts) {
+            (Some(probability), None) => Ok(Self::Random(PacketProbability {
+                probability: probability.0,
+                correlation: form.correlation.0,
+            })),
+            (None, Some(bursts)) => Ok(Self::GilbertElliott(GilbertElliott {
+                to_bad: bursts.to_bad.0,
+                to_good: bursts.to_good.0,
+                // These are netem's defaults.
+                loss_when_bad: bursts.loss_when_bad.map_or(1.0, |share| share.0),
+                loss_when_good: bursts.loss_when_good.map_or(0.0, |share| share.0),
+            })),
+            _ => Err(InvalidValue::new(
+                "`loss` needs exactly one of `percent` and `bursts`",
+                "write `percent: 25%`, or `bursts: {to_bad: 1%, to_good: 10%}`",
+            )),
+        }
+    }
+}
+
+impl From<PacketLoss> for RawLoss {
+    fn from(loss: PacketLoss) -> Self {
+        match loss {
+            PacketLoss::Random(chance) => Self {
+                percent: Some(Share(chance.probability)),
+                correlation: Share(chance.correlation),
+                bursts: None,
+            },
+            PacketLoss::GilbertElliott(bursts) => Self {
+                bursts: Some(Bursts {
+                    to_bad: Share(bursts.to_bad),
+                    to_good: Share(bursts.to_good),
+                    loss_when_bad: non_default(1.0, bursts.loss_when_bad, Share),
+                    loss_when_good: non_default(0.0, bursts.loss_when_good, Share),
+                }),
+                ..Self::default()
+            },
+        }
+    }
+}
+
+/// Packet reordering: some packets skip the link's delay and overtake earlier ones.
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+pub(super) struct RawReorder {
+    /// Percentage of packets that are reordered.
+    percent: Share,
+    /// Correlation with the outcome for the previous packet. Default: 0%.
+    #[serde(default, skip_serializing_if = "usual")]
+    correlation: Share,
+    /// Consider only every Nth packet for reordering. Default: every packet.
+    #[serde(default, skip_serializing_if = "usual")]
+    gap: u32,
+}
+
+impl From<Share> for RawReorder {
+    fn from(percent: Share) -> Self {
+        let (correlation, gap) = (Share::default(), 0);
+        Self { percent, correlation, gap }
+    }
+}
+
+impl From<RawReorder> for PacketReorder {
+    fn from(form: RawReorder) -> Self {
+        Self {
+            chance: PacketProbability {
+                probability: form.percent.0,
+                correlation: form.correlation.0,
+            },
+            gap: form.gap,
+        }
+    }
+}
+
+impl From<PacketReorder> for RawReorder {
+    fn from(reorder: PacketReorder) -> Self {
+        Self {
+            percent: Share(reorder.chance.probability),
+            correlation: Share(reorder.chance.correlation),
+            gap: reorder.gap,
+        }
+    }
+}
+
+/// A bandwidth limit (token bucket).
+#[derive(PartialEq, Deserialize, Serialize, JsonSchema)]
+pub(super) struct RawRate {
+    /// Sustained bandwidth, such as `10mbit` or `2MB/s`.
+    rate: Bandwidth,
+    /// Size of the token bucket. Default: 4ms of traffic, and at least 15kB (ten packets).
+    burst: Option<Bytes>,
+    /// Size of the queue; packets that do not fit are dropped. Default: 100ms of traffic, and at
+    /// least 64KiB.
+    queue: Option<Bytes>,
+}
+
+impl From<Bandwidth> for RawRate {
+    fn from(rate: Bandwidth) -> Self {
+        let (burst, queue) = (None, None);
+        Self { rate, burst, queue }
+    }
+}
+
+impl From<RawRate> for LinkRate {
+    fn from(form: RawRate) -> Self {
+        let bytes_per_second = form.rate.0;
+        let or = |own: Option<Bytes>, usual| own.map_or(usual, |own| own.0);
+        Self {
+            bytes_per_second,
+            burst_bytes: or(form.burst, (bytes_per_second / 250).max(15_000)),
+            queue_bytes: or(form.queue, (bytes_per_second / 10).max(65_536)),
+        }
+    }
+}
+
+impl From<LinkRate> for RawRate {
+    fn from(rate: LinkRate) -> Self {
+        let usual = LinkRate::from(Self::from(Bandwidth(rate.bytes_per_second)));
+        Self {
+            rate: Bandwidth(rate.bytes_per_second),
+            burst: non_default(usual.burst_bytes, rate.burst_bytes, Bytes),
+            queue: non_default(usual.queue_bytes, rate.queue_bytes, Bytes),
+        }
+    }
+}

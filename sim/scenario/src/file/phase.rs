@@ -1,0 +1,168 @@
+//! `phases`: the consecutive stages of a scenario, each with a length, steps and expectations.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_yaml::FileProblems;
+
+use super::Located;
+use super::client::ScenarioClient;
+use super::expect::{PhaseExpectation, RawExpect};
+use super::explore::ExploreBudget;
+use super::length::{self, PhaseLength, RawWait};
+use super::load::{self, LoadChange, RawLoad};
+use super::step::{self, ScenarioStep};
+use super::values::{BoundedInteger, changes, usual};
+use crate::units::Time;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ScenarioPhase {
+    pub name: Located<String>,
+    pub length: PhaseLength,
+    /// Load changes applied at the start of the phase. They persist until the next change.
+    pub load: Vec<(String, LoadChange)>,
+    pub steps: Vec<ScenarioStep>,
+    /// Budget for the faults that `--explore` generates in addition to the steps.
+    pub explore: Option<ExploreBudget>,
+    /// Assertions on the requests sent during the phase.
+    pub expect: Vec<PhaseExpectation>,
+}
+
+/// A stage of the scenario, with its length, steps and expectations.
+#[derive(Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Phase")]
+pub(super) struct RawPhase {
+    /// Name of the phase, used in reports.
+    phase: Located<String>,
+    /// Duration of the phase. Set exactly one of `for`, `requests` and `wait`.
+    r#for: Option<Time>,
+    /// End the phase when each active client has sent this many requests. Alternative to `for`.
+    requests: Option<BoundedInteger<1, 100_000>>,
+    /// End the phase when a Kubernetes rollout completes. Alternative to `for`.
+    wait: Option<RawWait>,
+    /// Load from the start of this phase until the next change: `off`, `on`, a rate (`100/s`), a
+    /// think time (`500ms`), or a mapping from client name to one of these. Default: unchanged.
+    load: Option<RawLoad>,
+    /// Faults that `--explore` may generate in this phase. `{}` allows every kind. Default: none.
+    #[serde(serialize_with = "changes")]
+    explore: Option<Located<ExploreBudget>>,
+    /// Faults and other actions, each at a time relative to the start of the phase. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<Located<step::RawStep>>,
+    /// Assertions on the requests sent during the phase. Default: none.
+    #[serde(default, skip_serializing_if = "usual")]
+    expect: RawExpect,
+}
+
+/// Returns the phases of a scenario that defines none: baseline, random faults, recovery.
+pub(super) fn default_phases() -> Located<Vec<RawPhase>> {
+    let phase = |name: &str, lasts_s, explore| RawPhase {
+        phase: name.to_owned().into(),
+        r#for: Some(Time(Duration::from_secs(lasts_s))),
+        requests: None,
+        wait: None,
+        load: None,
+        explore,
+        steps: Vec::new(),
+        expect: RawExpect::default(),
+    };
+    let anything = ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() };
+    let phases = vec![
+        phase("baseline", 10, None),
+        phase("random faults", 60, Some(anything.into())),
+        phase("recovery", 30, None),
+    ];
+    phases.into()
+}
+
+/// Maximum number of phases in a scenario.
+const PHASES_MAX: usize = 1000;
+
+pub(super) fn read_all(
+    forms: Located<Vec<RawPhase>>,
+    clients: &[ScenarioClient],
+    problems: &mut FileProblems,
+) -> Vec<ScenarioPhase> {
+    if forms.is_empty() || forms.len() > PHASES_MAX {
+        let message = format!("a scenario needs 1 to {PHASES_MAX} phases, found {}", forms.len());
+        let help = "write for example `- {phase: NAME, for: 20s}`";
+        problems.add_with_help(forms.line, message, help);
+        return Vec::new();
+    }
+    let forms = forms.value.into_iter();
+    let phases: Vec<ScenarioPhase> =
+        forms.filter_map(|form| read(form, clients, problems)).collect();
+    if !problems.is_empty() {
+        return phases;
+    }
+    // Reject steps that start after their phase ends, or that would be undone after the scenario
+    // ends.
+    let lengths = length::max_durations(clients, &phases);
+    let total: Duration = lengths.iter().sum();
+    let mut start = Duration::ZERO;
+    for (phase, length) in phases.iter().zip(lengths) {
+        let is_counted = matches!(phase.length, PhaseLength::Requests(_));
+        for step in &phase.steps {
+            let (at, lasts) = (step.at, step.duration.unwrap_or_default());
+            if !is_counted && at >= length {
+                let message =
+                    format!("the step starts at {at:?}, but the phase ends at {length:?}");
+                let help = "move the step to a later phase, or extend this phase";
+                problems.add_with_help(step.line, message, help);
+            } else if step.duration.is_some() && start + at + lasts > total {
+                let message =
+                    format!("the step lasts {lasts:?}, past the end of the scenario at {total:?}");
+                let help = "shorten it, or extend the last phase";
+                problems.add_with_help(step.line, message, help);
+            }
+        }
+        start += length;
+    }
+    length::check(clients, &phases, problems);
+    phases
+}
+
+fn read(
+    form: RawPhase,
+    clients: &[ScenarioClient],
+    problems: &mut FileProblems,
+) -> Option<ScenarioPhase> {
+    let length = length::one_of((form.r#for, form.requests, form.wait));
+    let length = problems.check(form.phase.line, length)?;
+    if let Some(explore) = &form.explore {
+        if length.fixed().is_none() {
+            let message = "`explore` requires a phase with a fixed duration";
+            problems.add_with_help(explore.line, message, "write `for: 20s`");
+        }
+        if explore.duration.0.is_zero() {
+            let message = "the minimum fault `duration` must be greater than 0";
+            problems.add_with_help(explore.line, message, "write for example `duration: 1s..10s`");
+        }
+    }
+    let load = form.load.map(|load| load::from_raw(load, clients, problems));
+    let steps = form.steps.into_iter();
+    Some(ScenarioPhase {
+        name: form.phase,
+        length,
+        load: load.unwrap_or_default(),
+        steps: steps.filter_map(|one| step::read(one, clients, problems)).collect(),
+        explore: form.explore.map(|explore| explore.value),
+        expect: form.expect.0,
+    })
+}
+
+pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPhase {
+    let (r#for, requests, wait) = length::to_raw(&phase.length);
+    let steps = phase.steps.iter().map(|one| step::to_raw(one, clients));
+    RawPhase {
+        phase: phase.name.clone(),
+        r#for,
+        requests,
+        wait,
+        load: (!phase.load.is_empty()).then(|| load::to_raw(&phase.load, clients)),
+        explore: phase.explore.clone().map(Into::into),
+        steps: steps.collect(),
+        expect: RawExpect(phase.expect.clone()),
+    }
+}

@@ -1,0 +1,240 @@
+//! The top-level type of a scenario file. The JSON schema is generated from it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_check::{Invariant, InvariantRegistry, ScenarioInfo, requirements};
+use squall_record::Verdict;
+use squall_yaml::{FileProblems, Located, MergedFields, OrderedMap, SingleOrMany, YamlNode};
+
+use super::allow_failure::{self, KnownFailure};
+use super::client::{self, ScenarioClient};
+use super::link::{self, LinkBaseline, RawLink};
+use super::phase::{self, ScenarioPhase};
+use super::step::links::RawLinkEnds;
+use super::values::{non_default, usual};
+use super::{CpuSettings, Scenario, ToleranceSettings, program, role, system};
+
+/// A scenario: a system under test, its clients, and the faults to inject in each phase.
+#[derive(Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Scenario")]
+pub(super) struct RawScenario {
+    /// Name of the scenario. Must be the first key in the file.
+    scenario: String,
+    /// Free-form description of the failure and the expected behaviour. Default: none.
+    description: Option<String>,
+    /// Seed for all random choices in the run. `--seed` overrides it.
+    seed: Option<u64>,
+    /// The expected result of the run with `seed`, or of every run if `seed` is not set. Default:
+    /// the run passes.
+    expected: Option<ExpectedResult>,
+    /// A known failure that occurs with some seeds and does not fail a sweep. Default: none.
+    allow_failure: Option<Located<KnownFailure>>,
+    /// The system under test.
+    system: Located<system::RawSystem>,
+    /// Named variants of this scenario, selected with `--variant`. Each is merged over the file:
+    /// mappings by key, phases and clients by name. All other values are replaced. Default: none.
+    #[serde(default, skip_serializing_if = "usual")]
+    variants: OrderedMap<String, OrderedMap<String, YamlNode>>,
+    /// Properties of every network link in the absence of faults. Default: 200us latency and no
+    /// loss.
+    #[serde(default, skip_serializing_if = "usual")]
+    network: Located<RawLink>,
+    /// Overrides of `network` for specific links. If several entries match a link, the last one
+    /// wins. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    links: Vec<Located<MergedFields<RawLinkEnds, RawLink>>>,
+    /// CPU model of each container. Default: 2 cores and 10us per task poll.
+    #[serde(default, skip_serializing_if = "usual")]
+    cpu: CpuSettings,
+    /// Allowed difference between simulated and real metrics in `squall compare`. Default: 15% or
+    /// 100ms, whichever is larger.
+    #[serde(default, skip_serializing_if = "usual")]
+    tolerance: ToleranceSettings,
+    /// HTTP clients that send requests to the system. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clients: Vec<client::RawClient>,
+    /// Named roles, such as the current leader. Steps can target a role, which resolves to a
+    /// container or pod when the step runs. Default: none.
+    roles: Option<role::RawRoles>,
+    /// The phases of the scenario, in order. Default: 10s without faults, 60s in which `--explore`
+    /// may inject any fault, and 30s of recovery.
+    phases: Option<Located<Vec<phase::RawPhase>>>,
+    /// Invariants that are checked over the whole run. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    invariants: Vec<YamlNode>, // parsed by an `InvariantRegistry`
+}
+
+/// The expected result of a run.
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+struct ExpectedResult {
+    /// The expected verdict. Default: `failed` if `failures` lists a check, otherwise `passed`.
+    #[schemars(with = "Option<VerdictSchema>")]
+    verdict: Option<Verdict>,
+    /// Exactly the checks that are expected to fail: invariant names, or phase expectations written
+    /// as `success in "PHASE"`. Implies `verdict: failed`. Default: any checks may cause the failure.
+    failures: Option<Located<CheckNames>>,
+}
+
+/// The verdict of a run.
+#[derive(JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[expect(dead_code, reason = "only used to generate the schema of `Verdict`")]
+enum VerdictSchema {
+    Passed,
+    Failed,
+    Inconclusive,
+}
+
+/// Names of checks. In a variant, an empty list clears the base scenario's list.
+type CheckNames = SingleOrMany<Located<String>>;
+
+/// Returns the JSON schema of a scenario file. `settings` maps each program name to the schema of
+/// its settings.
+pub fn schema(
+    settings: &BTreeMap<&str, serde_json::Value>,
+    invariants: &InvariantRegistry,
+) -> serde_json::Value {
+    let mut schema = squall_yaml::schema::<RawScenario>();
+    invariants.add_to_schema(&mut schema);
+    program::add_settings(&mut schema, settings);
+    schema
+}
+
+/// Converts a deserialized file to a [`Scenario`] and validates references between its parts.
+pub(super) fn read(
+    form: RawScenario,
+    parsed_invariants: Vec<Located<Invariant>>,
+    file: Arc<str>,
+    problems: &mut FileProblems,
+) -> Option<Scenario> {
+    let expected = form.expected.unwrap_or_default();
+    let fails = expected.failures.unwrap_or_default();
+    if let Some(verdict) = expected.verdict.filter(|verdict| *verdict != Verdict::Failed)
+        && !fails.0.is_empty()
+    {
+        let message = format!("`expected.failures` conflicts with `verdict: {}`", verdict.as_str());
+        let help = "`failures` implies `verdict: failed`; remove one of the two keys";
+        problems.add_with_help(fails.line, message, help);
+    }
+    let allow_failure = form.allow_failure.and_then(|known| allow_failure::read(known, problems));
+    let system = system::read(form.system, problems);
+    let network = form.network.value.apply_to(link::network());
+    let network = problems.check(form.network.line, network)?;
+    let links = form.links.into_iter().filter_map(|Located { line, value }| {
+        let links = problems.check(line, value.common.try_into())?;
+        let link = problems.check(line, value.own.apply_to(network))?;
+        Some(LinkBaseline { line, links, link })
+    });
+    let links = links.collect();
+    let clients = client::read_all(form.clients, problems);
+    let roles = form.roles.map(|roles| role::read_all(roles, problems));
+    // Stop here, or each reference to an invalid client would be reported again.
+    if !problems.is_empty() {
+        return None;
+    }
+    let phases = form.phases.unwrap_or_else(phase::default_phases);
+    let phases = phase::read_all(phases, &clients, problems);
+    let invariants = invariants(parsed_invariants, &clients, &phases, problems);
+    let mut scenario = Scenario {
+        name: form.scenario.trim().to_owned(),
+        description: form
+            .description
+            .map(|about| about.trim().to_owned())
+            .filter(|about| !about.is_empty()),
+        system: system?,
+        seed: form.seed,
+        verdict: if fails.0.is_empty() {
+            expected.verdict.unwrap_or(Verdict::Passed)
+        } else {
+            Verdict::Failed
+        },
+        expected_failures: fails.value.0,
+        allow_failure,
+        network,
+        links,
+        cpu: form.cpu,
+        tolerance: form.tolerance,
+        clients,
+        roles: roles.unwrap_or_default(),
+        phases,
+        invariants,
+        file,
+    };
+    documents(&mut scenario, problems);
+    Some(scenario)
+}
+
+/// Binds each invariant to the scenario's clients and phases, and reports references to clients or
+/// phases that do not exist.
+fn invariants(
+    all: Vec<Located<Invariant>>,
+    clients: &[ScenarioClient],
+    phases: &[ScenarioPhase],
+    problems: &mut FileProblems,
+) -> Vec<Invariant> {
+    let clients = clients.iter().map(|client| requirements::Client {
+        name: &client.name.value,
+        names_backend: client.backend.is_some(),
+        reads_number: client.value.is_some(),
+        keeps_bodies: client.keep_body,
+    });
+    let info = ScenarioInfo {
+        clients: clients.collect(),
+        phases: phases.iter().map(|phase| &*phase.name.value).collect(),
+    };
+    let fitted = all.into_iter().map(|Located { line, mut value }| {
+        value.bind(line, &info, problems);
+        value
+    });
+    fitted.collect()
+}
+
+/// Parses the chaos documents embedded in steps.
+fn documents(scenario: &mut Scenario, problems: &mut FileProblems) {
+    let phases = scenario.phases.iter_mut();
+    for step in phases.flat_map(|phase| &mut phase.steps) {
+        if let super::StepAction::Chaos(applied) = &mut step.action {
+            applied.read(problems);
+        }
+    }
+}
+
+pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
+    let network = scenario.network;
+    let links = scenario.links.iter().map(|normal| MergedFields {
+        common: RawLinkEnds::from(&normal.links),
+        own: RawLink::from_diff(&normal.link, &network),
+    });
+    let (clients, invariants) = (scenario.clients.iter(), scenario.invariants.iter());
+    let phases = scenario.phases.iter();
+    let phases: Vec<_> = phases.map(|one| phase::to_raw(one, &scenario.clients)).collect();
+    let fails = (!scenario.expected_failures.is_empty())
+        .then(|| SingleOrMany(scenario.expected_failures.clone()));
+    let expected = ExpectedResult {
+        verdict: non_default(Verdict::Passed, scenario.verdict, |is| is)
+            .filter(|_| fails.is_none()),
+        failures: fails.map(Into::into),
+    };
+    let has_expected = expected.verdict.is_some() || expected.failures.is_some();
+    RawScenario {
+        scenario: scenario.name.clone(),
+        description: scenario.description.clone(),
+        seed: scenario.seed,
+        expected: has_expected.then_some(expected),
+        allow_failure: scenario.allow_failure.clone().map(Into::into),
+        system: system::to_raw(&scenario.system).into(),
+        variants: OrderedMap::default(),
+        network: RawLink::from_diff(&network, &link::network()).into(),
+        links: links.map(Into::into).collect(),
+        cpu: scenario.cpu,
+        tolerance: scenario.tolerance,
+        clients: clients.map(client::to_raw).collect(),
+        roles: (!scenario.roles.is_empty()).then(|| role::to_raw(&scenario.roles)),
+        phases: Some(phases.into()),
+        invariants: invariants.map(Invariant::to_yaml).collect(),
+    }
+}

@@ -1,0 +1,274 @@
+//! Generates the default scenario for a Compose file: a client requests a published port while each
+//! service is killed in turn.
+//!
+//! The output is ordinary scenario text, so later stages need no special case. `squall init` prints
+//! it. Out of scope: Kubernetes manifests, which do not identify an entry point for requests.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use squall_compose::{self as compose, ComposeOptions, ComposeProject, ComposeService};
+use squall_container::SKIPPED;
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_yaml::{YamlValue, nearest, parse};
+
+use super::{FIRST_KEY, is_scenario};
+
+/// Well-known ports of protocols other than HTTP.
+const NOT_HTTP: [u16; 10] = [21, 22, 25, 3306, 5432, 5672, 6379, 9092, 11211, 27017];
+
+/// Returns the listening ports of host-network services, by service name. The ports are only in the
+/// services' own config files.
+pub type HostPortLookup<'a> =
+    &'a dyn Fn(&ComposeProject) -> Result<Vec<(String, u16)>, Diagnostics>;
+
+/// Returns the default scenario text if `text` is a Compose file, an error if it is a Kubernetes
+/// manifest, and `None` otherwise.
+pub(super) fn default_scenario(
+    path: &Path,
+    text: &str,
+    on_host: HostPortLookup<'_>,
+) -> Option<Result<String, Diagnostics>> {
+    if is_scenario(text) {
+        return None;
+    }
+    let file: Arc<str> = path.display().to_string().into();
+    if text.lines().any(|line| line.starts_with("apiVersion:")) {
+        let message =
+            "cannot generate a scenario from a Kubernetes manifest: it defines no clients";
+        let help = format!(
+            "write a scenario next to it, with `system: {{kubernetes: {}}}` and clients",
+            path.file_name().unwrap_or_default().display()
+        );
+        return Some(Err(file_error(file, message, &help)));
+    }
+    let root = parse(&file, text).ok()?;
+    let YamlValue::Map(entries) = &root.value else {
+        return None;
+    };
+    let name = path.file_name().unwrap_or_default();
+    let is_usual = compose::DEFAULT_FILE_NAMES.iter().any(|usual| name == *usual);
+    let has_services = |text: &str| nearest(text, &["services"]).is_some();
+    if !is_usual && !entries.iter().any(|(key, _)| has_services(&key.text)) {
+        return None;
+    }
+    let project = compose::read(&file, &ComposeOptions::default());
+    Some(project.and_then(|project| scenario(path, file, &project, on_host)))
+}
+
+fn scenario(
+    path: &Path,
+    file: Arc<str>,
+    project: &ComposeProject,
+    on_host: HostPortLookup<'_>,
+) -> Result<String, Diagnostics> {
+    let mut listens: Vec<(String, u16)> = published(project).collect();
+    if project.services.iter().any(|service| service.host_network) {
+        let is_http = |(_, port): &(String, u16)| !NOT_HTTP.contains(port);
+        listens.extend(on_host(project)?.into_iter().filter(is_http));
+    }
+    let Some((asked, port)) = entry(project, listens) else {
+        let message = "no service publishes a port for HTTP, so no client can be generated";
+        let help = "write a scenario next to this file, with `system: {compose: …}` and clients";
+        return Err(file_error(file, message, help));
+    };
+    let name = &project.name;
+    let compose = path.file_name().unwrap_or_default().display();
+    let is_job = |service: &&ComposeService| service.is_job_among(&project.services);
+    let programs = project.services.iter().map(ComposeService::known_program);
+    let programs: Vec<Option<&str>> = programs.collect();
+    let mut answers = String::new();
+    // The stub that replaces the user's services reports its own id and its database in each
+    // response.
+    if programs.contains(&None) {
+        answers.push_str("    backend: $.backend_id\n");
+        if programs.contains(&Some("postgres")) {
+            answers.push_str("    database: $.postgres_ip\n");
+        }
+    }
+    // Auxiliary tools are skipped, unless the client sends its requests to one.
+    let is_idle = |service: &&ComposeService| is_tool(service) && service.name != asked;
+    let stay = project.services.iter().filter(|service| !is_job(service) && !is_idle(service));
+    let asks_tool = project.services.iter().any(|it| is_tool(it) && it.name == asked);
+    let real = if asks_tool { format!("  real: ['{asked}']\n") } else { String::new() };
+    // Kill between two requests. A request in flight would fail at once and reveal the failure
+    // early.
+    let phases: String = stay
+        .map(|ComposeService { name, replicas, .. }| {
+            // Kill only one replica, so that the others can take over.
+            let one = if replicas.value > 1 { &format!("{name}-1") } else { name };
+            format!(
+                "  - phase: without {one}
+    for: 25s
+    steps:
+      - {{at: 5050ms, kill: '{one}', for: 9950ms}}
+  - phase: {one} is back
+    for: 5s
+    expect: {{success: 100%}}
+"
+            )
+        })
+        .collect();
+    Ok(format!(
+        "{FIRST_KEY}: '{name}'
+description: |
+  Each service is killed for 10 s, one after the other, while a client requests `/`.
+  Requests may fail meanwhile. They must succeed again 10 s after the service restarts.
+system:
+  compose: '{compose}'
+{real}clients:
+  - name: load
+    get: http://localhost:{port}/
+    rate: 10/s
+{answers}phases:
+  - phase: it starts
+    for: 10s
+  - phase: all is well
+    for: 5s
+    expect: {{success: 100%}}
+{phases}invariants:
+  - recovers
+"
+    ))
+}
+
+fn file_error(file: Arc<str>, message: &str, help: &str) -> Diagnostics {
+    let problem = Diagnostic::at(Origin::new(file, 0), message);
+    problem.help(help).into()
+}
+
+/// Returns each published HTTP port with the name of its service.
+fn published(project: &ComposeProject) -> impl Iterator<Item = (String, u16)> {
+    project.services.iter().flat_map(|service| {
+        let ports = service.ports.iter().map(|port| &port.value);
+        let http = ports.filter(|port| !port.udp && !NOT_HTTP.contains(&port.target));
+        http.filter_map(|port| Some((service.name.clone(), port.published?)))
+    })
+}
+
+/// Chooses the service and port to which the generated client sends requests. Prefers services that
+/// are not auxiliary tools, then services that no other service depends on.
+fn entry(project: &ComposeProject, listens: Vec<(String, u16)>) -> Option<(String, u16)> {
+    let rank = |name: &String| {
+        let service = project.services.iter().find(|service| service.name == *name)?;
+        Some((is_tool(service), is_needed(project, service)))
+    };
+    listens.into_iter().min_by_key(|(name, _)| rank(name))
+}
+
+fn is_tool(service: &ComposeService) -> bool {
+    service.known_program() == Some(SKIPPED)
+}
+
+/// Returns true if another service lists `service` in `depends_on`.
+fn is_needed(project: &ComposeProject, service: &ComposeService) -> bool {
+    let mut needed = project.services.iter().flat_map(|other| &other.depends_on);
+    needed.any(|dependency| dependency.value.service == service.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Scenario;
+
+    fn made(services: &str) -> Result<Scenario, Diagnostics> {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("docker-compose.yml");
+        std::fs::write(&path, format!("name: shop\nservices:\n{services}")).unwrap();
+        Scenario::open(&path)
+    }
+
+    #[test]
+    fn starter_scenario_kills_each_service_and_sends_load_to_entry_point() {
+        let scenario = made(
+            "  db: {image: postgres, ports: ['5432:5432']}
+  migrate: {image: shop, depends_on: [db]}
+  api:
+    image: shop
+    ports: ['8080:8080']
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  proxy: {image: nginx, ports: ['81:80'], depends_on: [api]}
+",
+        );
+        let scenario = scenario.unwrap();
+        assert!(scenario.is_generated());
+        let phases = scenario.phases.iter().map(|phase| phase.name.as_str());
+        let phases: Vec<&str> = phases.collect();
+        let expected = [
+            "it starts",
+            "all is well",
+            "without db",
+            "db is back",
+            "without api",
+            "api is back",
+            "without proxy",
+            "proxy is back",
+        ];
+        assert_eq!(phases, expected);
+        let shown = format!("{:?}", scenario.clients);
+        assert!(shown.contains("81"), "{shown}");
+    }
+
+    #[test]
+    fn starter_scenario_kills_only_one_of_several_replicas() {
+        let scenario = made(
+            "  api: {image: shop, ports: ['80'], scale: 2}\n  proxy: {image: nginx, ports: ['80:80']}\n",
+        );
+        let shown = format!("{:?}", scenario.unwrap().phases);
+        assert!(shown.contains("without api-1") && shown.contains("without proxy\""), "{shown}");
+    }
+
+    #[test]
+    fn host_network_entry_point_uses_its_listening_port() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("docker-compose.yml");
+        let services = "  db: {image: postgres, network_mode: host}
+  api: {image: shop, network_mode: host, depends_on: [db]}
+  proxy: {image: nginx, network_mode: host, depends_on: [api]}
+";
+        std::fs::write(&path, format!("services:\n{services}")).unwrap();
+        let listens = [("db", 5432), ("api", 8081), ("proxy", 9999)];
+        let listens = listens.map(|(name, port)| (name.to_owned(), port));
+        let scenario =
+            Scenario::open_as(&path, None, &Default::default(), &|_| Ok(listens.to_vec())).unwrap();
+        let shown = format!("{:?}", scenario.clients);
+        assert!(shown.contains("9999"), "{shown}");
+    }
+
+    #[test]
+    fn admin_tool_is_load_target_only_if_no_other_service_publishes_a_port() {
+        let shown = |scenario: Scenario| format!("{scenario:?}");
+        let tool = "  admin: {image: adminer, ports: ['8081:8080']}\n";
+        let beside =
+            shown(made(&format!("{tool}  api: {{image: shop, ports: ['82:80']}}\n")).unwrap());
+        assert!(beside.contains("82") && !beside.contains("without admin"), "{beside}");
+        let alone = shown(made(&format!("{tool}  db: {{image: postgres}}\n")).unwrap());
+        assert!(alone.contains("8081") && alone.contains("without admin"), "{alone}");
+    }
+
+    #[test]
+    fn misspelled_services_key_is_reported_as_compose_error() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("shop.yaml");
+        std::fs::write(&path, "service:\n  db: {image: postgres}\n").unwrap();
+        let errors = Scenario::open(&path).unwrap_err().to_string();
+        assert!(errors.contains("did you mean `services`?"), "{errors}");
+        assert!(!errors.contains("scenario"), "{errors}");
+    }
+
+    #[test]
+    fn starter_scenario_extracts_response_fields_only_from_stubs() {
+        let of = |services: &str| format!("{:?}", made(services).unwrap().clients);
+        let proxy = "  proxy: {image: nginx, ports: ['80:80']}\n";
+        assert!(!of(proxy).contains("backend_id"));
+        let own = format!("{proxy}  api: {{build: .}}\n");
+        assert!(of(&own).contains("backend_id") && !of(&own).contains("postgres_ip"));
+        assert!(of(&format!("{own}  db: {{image: postgres}}\n")).contains("postgres_ip"));
+    }
+
+    #[test]
+    fn compose_file_without_http_port_is_rejected() {
+        let error = made("  db: {image: postgres, ports: ['5432:5432']}\n").unwrap_err();
+        assert!(error.to_string().contains("no service publishes a port"));
+    }
+}

@@ -1,0 +1,60 @@
+//! The `chaos` step: a Chaos Mesh or Istio document, inline or in a separate file.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_chaos::{ChaosDocument, ChaosExperiment, expand};
+use squall_yaml::{FileProblems, YamlNode};
+
+use crate::file::Located;
+
+/// The documents that a `chaos` step applies.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AppliedDocuments {
+    pub source: DocumentSource,
+    /// The parsed documents; `None` until the source has been read.
+    pub documents: Option<Vec<ChaosDocument>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum DocumentSource {
+    /// A path relative to the scenario file.
+    File(Located<String>),
+    Embedded(YamlNode),
+}
+
+impl AppliedDocuments {
+    /// Parses the document if it is embedded in the scenario.
+    pub(in crate::file) fn read(&mut self, problems: &mut FileProblems) {
+        if let DocumentSource::Embedded(node) = &self.source {
+            let document = squall_chaos::read_node(problems.file(), node);
+            self.documents = problems.take(document.map(|document| vec![document]));
+        }
+    }
+
+    /// Returns every experiment that the documents inject within their first 24 hours.
+    pub fn experiments(&self) -> impl Iterator<Item = Arc<ChaosExperiment>> {
+        const DAY: Duration = Duration::from_secs(86_400);
+        // Planning has already rejected documents with too many injections.
+        let injections = |one| expand(one, Duration::ZERO, None, DAY).into_iter().flatten();
+        self.documents.iter().flatten().flat_map(injections).map(|one| one.chaos)
+    }
+
+    /// Reads the document file relative to `directory`, unless it is already loaded.
+    pub(crate) fn load(&mut self, directory: &Path, problems: &mut FileProblems) {
+        let (DocumentSource::File(name), None) = (&self.source, &self.documents) else {
+            return;
+        };
+        let path = directory.join(&name.value);
+        let shown: Arc<str> = path.display().to_string().into();
+        match std::fs::read_to_string(&path) {
+            Ok(text) => self.documents = problems.take(squall_chaos::read(&shown, &text)),
+            Err(error) => {
+                let message = format!("cannot read `{shown}`: {error}");
+                let help = "the path is relative to the scenario file";
+                problems.add_with_help(name.line, message, help);
+            }
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Link selectors for steps and `links` entries: `target: A`, `from: A`, `to: A`, or `between: A`
+//! with `and: B`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_yaml::{Either, InvalidValue};
+
+use crate::file::Located;
+use crate::file::values::{NonEmptyList, RawNames};
+
+/// A set of directed links between hosts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Links {
+    /// Sending hosts; `None` for all hosts.
+    pub from: LinkEnd,
+    /// Receiving hosts; `None` for all hosts.
+    pub to: LinkEnd,
+    pub both_ways: bool,
+}
+
+/// The hosts at one end of a set of links; `None` for all hosts.
+pub type LinkEnd = Option<Vec<Located<String>>>;
+
+impl Links {
+    /// Selects the links from one end to the other, in that direction only.
+    pub fn one_way(from: LinkEnd, towards: LinkEnd) -> Self {
+        Self { from, to: towards, both_ways: false }
+    }
+
+    pub fn between(one: LinkEnd, other: LinkEnd) -> Self {
+        Self { both_ways: true, ..Self::one_way(one, other) }
+    }
+}
+
+/// Selects links. Set `target`, or `from` and/or `to`, or `between` with `and`.
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(in crate::file) struct RawLinkEnds {
+    /// Select all links of these hosts, in both directions.
+    target: Option<RawNames>,
+    /// Select packets sent by these hosts. Default with `to`: any host.
+    from: Option<RawNames>,
+    /// Select packets sent to these hosts. Default with `from`: any host.
+    to: Option<RawNames>,
+    /// Select the links between these hosts and those in `and`, in both directions.
+    between: Option<RawNames>,
+    /// The hosts at the other end of the links selected by `between`.
+    and: Option<RawNames>,
+}
+
+/// Either host names, which select all of their links, or a link selector.
+pub(in crate::file) type RawLinks = Either<RawNames, RawLinkEnds>;
+
+/// Selects all links of the named hosts, in both directions.
+pub(super) fn all_links(names: RawNames) -> Links {
+    Links::between(None, Some(names.0))
+}
+
+pub(super) fn selected_links(reach: RawLinks) -> Result<Links, InvalidValue> {
+    match reach {
+        Either::Left(names) => Ok(all_links(names)),
+        Either::Right(ends) => ends.try_into(),
+    }
+}
+
+impl TryFrom<RawLinkEnds> for Links {
+    type Error = InvalidValue;
+
+    fn try_from(ends: RawLinkEnds) -> Result<Self, InvalidValue> {
+        let names = |names: RawNames| names.0;
+        match (ends.target, ends.from, ends.to, ends.between, ends.and) {
+            (Some(of), None, None, None, None) => Ok(all_links(of)),
+            (None, None, None, Some(between), Some(and)) => {
+                Ok(Self::between(Some(between.0), Some(and.0)))
+            }
+            (None, from, towards, None, None) if from.is_some() || towards.is_some() => {
+                Ok(Self::one_way(from.map(names), towards.map(names)))
+            }
+            _ => Err(InvalidValue::new(
+                "missing or conflicting link selector",
+                "write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
+            )),
+        }
+    }
+}
+
+impl From<&Links> for RawLinkEnds {
+    fn from(links: &Links) -> Self {
+        let names = |names: &LinkEnd| names.clone().map(NonEmptyList);
+        let (from, towards) = (names(&links.from), names(&links.to));
+        let mut ends = Self::default();
+        match (from, towards, links.both_ways) {
+            (None, of, true) | (of, None, true) => ends.target = of,
+            (between, and, true) => (ends.between, ends.and) = (between, and),
+            (from, towards, false) => (ends.from, ends.to) = (from, towards),
+        }
+        ends
+    }
+}
+
+impl From<&Links> for RawLinks {
+    fn from(links: &Links) -> Self {
+        let ends = RawLinkEnds::from(links);
+        match ends.target {
+            Some(of) => Self::Left(of),
+            None => Self::Right(ends),
+        }
+    }
+}

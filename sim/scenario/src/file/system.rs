@@ -1,0 +1,183 @@
+//! `system`: the system under test.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use squall_container::{EMULATOR, REAL, STUB};
+use squall_yaml::{FileProblems, MergedFields, YamlNode};
+
+use super::Located;
+use super::manifests::{self, SystemManifests};
+use super::program::ScenarioProgram;
+use super::values::{BoundedInteger, NonEmptyList, RawNames, all, located, non_default, usual};
+use crate::units::Time;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SystemSpec {
+    pub manifests: SystemManifests,
+    /// An override that is merged over the Compose files.
+    pub over: Option<YamlNode>,
+    /// Values for `${VAR}` in the Compose file.
+    pub environment: BTreeMap<String, String>,
+    /// Enabled Compose profiles.
+    pub profiles: Vec<String>,
+    /// The program that implements each image or service, in addition to the built-in choices. `*`
+    /// matches all other images.
+    pub programs: BTreeMap<String, ScenarioProgram>,
+    /// Image archives and directories, relative to the scenario file. Other images come from the
+    /// local container engine.
+    pub images: Vec<Located<String>>,
+    /// Whether the system starts with data from an earlier run.
+    pub start: StartMode,
+    /// Maximum time for the whole system to start.
+    pub startup_timeout: Duration,
+    /// Excluded services or workloads. Dependencies on them are dropped; a program that must
+    /// resolve their names fails to start.
+    pub exclude: Vec<Located<String>>,
+    /// Replica counts per service or workload. They override the manifests.
+    pub scale: BTreeMap<String, Located<u32>>,
+    /// Indexes of the guest thread preemptions to perform; `None` for all.
+    pub preemptions: Option<Vec<u32>>,
+}
+
+/// The initial state of the system's containers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum StartMode {
+    /// The containers start for the first time, without data.
+    #[default]
+    Cold,
+    /// The containers have the data that they wrote during a run one day earlier.
+    Warm,
+}
+
+/// Default for `startup_timeout`.
+pub const DEFAULT_STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The `system` mapping of a scenario file.
+pub(super) type RawSystem = MergedFields<manifests::RawManifests, SystemOptions>;
+
+/// The keys of `system` other than the manifests.
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct SystemOptions {
+    /// Compose configuration to merge over the Compose files: `{services: {api: {environment:
+    /// {PORT: 80}}}}`. Compose only. Default: none.
+    #[serde(rename = "override")]
+    over: Option<YamlNode>,
+    /// Values for `${VAR}` in the Compose files. Compose only. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    environment: BTreeMap<String, String>,
+    /// Compose profiles to enable. Compose only. Default: none.
+    profiles: Option<RawNames>,
+    /// The program that implements an image or service: `{IMAGE or SERVICE: PROGRAM}`, or with
+    /// settings `{IMAGE: {PROGRAM: {KEY: VALUE}}}`. The key `*` matches all images that have no
+    /// other implementation. Default: chosen from the image name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    programs: BTreeMap<String, ScenarioProgram>,
+    /// Images or services that run unmodified, from their image if it is available locally:
+    /// `[nginx, postgres]`. Default: none.
+    real: Option<RawNames>,
+    /// Images or services that use Squall's built-in emulator, even if their image is available
+    /// locally. Default: none.
+    emulate: Option<RawNames>,
+    /// Images or services that are replaced by the `stub` program, even if their image is available
+    /// locally. Default: none.
+    stub: Option<RawNames>,
+    /// `docker save` archives or OCI image layouts to search before the local container engine.
+    /// Paths are relative to the scenario file. Default: none.
+    images: Option<RawNames>,
+    /// Number of containers or pods per service or workload: `{SERVICE: 1}`. Default: as in the
+    /// manifests.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    scale: BTreeMap<String, Located<BoundedInteger<1, { u32::MAX }>>>,
+    /// Services or workloads to leave out. Dependencies on them are dropped. Default: none.
+    exclude: Option<RawNames>,
+    /// Indexes of the thread preemptions to perform. A preemption interrupts a thread of an
+    /// unmodified program between syscalls. `squall shrink` writes this key. `[]` makes runs faster
+    /// but disables the search for data races. Default: all preemptions that the seed selects.
+    preemptions: Option<Vec<u32>>,
+    /// `cold` for a first start, or `warm` to start with the data from a run one day earlier, so
+    /// that databases are initialized and runs start faster. Compose only. Default: `cold`.
+    #[serde(skip_serializing_if = "usual")]
+    start: StartMode,
+    /// Maximum time for the whole system to start. Default: 120s.
+    startup_timeout: Option<Time>,
+}
+
+pub(super) fn read(
+    Located { line, value: form }: Located<RawSystem>,
+    problems: &mut FileProblems,
+) -> Option<SystemSpec> {
+    let manifests = manifests::read(form.common, problems);
+    let manifests = problems.check(line, manifests)?;
+    let more = form.own;
+    if let SystemManifests::Kubernetes(_) = manifests
+        && (!more.environment.is_empty()
+            || more.profiles.is_some()
+            || more.over.is_some()
+            || !usual(&more.start))
+    {
+        let message = "`environment`, `profiles`, `override` and `start` require `compose`";
+        problems.add_with_help(line, message, "remove them");
+    }
+    let scale = more.scale.into_iter().map(|(name, replicas)| {
+        let (line, value) = (replicas.line, replicas.0);
+        (name, Located { line, value })
+    });
+    let mut programs = more.programs;
+    for (key, names, program) in
+        [("real", more.real, REAL), ("emulate", more.emulate, EMULATOR), ("stub", more.stub, STUB)]
+    {
+        for name in all(names) {
+            let chosen = ScenarioProgram::named(name.line, program);
+            if let Some(other) = programs.insert(name.value.clone(), chosen) {
+                let message = format!(
+                    "`{}` is in `{key}`, but is also assigned to `{}`",
+                    name.value, other.name.value
+                );
+                let help = format!("`{key}: [{}]` is enough: remove the other entry", name.value);
+                problems.add_with_help(name.line, message, help);
+            }
+        }
+    }
+    Some(SystemSpec {
+        manifests,
+        over: more.over,
+        environment: more.environment,
+        profiles: more.profiles.map(RawNames::texts).unwrap_or_default(),
+        programs,
+        images: all(more.images),
+        start: more.start,
+        startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
+        exclude: all(more.exclude),
+        preemptions: more.preemptions,
+        scale: scale.collect(),
+    })
+}
+
+pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
+    let scale = system.scale.iter();
+    let scale = scale.map(|(name, replicas)| (name.clone(), BoundedInteger(replicas.value).into()));
+    MergedFields {
+        common: manifests::to_raw(&system.manifests),
+        own: SystemOptions {
+            over: system.over.clone(),
+            environment: system.environment.clone(),
+            profiles: NonEmptyList::new(located(&system.profiles)),
+            programs: system.programs.clone(),
+            // These three are already included in `programs`.
+            real: None,
+            emulate: None,
+            stub: None,
+            images: NonEmptyList::new(system.images.clone()),
+            start: system.start,
+            scale: scale.collect(),
+            exclude: NonEmptyList::new(system.exclude.clone()),
+            preemptions: system.preemptions.clone(),
+            startup_timeout: non_default(DEFAULT_STARTUP_TIMEOUT, system.startup_timeout, Time),
+        },
+    }
+}

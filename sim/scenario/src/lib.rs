@@ -1,0 +1,30 @@
+//! Parses scenario files and validates them against the system that they reference.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`mod@file`] | the scenario file format, with line numbers for errors |
+//! | [`plan`] | a scenario validated against its system |
+//! | [`timeline`] | the schedule of phases, steps and client load |
+//! | [`members`] | pods and containers as seen by chaos selectors |
+//! | `expected` | compares a run's result with the `expected` key |
+//! | [`units`] | durations, percentages, rates, comparisons |
+//!
+//! Out of scope: running scenarios. This crate does not depend on the engine, the guest runtime or
+//! Docker, so tools that only read scenarios do not need them.
+
+mod expected;
+pub mod file;
+pub mod members;
+pub mod plan;
+pub mod timeline;
+
+pub use squall_units as units;
+
+pub use file::Scenario;
+pub use plan::{
+    ImageLookup, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry, ScenarioPlan,
+    SystemOutline, WorkloadClient,
+};
+
+/// Name of the check that fails if the system does not start. It can appear in `expected.failures`.
+pub const THE_SYSTEM_STARTS: &str = "the-system-starts";

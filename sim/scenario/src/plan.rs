@@ -1,0 +1,368 @@
+//! Validates a scenario against its system before a run: finds the files, loads the programs and
+//! resolves every name.
+//!
+//! Errors in all files are reported together. Files are read only once: the [`ScenarioPlan`]
+//! contains everything that a run needs.
+
+mod cluster;
+mod names;
+mod outline;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_check::InvariantRegistry;
+use squall_compose::ComposeProject;
+use squall_container::{
+    ChosenProgram, FileSource, ImageSource, LocalImage, PlanningContext, WantedImage,
+};
+use squall_host::launch::ProgramLoader;
+use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
+
+use crate::file::{Located, Scenario, StepAction};
+use crate::timeline::Timeline;
+use squall_yaml::{FileProblems, suggestion};
+
+pub use cluster::PlannedSystem;
+pub use outline::{ManifestTerms, OutlineUnit, SystemOutline};
+
+/// The available programs by name, and the commands that can be executed in their containers.
+#[derive(Clone, Debug)]
+pub struct ProgramRegistry {
+    loaders: BTreeMap<String, ProgramLoader>,
+    /// Loader for programs that are not in `loaders`.
+    others: Option<ProgramLoader>,
+    own: BTreeMap<String, ChosenProgram>,
+    /// The program for images that have no other implementation. If `None`, such images are an
+    /// error.
+    pub default_program: Option<&'static str>,
+    /// Checks that a command, such as a healthcheck, can be executed in a container. The error
+    /// gives the reason.
+    pub check_command: fn(&[String]) -> Result<(), String>,
+    /// Finds local images; `None` disables the lookup.
+    pub images: Option<ImageLookup>,
+    /// The invariants that scenario files can name.
+    pub invariants: InvariantRegistry,
+}
+
+/// Finds images on the local machine, searching the given archives and directories first.
+#[derive(Clone)]
+pub struct ImageLookup(Arc<FindImage>);
+
+type FindImage = dyn Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, String> + Send + Sync;
+
+impl ImageLookup {
+    /// Wraps a lookup function. Its error should explain how to obtain the image.
+    pub fn new(
+        find: impl Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, String> + Send + Sync + 'static,
+    ) -> Self {
+        Self(Arc::new(find))
+    }
+}
+
+impl fmt::Debug for ImageLookup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ImageLookup").finish_non_exhaustive()
+    }
+}
+
+impl ProgramRegistry {
+    /// Creates a registry with these programs and their loaders, plus the no-op program for skipped
+    /// containers. `knows` checks whether a command is supported.
+    pub fn new<N: Into<String>, L: Into<ProgramLoader>>(
+        programs: impl IntoIterator<Item = (N, L)>,
+        knows: fn(&[String]) -> Result<(), String>,
+    ) -> Self {
+        let programs = programs.into_iter();
+        let programs = programs.map(|(name, load)| (name.into(), load.into()));
+        let skipped = (squall_container::SKIPPED.to_owned(), ProgramLoader::from(load_skipped));
+        Self {
+            loaders: programs.chain([skipped]).collect(),
+            others: None,
+            own: BTreeMap::new(),
+            default_program: None,
+            check_command: knows,
+            images: None,
+            invariants: InvariantRegistry::default(),
+        }
+    }
+
+    /// Creates a registry for runs on Docker or Kubernetes. It accepts any program and command, and
+    /// does not parse their configuration.
+    pub fn for_real_platform() -> Self {
+        let load = |_: &ProcessSpec| {
+            let never = |_, _| std::future::ready(Err("this program runs only on a real platform"));
+            Ok(Program::new(ProgramInfo::default(), never))
+        };
+        Self {
+            loaders: BTreeMap::new(),
+            others: Some(load.into()),
+            own: BTreeMap::new(),
+            default_program: Some("stub"),
+            check_command: |_| Ok(()),
+            images: None,
+            invariants: InvariantRegistry::default(),
+        }
+    }
+
+    fn is_for_real_platform(&self) -> bool {
+        self.others.is_some()
+    }
+
+    /// Registers a user-defined program, replacing any with the same name. By default it implements
+    /// services and images with that name.
+    pub fn add(&mut self, name: &str, load: impl Into<ProgramLoader>) {
+        self.loaders.insert(name.to_owned(), load.into());
+        self.own.insert(name.to_owned(), name.into());
+    }
+
+    /// Returns the user-defined programs, keyed by service or image name as in `programs:`.
+    pub fn own(&self) -> &BTreeMap<String, ChosenProgram> {
+        &self.own
+    }
+
+    /// Returns the loader for the named program.
+    pub fn load(&self, name: &str) -> Option<ProgramLoader> {
+        self.loaders.get(name).or(self.others.as_ref()).cloned()
+    }
+
+    /// Calls `plan` with a planning context for this registry. `programs` assigns programs to
+    /// services and images, and `archives` are searched for images.
+    pub fn with_context<T>(
+        &self,
+        programs: &BTreeMap<String, ChosenProgram>,
+        archives: &[PathBuf],
+        plan: impl FnOnce(&PlanningContext<'_>) -> T,
+    ) -> T {
+        let find = self
+            .images
+            .as_ref()
+            .map(|ImageLookup(find)| move |image: &WantedImage| find(archives, image));
+        plan(&PlanningContext {
+            programs,
+            default_program: self.default_program,
+            load: &|name| self.load(name),
+            check_command: &self.check_command,
+            images: find.as_ref().map(|find| find as &ImageSource<'_>),
+        })
+    }
+
+    /// Returns the listening ports of the project's host-network services, by service name.
+    pub fn host_network_ports(
+        &self,
+        project: &ComposeProject,
+    ) -> Result<Vec<(String, u16)>, Diagnostics> {
+        let plan =
+            self.with_context(&self.own, &[], |around| squall_compose::plan::plan(project, around));
+        let containers = plan?.containers;
+        let containers = containers.iter().filter(|one| one.service.host_network);
+        let ports = containers.flat_map(|one| {
+            let ports = one.published.iter();
+            ports.map(|port| (one.service.name.clone(), port.port))
+        });
+        Ok(ports.collect())
+    }
+
+    pub fn names(&self) -> Vec<&str> {
+        self.loaders.keys().map(String::as_str).collect()
+    }
+}
+
+/// Loads the no-op program that replaces a skipped container, such as an auxiliary tool.
+fn load_skipped(_: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let output = "it handles no requests; its ports refuse connections";
+    let facts = ProgramInfo { assumptions: vec![output.to_owned()], ..ProgramInfo::default() };
+    Ok(Program::new(facts, |_, shutdown| async move {
+        shutdown.requested().await;
+        Ok::<_, Infallible>(())
+    }))
+}
+
+#[derive(Clone, Debug)]
+pub struct ScenarioPlan {
+    pub scenario: Arc<Scenario>,
+    pub cluster: PlannedSystem,
+    /// The names, ports and pods that the scenario can refer to.
+    pub outline: Arc<SystemOutline>,
+    pub timeline: Arc<Timeline>,
+    /// Clients implemented as user-defined programs.
+    pub workloads: Vec<WorkloadClient>,
+    /// Warnings from chaos documents.
+    pub warnings: Vec<Diagnostic>,
+    /// Whether the run can pass even if its faults are ineffective. True if the faults were
+    /// generated, or if user code checks the run.
+    pub allow_ineffective_faults: bool,
+}
+
+/// A client implemented as a program. It runs on a host outside the system from the start of the
+/// scenario until it exits. The caller checks its results.
+#[derive(Clone, Debug)]
+pub struct WorkloadClient {
+    /// Client name, used in link fault steps and in reports.
+    pub name: Located<String>,
+    pub program: Program,
+}
+
+/// The source of a scenario's manifests.
+#[derive(Clone, Copy, Debug)]
+pub enum ManifestSource<'a> {
+    /// The files that the scenario names, resolved against this directory and read from this
+    /// source.
+    In(&'a Path, &'a FileSource),
+    Read(&'a ComposeProject),
+}
+
+/// Maximum number of requests per run. Their records are held in memory, at about 100 bytes each.
+const REQUESTS_MAX: u128 = 5_000_000;
+
+impl ScenarioPlan {
+    /// Reads the scenario at `path` and all files that it references, without applying a variant.
+    pub fn open(path: &Path, programs: &ProgramRegistry) -> Result<Self, Diagnostics> {
+        Self::open_as(path, None, programs)
+    }
+
+    /// Reads the scenario at `path` and all files that it references, and applies `variant`, if
+    /// any.
+    pub fn open_as(
+        path: &Path,
+        variant: Option<&str>,
+        programs: &ProgramRegistry,
+    ) -> Result<Self, Diagnostics> {
+        let scenario = Scenario::open_as(path, variant, &programs.invariants, &|project| {
+            programs.host_network_ports(project)
+        })?;
+        Self::new(scenario, path.parent().unwrap_or(Path::new("")), programs)
+    }
+
+    /// Validates a scenario, resolving its paths against `directory`.
+    pub fn new(
+        scenario: Scenario,
+        directory: &Path,
+        programs: &ProgramRegistry,
+    ) -> Result<Self, Diagnostics> {
+        let manifest = ManifestSource::In(directory, &FileSource::default());
+        Self::with(scenario, manifest, Vec::new(), programs)
+    }
+
+    /// Validates a scenario whose manifests and workloads need not come from files.
+    pub fn with(
+        mut scenario: Scenario,
+        manifest: ManifestSource<'_>,
+        workloads: Vec<WorkloadClient>,
+        programs: &ProgramRegistry,
+    ) -> Result<Self, Diagnostics> {
+        let mut problems = FileProblems::new(scenario.file.clone());
+        let directory = match manifest {
+            ManifestSource::In(directory, _) => directory,
+            ManifestSource::Read(_) => Path::new(""),
+        };
+        let warnings = documents(&mut scenario, directory, &mut problems);
+        let timeline = Timeline::new(&scenario);
+        check_size(&scenario, &timeline, &mut problems);
+        let cluster = cluster::plan(&scenario, manifest, programs, &mut problems);
+        let outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
+        if cluster.is_some() {
+            let knows = &programs.check_command;
+            names::check(&scenario, &workloads, &outline, knows, &mut problems);
+        }
+        let cluster = problems.finish(cluster)?;
+        Ok(Self {
+            timeline: Arc::new(timeline),
+            scenario: Arc::new(scenario),
+            cluster,
+            outline: Arc::new(outline),
+            workloads,
+            warnings,
+            allow_ineffective_faults: false,
+        })
+    }
+
+    /// Returns an error unless `name` is a host of the system or a client.
+    pub fn check_machine(&self, name: &str) -> Result<(), Diagnostics> {
+        let clients = self.scenario.clients.iter().map(|client| &client.name);
+        let clients = clients.chain(self.workloads.iter().map(|workload| &workload.name));
+        let clients: Vec<&str> = clients.map(|name| name.value.as_str()).collect();
+        if self.outline.is_target(name) || clients.contains(&name) {
+            return Ok(());
+        }
+        let members = self.outline.members.iter().map(|pod| pod.name.as_str());
+        let mut known = self.outline.unit_names();
+        known.extend(members.chain(clients));
+        known.sort_unstable();
+        known.dedup();
+        let problem =
+            Diagnostic::at(Origin::new(self.scenario.file.clone(), 0), format!("no host `{name}`"));
+        Err(problem.help(suggestion(name, &known)).into())
+    }
+}
+
+/// Loads the chaos documents of all steps and checks that they do not inject too many faults.
+/// Returns the documents' warnings.
+fn documents(
+    scenario: &mut Scenario,
+    directory: &Path,
+    problems: &mut FileProblems,
+) -> Vec<Diagnostic> {
+    let lengths = scenario.max_phase_durations();
+    let end = lengths.iter().sum();
+    let mut warnings = Vec::new();
+    let mut start = Duration::ZERO;
+    for (phase, lasts) in scenario.phases.iter_mut().zip(lengths) {
+        for step in &mut phase.steps {
+            let StepAction::Chaos(applied) = &mut step.action else {
+                continue;
+            };
+            applied.load(directory, problems);
+            let at = start + step.at;
+            let deleted = step.duration.map(|lasts| at + lasts);
+            for document in applied.documents.iter().flatten() {
+                warnings.extend(document.warnings.iter().cloned());
+                if let Err(many) = squall_chaos::expand(document, at, deleted, end) {
+                    let message = format!(
+                        "`{}` expands to more than {} faults in this scenario",
+                        many.name, many.max
+                    );
+                    let help = "increase the schedule interval, or shorten the phases";
+                    let origin = Origin::new(document.file.clone(), document.line);
+                    problems.extend(Diagnostic::at(origin, message).help(help));
+                }
+            }
+        }
+        start += lasts;
+    }
+    warnings
+}
+
+fn check_size(scenario: &Scenario, timeline: &Timeline, problems: &mut FileProblems) {
+    let requests = timeline.requests_max(scenario);
+    if requests > REQUESTS_MAX {
+        problems.add_with_help(
+            scenario.clients.first().map_or(0, |client| client.name.line),
+            format!(
+                "the clients send up to {requests} requests; a run records at most {REQUESTS_MAX}"
+            ),
+            "lower a rate, or shorten a phase",
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn docker_and_kubernetes_platforms_ignore_programs_key() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("scenario.yaml");
+        let compose = "services: {admin: {image: adminer, ports: ['80:8080']}}";
+        std::fs::write(directory.path().join("compose.yaml"), compose).unwrap();
+        let system = "scenario: x\nsystem: {compose: compose.yaml, real: [admin]}\n";
+        let rest = "clients: [{name: a, get: 'http://localhost/', rate: 1/s}]\nphases: [{phase: all, for: 1s}]\n";
+        std::fs::write(&path, format!("{system}{rest}")).unwrap();
+        ScenarioPlan::open(&path, &ProgramRegistry::for_real_platform()).unwrap();
+    }
+}

@@ -1,0 +1,225 @@
+//! Finds, parses and plans the manifests of a scenario's system.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use squall_compose::{self as compose, ComposeProject, plan};
+use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext};
+use squall_host::launch::SourceFile;
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_kubernetes as kubernetes;
+
+use super::{ManifestSource, ProgramRegistry, SystemOutline};
+use crate::file::KubectlVerb;
+use crate::file::{KubernetesManifests, Located, Scenario, StepAction, SystemManifests};
+use squall_yaml::FileProblems;
+
+#[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "there is only one per run")]
+pub enum PlannedSystem {
+    Compose(plan::ComposePlan),
+    /// A Kubernetes plan, with the cluster settings from the scenario.
+    Kubernetes(kubernetes::KubePlan, KubernetesManifests),
+}
+
+impl PlannedSystem {
+    pub fn outline(&self) -> SystemOutline {
+        match self {
+            Self::Compose(plan) => SystemOutline::from_compose(plan),
+            Self::Kubernetes(plan, of) => {
+                let forwarded: Vec<u16> = of.forward.iter().map(|forward| forward.port).collect();
+                SystemOutline::from_kubernetes(plan, &of.parameters.nodes, &forwarded)
+            }
+        }
+    }
+}
+
+/// Plans the scenario's system. Returns `None` after reporting an error.
+pub(super) fn plan(
+    scenario: &Scenario,
+    manifest: ManifestSource<'_>,
+    programs: &ProgramRegistry,
+    problems: &mut FileProblems,
+) -> Option<PlannedSystem> {
+    let mut assigned = programs.own().clone();
+    let mut all_known = true;
+    // On Docker and Kubernetes every image runs unmodified.
+    for (what, program) in
+        scenario.system.programs.iter().filter(|_| !programs.is_for_real_platform())
+    {
+        let name = &program.name;
+        if name.value != EMULATOR && programs.load(name).is_none() {
+            all_known = false;
+            problems.add_with_help(
+                name.line,
+                format!("no program `{}`", name.value),
+                squall_yaml::suggestion(name, &programs.names()),
+            );
+        }
+        let settings = program.settings.as_ref().map(|settings| SourceFile {
+            shown_as: scenario.file.clone(),
+            content: squall_yaml::excerpt(settings).into(),
+        });
+        let named = ChosenProgram {
+            name: name.value.clone(),
+            settings,
+            origin: Some(Origin::new(scenario.file.clone(), name.line)),
+        };
+        assigned.insert(what.clone(), named);
+    }
+    let directory = match &manifest {
+        ManifestSource::In(directory, _) => directory,
+        ManifestSource::Read(_) => Path::new(""),
+    };
+    let archives = scenario.system.images.iter().filter_map(|named| {
+        let path = directory.join(&named.value);
+        if !path.exists() {
+            problems.extend(missing(scenario, named.line, "image archive", &path));
+            return None;
+        }
+        Some(path)
+    });
+    let archives: Vec<PathBuf> = archives.collect();
+    let cluster = programs.with_context(&assigned, &archives, |around| {
+        // Skip planning if a program is unknown, because it would repeat that error.
+        let around = all_known.then_some(around);
+        match (manifest, &scenario.system.manifests) {
+            (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, around),
+            (ManifestSource::In(directory, source), SystemManifests::Compose(files)) => {
+                let project = project(files, scenario, directory, source);
+                project.and_then(|project| plan_compose(project, scenario, around))
+            }
+            (ManifestSource::In(directory, source), SystemManifests::Kubernetes(of)) => {
+                plan_kubernetes(of, scenario, directory, source, around)
+            }
+        }
+    });
+    problems.take(cluster).flatten()
+}
+
+/// Plans a Compose system. Without a planning context, only validates it and returns `None`.
+fn plan_compose(
+    mut project: ComposeProject,
+    scenario: &Scenario,
+    around: Option<&PlanningContext<'_>>,
+) -> Result<Option<PlannedSystem>, Diagnostics> {
+    let names: Vec<String> = project.services.iter().map(|s| s.name.clone()).collect();
+    let system = &scenario.system;
+    Diagnostics::check(unknown(scenario, &names, "service", "the Compose file"))?;
+    for (name, replicas) in &system.scale {
+        let mut services = project.services.iter_mut();
+        if let Some(service) = services.find(|service| service.name == *name) {
+            service.replicas.value = replicas.value;
+        }
+    }
+    for name in &system.exclude {
+        let left_out = project.services.extract_if(.., |service| service.name == name.value);
+        project.inactive.extend(left_out);
+        for service in &mut project.services {
+            service.depends_on.retain(|dependency| dependency.value.service != name.value);
+        }
+    }
+    let plan = around.map(|around| plan::plan(&project, around));
+    Ok(plan.transpose()?.map(PlannedSystem::Compose))
+}
+
+/// Reads the scenario's Compose files.
+fn project(
+    files: &[Located<String>],
+    scenario: &Scenario,
+    directory: &Path,
+    source: &FileSource,
+) -> Result<ComposeProject, Diagnostics> {
+    let mut paths = Vec::new();
+    for file in files {
+        let path = directory.join(&file.value);
+        if !path.is_file() {
+            return Err(missing(scenario, file.line, "Compose file", &path).into());
+        }
+        paths.push(path.display().to_string());
+    }
+    let further = paths.split_off(paths.len().min(1));
+    let over = scenario.system.over.clone();
+    let options = compose::ComposeOptions {
+        override_files: further,
+        inline_override: over.map(|over| (scenario.file.clone(), over)),
+        variables: scenario.system.environment.clone(),
+        profiles: scenario.system.profiles.clone(),
+        project_name: None,
+        source: source.clone(),
+    };
+    compose::read(&paths.concat(), &options)
+}
+
+/// Plans a Kubernetes system. Without a planning context, only parses the manifests and returns
+/// `None`.
+fn plan_kubernetes(
+    of: &KubernetesManifests,
+    scenario: &Scenario,
+    directory: &Path,
+    source: &FileSource,
+    around: Option<&PlanningContext<'_>>,
+) -> Result<Option<PlannedSystem>, Diagnostics> {
+    let mut problems = Vec::new();
+    let mut paths = Vec::new();
+    for path in &of.paths {
+        let full = directory.join(&path.value);
+        if !full.exists() {
+            problems.push(missing(scenario, path.line, "manifest", &full));
+        }
+        paths.push(full.display().to_string());
+    }
+    Diagnostics::check(problems)?;
+    let manifests = kubernetes::read(&paths, source)?;
+    let Some(around) = around else {
+        return Ok(None);
+    };
+    let mut plan = kubernetes::plan::plan(&manifests, around, &images(scenario))?;
+    let names: Vec<String> = plan.workloads.iter().map(|w| w.name.clone()).collect();
+    let system = &scenario.system;
+    Diagnostics::check(unknown(scenario, &names, "workload", "the manifests"))?;
+    for workload in &mut plan.workloads {
+        if let Some(replicas) = system.scale.get(&workload.name) {
+            Arc::make_mut(workload).replicas = replicas.value;
+        }
+    }
+    let is_without = |name: &str| system.exclude.iter().any(|without| without.value == name);
+    plan.workloads.retain(|workload| !is_without(&workload.name));
+    Ok(Some(PlannedSystem::Kubernetes(plan, of.clone())))
+}
+
+/// Returns the workload and image of every `set_image` step.
+fn images(scenario: &Scenario) -> Vec<(String, String)> {
+    let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
+    let commands = steps.flat_map(|step| match &step.action {
+        StepAction::Kubectl(commands) => commands.as_slice(),
+        _ => &[],
+    });
+    let images = commands.filter_map(|command| match &command.verb {
+        KubectlVerb::SetImage(image) => Some((command.target.clone(), image.clone())),
+        _ => None,
+    });
+    images.collect()
+}
+
+/// Returns an error for each name in `scale` or `exclude` that is not in the manifests.
+fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -> Vec<Diagnostic> {
+    let system = &scenario.system;
+    let scaled = system.scale.iter().map(|(name, of)| (of.line, name));
+    let without = system.exclude.iter().map(|name| (name.line, &name.value));
+    let named = scaled.chain(without);
+    let unknown = named.filter(|(_, name)| !names.contains(name));
+    unknown
+        .map(|(line, name)| {
+            let origin = Origin::new(scenario.file.clone(), line);
+            let message = format!("no {unit} `{name}` in {manifests}");
+            Diagnostic::at(origin, message).help(squall_yaml::suggestion(name, names))
+        })
+        .collect()
+}
+
+fn missing(scenario: &Scenario, line: u32, what: &str, path: &Path) -> Diagnostic {
+    let origin = Origin::new(scenario.file.clone(), line);
+    let message = format!("no {what} `{}`", path.display());
+    Diagnostic::at(origin, message).help("the path is relative to the scenario file")
+}

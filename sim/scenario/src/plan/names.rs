@@ -1,0 +1,308 @@
+//! Resolves the names in a scenario against its system: step targets, and hosts and ports in URLs.
+
+mod chaos;
+
+use std::net::IpAddr;
+
+use crate::THE_SYSTEM_STARTS;
+use squall_check::Invariant;
+use squall_host::pattern;
+use squall_record::FailedCheck;
+
+use crate::file::{
+    ExploreBudget, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole, StepAction,
+};
+use crate::file::{KubectlCommand, KubectlVerb};
+use crate::plan::{SystemOutline, WorkloadClient};
+use squall_yaml::{FileProblems, suggestion};
+
+/// Reports every name that does not resolve.
+pub(super) fn check(
+    scenario: &Scenario,
+    workloads: &[WorkloadClient],
+    outline: &SystemOutline,
+    knows: &dyn Fn(&[String]) -> Result<(), String>,
+    problems: &mut FileProblems,
+) {
+    let names = scenario.clients.iter().map(|client| &client.name);
+    let names = names.chain(workloads.iter().map(|workload| &workload.name));
+    let mut clients: Vec<String> = Vec::new();
+    for name in names {
+        let whose = if outline.unit(&name.value).is_some() {
+            Some(format!("a {}", outline.terms.unit))
+        } else if clients.contains(&name.value) {
+            Some("another client".to_owned())
+        } else {
+            None
+        };
+        if let Some(whose) = whose {
+            let message = format!("the client `{}` has the same name as {whose}", name.value);
+            problems.add_with_help(name.line, message, "give it another name");
+        }
+        clients.push(name.value.clone());
+    }
+    for client in &scenario.clients {
+        check_url(client, outline, problems);
+    }
+    check_failure_names(scenario, problems);
+    for role in &scenario.roles {
+        if outline.is_target(&role.name.value) || clients.contains(&role.name.value) {
+            let message =
+                format!("the role `{}` has the same name as a target or client", role.name.value);
+            problems.add_with_help(role.name.line, message, "give it another name");
+        }
+    }
+    let mut lookup = TargetLookup {
+        outline,
+        home: scenario.system.manifests.namespace(),
+        roles: &scenario.roles,
+        clients: &clients,
+        knows,
+        problems,
+    };
+    for normal in &scenario.links {
+        lookup.links(&normal.links);
+    }
+    for pattern in scenario.roles.iter().flat_map(|role| &role.among) {
+        lookup.pattern(pattern);
+    }
+    for phase in &scenario.phases {
+        if let PhaseLength::Rollout { of, .. } = &phase.length {
+            lookup.rollout(of);
+        }
+        for step in &phase.steps {
+            lookup.act(&step.action);
+        }
+        if let Some(budget) = &phase.explore {
+            lookup.budget(budget);
+        }
+    }
+}
+
+struct TargetLookup<'a> {
+    outline: &'a SystemOutline,
+    home: &'a str,
+    roles: &'a [ScenarioRole],
+    clients: &'a [String],
+    knows: &'a dyn Fn(&[String]) -> Result<(), String>,
+    problems: &'a mut FileProblems,
+}
+
+impl TargetLookup<'_> {
+    fn act(&mut self, act: &StepAction) {
+        match act {
+            StepAction::Process(_, names) => names.iter().for_each(|name| self.target(name)),
+            StepAction::Power(names, _) => names.iter().for_each(|name| self.powered(name)),
+            StepAction::Machine(names, _) => names.iter().for_each(|name| self.end(name)),
+            StepAction::Scale(name, _) => self.unit(name),
+            StepAction::Link(links, _) | StepAction::Reset(links) => self.links(links),
+            StepAction::Chaos(applied) => {
+                for document in applied.documents.iter().flatten() {
+                    let mut problems = FileProblems::new(document.file.clone());
+                    let mut lookup = TargetLookup { problems: &mut problems, ..*self };
+                    lookup.body(&document.body);
+                    self.problems.take(problems.finish(Some(())));
+                }
+            }
+            StepAction::Kubectl(commands) => {
+                commands.iter().for_each(|command| self.kubectl(command))
+            }
+            StepAction::Exec(exec) => {
+                self.target(&exec.target);
+                if !self.runs_image(&exec.target.value)
+                    && let Err(reason) = (self.knows)(&exec.command)
+                {
+                    let message = format!("the command `{}` is not supported", exec.command_line());
+                    self.problems.add_with_help(exec.target.line, message, reason);
+                }
+            }
+            StepAction::Heal(_) | StepAction::Load(_) => {}
+        }
+    }
+
+    fn budget(&mut self, budget: &ExploreBudget) {
+        for pattern in &budget.services {
+            if !self.is_role(pattern) {
+                self.pattern(pattern);
+            }
+        }
+        for (pattern, count) in &budget.min_healthy.0 {
+            let units = self.outline.units.iter();
+            let there = units.filter(|unit| pattern::text(&pattern.value, &unit.name));
+            let there: usize = there.map(|unit| unit.pods.len()).sum();
+            if there == 0 {
+                self.unknown(pattern);
+            } else if (*count as usize) > there {
+                let message = format!(
+                    "`min_healthy` is {count}, but only {there} containers \
+                    match `{}`",
+                    pattern.value
+                );
+                self.problems.add_with_help(pattern.line, message, "lower `min_healthy`");
+            }
+        }
+    }
+
+    /// Checks that a pattern with `*` matches at least one service or workload.
+    fn pattern(&mut self, pattern: &Located<String>) {
+        let mut units = self.outline.units.iter();
+        if !units.any(|unit| pattern::text(&pattern.value, &unit.name)) {
+            self.unknown(pattern);
+        }
+    }
+
+    fn links(&mut self, links: &Links) {
+        for name in links.from.iter().chain(&links.to).flatten() {
+            self.end(name);
+        }
+    }
+
+    fn end(&mut self, name: &Located<String>) {
+        if !self.clients.contains(&name.value) {
+            self.target(name);
+        }
+    }
+
+    fn target(&mut self, name: &Located<String>) {
+        if !self.is_role(name) && !self.outline.is_target(&name.value) {
+            self.unknown(name);
+        }
+    }
+
+    fn is_role(&self, name: &Located<String>) -> bool {
+        self.roles.iter().any(|role| role.name.value == name.value)
+    }
+
+    /// Returns true if commands in this container use the executables in its image, and so cannot
+    /// be validated before the run.
+    fn runs_image(&self, name: &str) -> bool {
+        let role = self.roles.iter().find(|role| role.name.value == name);
+        let patterns: Vec<&String> =
+            role.iter().flat_map(|role| &role.among).map(|of| &of.value).collect();
+        self.outline.units.iter().filter(|unit| unit.runs_images).any(|unit| {
+            let has_role = patterns.iter().any(|pattern| pattern::text(pattern, &unit.name));
+            has_role || unit.name == name || unit.pods.iter().any(|pod| pod == name)
+        })
+    }
+
+    /// Checks the target of a power step. In Kubernetes it must be a node, not a pod.
+    fn powered(&mut self, name: &Located<String>) {
+        let nodes = &self.outline.nodes;
+        if nodes.is_empty() || nodes.contains(&name.value) {
+            return self.target(name);
+        }
+        let message =
+            format!("`{}` is not a node; only nodes can be powered off or on", name.value);
+        let help = format!("name the node that fails: {}", nodes.join(", "));
+        self.problems.add_with_help(name.line, message, help);
+    }
+
+    fn kubectl(&mut self, command: &Located<KubectlCommand>) {
+        if self.outline.nodes.is_empty() {
+            let message =
+                format!("`kubectl {}` is not available in a Compose system", command.value);
+            let help = "use one of kill, stop, start, restart, pause, unpause, scale";
+            return self.problems.add_with_help(command.line, message, help);
+        }
+        let named = Located { line: command.line, value: command.target.clone() };
+        match &command.verb {
+            KubectlVerb::DeletePod => self.target(&named),
+            KubectlVerb::RolloutRestart | KubectlVerb::SetImage(_) => self.unit(&named),
+            KubectlVerb::Drain | KubectlVerb::Cordon | KubectlVerb::Uncordon => {
+                let nodes = &self.outline.nodes;
+                if !nodes.contains(&named.value) {
+                    let message = format!("unknown node `{}` in the cluster", named.value);
+                    let help = format!("nodes: {}", nodes.join(", "));
+                    self.problems.add_with_help(command.line, message, help);
+                }
+            }
+        }
+    }
+
+    fn rollout(&mut self, of: &Located<String>) {
+        if self.outline.nodes.is_empty() {
+            let message = "`wait: {rollout: …}` is not available in a Compose system";
+            self.problems.add_with_help(of.line, message, "write `for: 20s`");
+        } else {
+            self.unit(of);
+        }
+    }
+
+    fn unit(&mut self, name: &Located<String>) {
+        if self.outline.unit(&name.value).is_none() {
+            self.unknown(name);
+        }
+    }
+
+    fn unknown(&mut self, name: &Located<String>) {
+        let known = self.outline.unit_names();
+        let unit = self.outline.terms.unit;
+        let message = format!("no {unit} `{}` in the system", name.value);
+        let mut help = format!("{unit}s: {}", known.join(", "));
+        if self.clients.contains(&name.value) {
+            help = format!("it is a client; {help}");
+        } else if let Some(near) = squall_yaml::nearest(&name.value, &known) {
+            help = format!("did you mean `{near}`? {help}");
+        }
+        self.problems.add_with_help(name.line, message, help);
+    }
+}
+
+/// Checks that every name in `expected.failures` and `allow_failure.checks` is a check of this
+/// scenario.
+fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
+    let names = scenario.invariants.iter().map(Invariant::name);
+    let invariants = names
+        .chain([THE_SYSTEM_STARTS])
+        .map(|name| FailedCheck { what: name.to_owned(), phase: None });
+    let expectations = scenario.phases.iter().flat_map(|phase| {
+        let rollout = match &phase.length {
+            PhaseLength::Rollout { of, .. } => Some(PhaseLength::rollout_check_name(&of.value)),
+            PhaseLength::For(_) | PhaseLength::Requests(_) => None,
+        };
+        let expected = phase.expect.iter().map(|one| one.quantity.name());
+        rollout
+            .into_iter()
+            .chain(expected)
+            .map(|what| FailedCheck { what, phase: Some(phase.name.value.clone()) })
+    });
+    let known = invariants.chain(expectations);
+    let known: Vec<String> = known.map(|breach| breach.to_string()).collect();
+    let allowed = scenario.allow_failure.iter().flat_map(|failure| &failure.checks.0);
+    for name in scenario.expected_failures.iter().chain(allowed) {
+        if !known.contains(&name.value) {
+            let message = format!("no invariant or expectation is named `{}`", name.value);
+            problems.add_with_help(name.line, message, suggestion(&name.value, &known));
+        }
+    }
+}
+
+/// Checks that a client's URL refers to a published port or a resolvable name.
+fn check_url(client: &ScenarioClient, outline: &SystemOutline, problems: &mut FileProblems) {
+    let url = &client.url.value;
+    let ip: Option<IpAddr> = url.host.parse().ok();
+    let is_outside = url.host == "localhost" || ip.is_some_and(|ip| ip.is_loopback());
+    if is_outside {
+        let ports = &outline.ports;
+        if !ports.contains(&url.port) {
+            let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
+            problems.add_with_help(
+                client.url.line,
+                format!("no {} publishes the port {}", outline.terms.unit, url.port),
+                match ports.as_slice() {
+                    [] => outline.terms.publish.to_owned(),
+                    some => format!("published: {}", some.join(", ")),
+                },
+            );
+        }
+        return;
+    }
+    let names: Vec<&str> = outline.names.iter().map(String::as_str).collect();
+    if ip.is_none() && !names.contains(&url.host.as_str()) {
+        problems.add_with_help(
+            client.url.line,
+            format!("the name `{}` does not resolve", url.host),
+            suggestion(&url.host, &names),
+        );
+    }
+}

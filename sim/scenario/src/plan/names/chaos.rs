@@ -1,0 +1,132 @@
+//! Validates chaos documents against the system: selectors that match no pod, unknown names and
+//! unknown containers.
+
+use std::collections::BTreeSet;
+
+use squall_chaos::document::{ChaosExperiment, DocumentBody};
+use squall_chaos::workflow::WorkflowStep;
+use squall_chaos::{ChaosFault, ChaosTarget, LinkPeer, PodSelection, SelectablePod, ServiceRef};
+use squall_yaml::{Located, suggestion};
+
+use super::TargetLookup;
+
+impl TargetLookup<'_> {
+    /// Reports every selector or name in a document that matches nothing.
+    pub(super) fn body(&mut self, body: &DocumentBody) {
+        match body {
+            DocumentBody::Chaos(chaos) => self.chaos(chaos),
+            DocumentBody::Schedule(schedule) => self.body(&schedule.body),
+            DocumentBody::Workflow(workflow) => {
+                for template in &workflow.templates {
+                    if let WorkflowStep::Body(body) = &template.step {
+                        self.body(body);
+                    }
+                }
+            }
+        }
+    }
+
+    fn chaos(&mut self, chaos: &ChaosExperiment) {
+        match &chaos.target {
+            ChaosTarget::Selected(selection) => self.selection(selection),
+            ChaosTarget::Route(services) => {
+                services.iter().for_each(|service| self.service(service))
+            }
+        }
+        if let ChaosFault::Links { peers, .. } = &chaos.fault {
+            for peer in peers {
+                match peer {
+                    LinkPeer::Selected(selection) => self.selection(selection),
+                    LinkPeer::Named(names) => names.iter().for_each(|name| self.name(name)),
+                }
+            }
+        }
+    }
+
+    /// Checks that the service exists.
+    fn service(&mut self, service: &Located<ServiceRef>) {
+        let ServiceRef { name, namespace } = &service.value;
+        let namespace = namespace.as_deref().unwrap_or(self.home);
+        let full = format!("{name}.{namespace}.svc.cluster.local");
+        let names = &self.outline.names;
+        if !names.contains(name) && !names.contains(&full) {
+            let known: Vec<&str> = names.iter().map(String::as_str).collect();
+            let help = suggestion(&full, &known);
+            let message = format!("no service `{name}` in the namespace {namespace}");
+            self.problems.add_with_help(service.line, message, help);
+        }
+    }
+
+    fn name(&mut self, name: &Located<String>) {
+        if !self.clients.contains(&name.value) && !self.is_there(&name.value) {
+            let mut known = self.outline.unit_names();
+            known.extend(self.clients.iter().map(String::as_str));
+            let help = suggestion(&name.value, &known);
+            self.problems.add_with_help(
+                name.line,
+                format!(
+                    "no service, container or client is \
+                named `{}`",
+                    name.value
+                ),
+                help,
+            );
+        }
+    }
+
+    /// Returns true if `name` is a service, a container or a container's address.
+    fn is_there(&self, name: &str) -> bool {
+        let is_address = self.outline.addresses.iter().any(|address| address == name);
+        self.outline.is_target(name) || is_address
+    }
+
+    fn selection(&mut self, selection: &PodSelection) {
+        let (selector, members) = (&selection.selector, &self.outline.members);
+        let known: BTreeSet<&String> = members.iter().flat_map(|m| &m.namespaces).collect();
+        let of_pods = selector.pods.0.iter().map(|(namespace, _)| namespace);
+        let mut named = selector.namespaces.iter().chain(of_pods);
+        let matches = |member: &SelectablePod| selector.matches(member, self.home);
+        if let Some(namespace) = named.find(|namespace| !known.contains(&namespace.value))
+            && !members.iter().any(matches)
+        {
+            let known: Vec<&str> = known.iter().map(|name| name.as_str()).collect();
+            let help = format!("there is `{}`", known.join("` and `"));
+            let message = format!("no namespace `{}`", namespace.value);
+            self.problems.add_with_help(namespace.line, message, help);
+            return;
+        }
+        // Ignore phase selectors, because pod phases change during the run.
+        let mut selector = selector.clone();
+        selector.pod_phase_selectors.clear();
+        let members = members.iter();
+        let chosen = members.filter(|member| selector.matches(member, self.home));
+        let chosen: Vec<&SelectablePod> = chosen.collect();
+        if chosen.is_empty() {
+            let members = self.outline.members.iter();
+            let names: Vec<&str> = members.map(|m| m.name.as_str()).collect();
+            let labels = self.outline.terms.labels;
+            let mut help = format!("there are {}; {labels}", names.join(", "));
+            if selector.namespaces.is_empty() && selector.pods.0.is_empty() {
+                let home = self.home;
+                help = format!("without `namespaces`, it searches the namespace {home}; {help}");
+            }
+            self.problems.add_with_help(selector.line, "the selector matches no pods", help);
+            return;
+        }
+        for container in &selection.containers {
+            let has = |member: &&&SelectablePod| member.containers.contains(&container.value);
+            if chosen.iter().any(|member| has(&member)) {
+                continue;
+            }
+            let mut known: Vec<&str> = Vec::new();
+            for name in chosen.iter().flat_map(|member| &member.containers) {
+                if !known.contains(&name.as_str()) {
+                    known.push(name);
+                }
+            }
+            let message = format!("no selected pod has a container `{}`", container.value);
+            let help = format!("there are `{}`", known.join("`, `"));
+            self.problems.add_with_help(container.line, message, help);
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! The parts of a planned system that a scenario can refer to: step targets, selectable pods, and
+//! client endpoints.
+//!
+//! The outline has the same shape for Compose and Kubernetes, so validation need not distinguish
+//! them. Out of scope: the data needed to run the system.
+
+use squall_chaos::SelectablePod;
+use squall_compose::plan as compose;
+use squall_host::{Diagnostic, Origin};
+use squall_kubernetes::plan as kubernetes;
+use squall_record::ContainerInfo;
+
+use crate::members;
+
+#[derive(Clone, Debug, Default)]
+pub struct SystemOutline {
+    /// Compose services or Kubernetes workloads, in manifest order.
+    pub units: Vec<OutlineUnit>,
+    pub nodes: Vec<String>,
+    /// The pods that chaos selectors can match.
+    pub members: Vec<SelectablePod>,
+    /// Container addresses, if they are known before the run.
+    pub addresses: Vec<String>,
+    /// Ports on `localhost` that are published or forwarded to the system.
+    pub ports: Vec<u16>,
+    pub names: Vec<String>,
+    /// Keys and directives that are accepted but ignored.
+    pub without_effect: Vec<(String, Origin)>,
+    pub warnings: Vec<Diagnostic>,
+    pub containers: Vec<ContainerInfo>,
+    /// Orchestrator-specific terms for error messages.
+    pub terms: ManifestTerms,
+}
+
+/// A Compose service or a Kubernetes workload.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OutlineUnit {
+    pub name: String,
+    /// The programs that implement the containers of this service or workload.
+    pub programs: Vec<String>,
+    /// Whether commands executed in this service's or workload's containers use the executables in
+    /// the container image.
+    pub runs_images: bool,
+    /// Whether this service or workload runs to completion: a Job, or a service whose exit other
+    /// services wait for.
+    pub is_job: bool,
+    /// The names that steps use for the pods or containers of this service or workload.
+    pub pods: Vec<String>,
+    /// The services or workloads that this one depends on, or that depend on it.
+    pub peers: Vec<String>,
+}
+
+/// Orchestrator-specific terms and help lines for error messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ManifestTerms {
+    pub unit: &'static str,
+    pub manifests: &'static str,
+    /// Hint for error messages that explains how to expose a port on `localhost`.
+    pub publish: &'static str,
+    /// Hint for error messages that explains where a pod's labels come from.
+    pub labels: &'static str,
+}
+
+pub(super) const COMPOSE: ManifestTerms = ManifestTerms {
+    unit: "service",
+    manifests: "the Compose file",
+    publish: "publish one in the Compose file: `ports: [\"8080:80\"]`",
+    labels: "each has the labels of its Compose service, and `app: SERVICE`",
+};
+
+pub(super) const KUBERNETES: ManifestTerms = ManifestTerms {
+    unit: "workload",
+    manifests: "the manifests",
+    publish: "forward one in the scenario file: `system: {forward: {8080: svc/web:80}}`",
+    labels: "each has the labels of its template",
+};
+
+impl Default for ManifestTerms {
+    fn default() -> Self {
+        COMPOSE
+    }
+}
+
+impl SystemOutline {
+    pub fn unit(&self, name: &str) -> Option<&OutlineUnit> {
+        self.units.iter().find(|unit| unit.name == name)
+    }
+
+    pub fn unit_names(&self) -> Vec<&str> {
+        self.units.iter().map(|unit| unit.name.as_str()).collect()
+    }
+
+    /// Returns true if a step can target `name`: a service, workload, pod or node, or a replica
+    /// `NAME-NUMBER` that scaling may create later.
+    pub fn is_target(&self, name: &str) -> bool {
+        let is_numbered = name.rsplit_once('-').is_some_and(|(unit, number)| {
+            self.unit(unit).is_some() && number.parse::<u32>().is_ok()
+        });
+        self.unit(name).is_some()
+            || is_numbered
+            || self.members.iter().any(|member| member.name == name)
+            || self.nodes.iter().any(|node| node == name)
+    }
+
+    pub(super) fn from_compose(plan: &compose::ComposePlan) -> Self {
+        let containers = &plan.containers;
+        let mut pairs: Vec<(&str, &str)> = Vec::new();
+        for service in &plan.services {
+            let wanted = service.depends_on.iter().map(|d| d.value.service.as_str());
+            pairs.extend(wanted.map(|wanted| (service.name.as_str(), wanted)));
+        }
+        for container in containers {
+            for (name, _) in &container.loaded.info.names_required {
+                let mut others = containers.iter();
+                if let Some(found) = others.find(|other| other.names.contains(name)) {
+                    pairs.push((&container.service.name, &found.service.name));
+                }
+            }
+        }
+        let units = plan.services.iter().map(|service| {
+            let of = containers.iter().filter(|c| c.service.name == service.name);
+            let numbers: Vec<u32> = of.map(|container| container.number).collect();
+            let programs = vec![service.program.clone()];
+            let runs_images = service.launch.image.is_some();
+            let is_job = service.is_job_among(plan.services.iter().map(|other| other.as_written()));
+            OutlineUnit {
+                runs_images,
+                is_job,
+                ..OutlineUnit::new(&service.name, programs, &numbers)
+            }
+        });
+        let published = containers.iter().flat_map(|container| &container.published);
+        let names = containers.iter().flat_map(|container| &container.names);
+        Self {
+            units: with_peers(units, &pairs),
+            nodes: Vec::new(),
+            members: members::from_compose(plan),
+            addresses: containers.iter().map(|c| c.address.to_string()).collect(),
+            ports: published.filter(|p| !p.udp).map(|p| p.host.port()).collect(),
+            names: names.chain(plan.hosts.keys()).cloned().collect(),
+            without_effect: plan.ignored.clone(),
+            warnings: plan.warnings.clone(),
+            containers: plan.container_info.clone(),
+            terms: COMPOSE,
+        }
+    }
+
+    /// Collects the names, pods and ports that a scenario can refer to, from a Kubernetes plan, its
+    /// nodes and its forwarded ports.
+    pub(super) fn from_kubernetes(
+        plan: &kubernetes::KubePlan,
+        nodes: &[String],
+        forwarded: &[u16],
+    ) -> Self {
+        let services = &plan.services;
+        let pairs = dependencies(plan);
+        let units = plan.workloads.iter().map(|workload| {
+            let template = &workload.template;
+            let containers = template.init.iter().chain(&template.containers);
+            let programs = containers.map(|container| container.program.clone());
+            let runs_images = template.containers.iter().any(|one| one.deployed.is_some());
+            let first = workload.kind.first_number();
+            let numbers: Vec<u32> = (first..first + workload.replicas).collect();
+            let unit = OutlineUnit::new(&workload.name, programs.collect(), &numbers);
+            let is_job = matches!(workload.kind, kubernetes::WorkloadKind::Job(_));
+            OutlineUnit { runs_images, is_job, ..unit }
+        });
+        let node_ports = services.iter().flat_map(|service| &service.ports);
+        let node_ports = node_ports.filter_map(|port| port.node_port.filter(|_| !port.udp));
+        let names = services.iter().map(|service| {
+            let (name, namespace) = (&service.name, &service.namespace);
+            format!("{name}.{namespace}.svc.cluster.local")
+        });
+        Self {
+            units: with_peers(units, &pairs),
+            nodes: nodes.to_vec(),
+            members: members::from_kubernetes(plan),
+            addresses: Vec::new(),
+            ports: forwarded.iter().copied().chain(node_ports).collect(),
+            names: names.collect(),
+            without_effect: plan.ignored.clone(),
+            warnings: plan.warnings.clone(),
+            containers: plan.container_info.clone(),
+            terms: KUBERNETES,
+        }
+    }
+}
+
+impl OutlineUnit {
+    /// Describes a service or workload with these replica numbers and no dependencies.
+    fn new(name: &str, programs: Vec<String>, numbers: &[u32]) -> Self {
+        // Steps refer to a single replica by the name of its unit.
+        let pods = match numbers {
+            [_] => vec![name.to_owned()],
+            several => several.iter().map(|number| format!("{name}-{number}")).collect(),
+        };
+        Self { name: name.to_owned(), programs, pods, ..Self::default() }
+    }
+}
+
+/// Fills in the `peers` of each service or workload from the dependency `pairs`, in both
+/// directions.
+fn with_peers(
+    units: impl Iterator<Item = OutlineUnit>,
+    pairs: &[(&str, &str)],
+) -> Vec<OutlineUnit> {
+    let mut units: Vec<OutlineUnit> = units.collect();
+    let names: Vec<String> = units.iter().map(|unit| unit.name.clone()).collect();
+    for unit in &mut units {
+        let name = unit.name.as_str();
+        let is_peer = |other: &&String| {
+            let other = other.as_str();
+            other != name && (pairs.contains(&(name, other)) || pairs.contains(&(other, name)))
+        };
+        unit.peers = names.iter().filter(is_peer).cloned().collect();
+    }
+    units
+}
+
+/// Infers dependencies between workloads. A depends on B if A's environment, files or arguments
+/// mention a service that selects B.
+fn dependencies(plan: &kubernetes::KubePlan) -> Vec<(&str, &str)> {
+    let mut pairs = Vec::new();
+    for asker in &plan.workloads {
+        let containers = &asker.template.containers;
+        let texts: Vec<&str> = containers
+            .iter()
+            .flat_map(|container| {
+                let env = container.env.iter().filter_map(|(_, value)| match value {
+                    kubernetes::EnvValue::Text(text) | kubernetes::EnvValue::Literal(text) => {
+                        Some(text.as_str())
+                    }
+                    kubernetes::EnvValue::Field(_) => None,
+                });
+                let files = container.files.values().filter_map(|value| match value {
+                    kubernetes::FileValue::Text(file) => Some(&*file.content),
+                    kubernetes::FileValue::Field(_) => None,
+                });
+                let args = container.args.iter().map(String::as_str);
+                env.chain(files).chain(args)
+            })
+            .collect();
+        let is_named = |name: &str| texts.iter().any(|text| text.contains(name));
+        for service in plan.services.iter().filter(|one| is_named(&one.name)) {
+            let selected = plan.workloads.iter().filter(|workload| {
+                let labels = &workload.template.labels;
+                let mut selector = service.selector.iter();
+                !service.selector.is_empty()
+                    && workload.namespace == service.namespace
+                    && selector.all(|(key, value)| labels.get(key) == Some(value))
+            });
+            pairs.extend(selected.map(|asked| (asker.name.as_str(), asked.name.as_str())));
+        }
+    }
+    pairs
+}

@@ -1,0 +1,82 @@
+//! Property-based tests of the SplitDim and counter reference systems.
+//!
+//! proptest generates fault schedules and adds each to the system's `fuzz.yaml`, which defines the
+//! load and the invariants. The correct mode and the mode with a known bug get the same schedules.
+
+use proptest::test_runner::Config;
+use squall::record::FailedCheck;
+use squall::strategies::{Budget, config, faults, for_all, try_for_all};
+use squall::{Failure, Fault, Test, secs};
+
+#[test]
+fn splitdim_transactional_mode_passes_generated_faults() {
+    splitdim().assert_passes("transactionalkvstore");
+}
+
+#[test]
+fn splitdim_non_atomic_transfer_shrinks_to_one_fault() {
+    splitdim().assert_shrinks_to_one_fault("resilientkvstore", "bank/balances-sum-to-zero");
+}
+
+#[test]
+fn counter_coalesced_mode_passes_generated_faults() {
+    counter().assert_passes("coalesced");
+}
+
+#[test]
+fn counter_early_unlock_shrinks_to_one_fault() {
+    counter().assert_shrinks_to_one_fault("lock-early-release", "counter/linearizable");
+}
+
+fn splitdim() -> System {
+    let budget = Budget::new(["kvstore", "splitdim1", "splitdim2"], secs(4));
+    System { directory: "splitdim", budget, cases: 24 }
+}
+
+fn counter() -> System {
+    let targets = ["etcd0", "etcd1", "etcd2", "counter1", "counter2", "counter3"];
+    System { directory: "ha-counter", budget: Budget::new(targets, secs(7)), cases: 10 }
+}
+
+/// A reference system and the fault schedules to generate for it.
+struct System {
+    /// The system's directory in `scenarios/`.
+    directory: &'static str,
+    /// Must end before the `quiet` phase of `fuzz.yaml`.
+    budget: Budget,
+    cases: u32,
+}
+
+impl System {
+    /// Asserts that all invariants pass for every generated schedule.
+    fn assert_passes(&self, variant: &str) {
+        for_all(self.config(), faults(self.budget.clone()), |faults| self.test(variant, faults));
+    }
+
+    /// Asserts that a generated schedule fails, and shrinks to one fault that violates `invariant`.
+    fn assert_shrinks_to_one_fault(&self, variant: &str, invariant: &str) {
+        // The variant passes without faults, so the remaining fault is necessary.
+        self.test(variant, Vec::new()).run();
+        let schedules = faults(self.budget.clone());
+        let result = try_for_all(self.config(), schedules, |faults| self.test(variant, faults));
+        let failure = result.expect_err("a generated schedule should trigger the bug");
+        let Failure::Seed(failed) = failure else { panic!("{failure}") };
+        println!("{failed}");
+        let checks = FailedCheck::from_summary(&failed.cause.as_ref().unwrap().summary);
+        assert!(checks.iter().any(|check| check.what == invariant), "{checks:?}");
+        assert_eq!(failed.faults.len(), 1, "{:?}", failed.faults);
+    }
+
+    fn config(&self) -> Config {
+        // Each shrink iteration is a full run. proptest removes faults first, so the limit only
+        // leaves the times of the remaining faults partly shrunk.
+        Config { max_shrink_iters: 10, ..config(self.cases, 1) }
+    }
+
+    fn test(&self, variant: &str, faults: Vec<Fault>) -> Test {
+        let mut test =
+            Test::from_variant(format!("../scenarios/{}/fuzz.yaml", self.directory), variant);
+        test.faults(faults).seeds(0);
+        test
+    }
+}

@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+# Sweeps the scenarios of the reference systems within a time budget.
+#
+#     cargo xtask sweep [FILTER] [--minutes 60] [--first-seed N]
+#
+# FILTER selects the sweeps whose arguments contain it. The budget is divided equally among them; runs in progress
+# finish, so it can be exceeded. The default first seed depends on the date, so each night covers new seeds.
+# Exits with 1 if any sweep did not pass.
+
+import argparse
+import math
+import os
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+MAX_SEEDS = 1000
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="cargo xtask sweep")
+    parser.add_argument("filter", nargs="?", default="")
+    parser.add_argument("--minutes", type=float, default=60)
+    parser.add_argument("--first-seed", type=int, default=int(time.time() // 86400) * MAX_SEEDS)
+    options = parser.parse_args()
+    sweeps = [sweep for sweep in list_sweeps() if options.filter in " ".join(sweep)]
+    if not sweeps:
+        parser.error(f"no sweep matches `{options.filter}`")
+
+    seeds = f"{options.first_seed}..{options.first_seed + MAX_SEEDS}"
+    deadline = time.monotonic() + options.minutes * 60
+    failed = []
+    for index, sweep in enumerate(sweeps):
+        seconds = max(1, math.ceil((deadline - time.monotonic()) / (len(sweeps) - index)))
+        args = ["sweep", *sweep, "--seeds", seeds, "--max-time", f"{seconds}s", "--run-timeout", "30m"]
+        print("\n=== squall", *args, flush=True)
+        if status := subprocess.run([os.environ["SQUALL"], *args], cwd=ROOT).returncode:
+            failed.append(f"failed   {' '.join(sweep)}: status {status}")
+    print(f"\n{len(sweeps) - len(failed)} of {len(sweeps)} sweeps passed", *failed, sep="\n")
+    return 1 if failed else 0
+
+
+def list_sweeps():
+    """Yields the arguments of each sweep. A scenario with a fault budget is explored in each of its variants."""
+    for file in sorted((ROOT / "scenarios").rglob("*.yaml")):
+        text, path = file.read_text(), str(file.relative_to(ROOT))
+        # A scenario with `expected` reproduces a failure at one seed.
+        if not re.search(r"^scenario:", text, re.M) or re.search(r"^expected:", text, re.M):
+            continue
+        if not re.search(r"^ +explore:", text, re.M):
+            yield [path]
+            continue
+        yield [path, "--explore"]
+        variants = re.split(r"\n\w", text.partition("\nvariants:\n")[2])[0]
+        # `name: {}` is identical to the base scenario.
+        for variant in re.findall(r"^  ([\w.-]+):(?! \{\})", variants, re.M):
+            yield [path, "--explore", "--variant", variant]
+
+
+sys.exit(main())
