@@ -88,6 +88,11 @@ struct Dependency {
 
 /// Runs the self-test. The error describes the first violated assumption and how to fix the build.
 pub(crate) fn verify() -> Result<(), String> {
+    // Running out of file descriptors must not be reported as a violated assumption.
+    let runtime = on_simulation_thread(|| SimulatedProcess::new(SEED, false).map(drop));
+    if let Ok(Some(Err(error))) = runtime {
+        return Err(format!("cannot create a tokio runtime: {error}"));
+    }
     ASSUMPTIONS.iter().try_for_each(Assumption::verify)
 }
 

@@ -2,9 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Once;
 
 use rustc_hash::{FxBuildHasher, FxHashSet};
+use squall_host::Mutex;
 
 use crate::{HostId, interpose};
 
@@ -61,9 +61,13 @@ pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 
 /// Installs a panic hook that stores panics on simulation threads and inside [`catch_panic`] for
 /// [`take_panics`]. Other panics go to the previous hook.
+///
+/// The hook is installed again in each forked child, because another test may have replaced it in
+/// the parent. Without it, a panic in a spawned task would not fail the run.
 pub(crate) fn install_panic_hook() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
+    static INSTALLED_IN_PID: Mutex<u32> = Mutex::new(0);
+    let mut installed_in_pid = INSTALLED_IN_PID.lock();
+    if std::mem::replace(&mut *installed_in_pid, std::process::id()) != std::process::id() {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             if interpose::now_ns() == 0 && !IS_AWAITED.get() {
@@ -80,7 +84,7 @@ pub(crate) fn install_panic_hook() {
             };
             PANICS.with_borrow_mut(|panics| panics.push(panic));
         }));
-    });
+    }
 }
 
 /// Returns and clears the panics captured on this thread, oldest first.

@@ -94,8 +94,8 @@ pub struct SimulationOutcome<T> {
 /// Returns an error if tokio, mio or std does not behave as the engine assumes.
 pub fn prepare() -> Result<(), SimulatorError> {
     static SELF_TEST: OnceLock<Result<(), String>> = OnceLock::new(); // process-wide: a property of the build
+    failure::install_panic_hook();
     let result = SELF_TEST.get_or_init(|| {
-        failure::install_panic_hook();
         interpose::resolve_symbols();
         assumptions::verify()
     });

@@ -3,6 +3,8 @@
 //! tokio counts them, but has no notification that works with `block_on`. Reading the counter of every runtime after every
 //! event would make the cost of an event grow with the number of hosts. The engine therefore reads the counters that
 //! are likely to have changed immediately, and all others before virtual time enters the next millisecond.
+//!
+//! Not detected: a timer that is reset or first polled on another host than the one that created it.
 
 use super::{Engine, ROOT_HOST};
 use crate::control::HostId;

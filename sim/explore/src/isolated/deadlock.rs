@@ -15,12 +15,14 @@ impl Detector {
         Self { pid, previous: None }
     }
 
-    /// Returns true if all threads are blocked in the same `futex` calls as in the previous sample.
+    /// Returns true if all threads are in the same `futex` calls as at the previous call, and at
+    /// least one has no timeout. The engine's watchdog always has one.
     ///
     /// One sample is not enough, because the threads are not read atomically. Returns false if
     /// `/proc` does not expose the process's syscalls.
     pub(super) fn is_deadlocked(&mut self) -> bool {
-        let current = futex_calls(self.pid);
+        let current =
+            futex_calls(self.pid).filter(|calls| calls.iter().any(|call| !has_timeout(call)));
         let previous = std::mem::replace(&mut self.previous, current);
         previous.is_some() && previous == self.previous
     }
@@ -35,4 +37,9 @@ fn futex_calls(pid: Pid) -> Option<Vec<String>> {
         .map(|thread| fs::read_to_string(thread.ok()?.path().join("syscall")).ok())
         .map(|call| call.filter(|call| call.starts_with(&futex)))
         .collect()
+}
+
+/// Returns true if the fourth argument of a `futex` call, the timeout, is not null.
+fn has_timeout(call: &str) -> bool {
+    call.split(' ').nth(4) != Some("0x0")
 }

@@ -72,7 +72,9 @@ impl<K, T> ChildPool<K, T> {
 
     /// A pool for [`super::run_in_test`].
     pub(super) fn in_test(limits: ChildLimits) -> Self {
-        let mut pool = Self::new(limits);
+        // The child inherits the memory of all other tests, which must not count against its limit.
+        let memory_bytes = limits.memory_bytes.saturating_add(data_bytes().unwrap_or(0));
+        let mut pool = Self::new(ChildLimits { memory_bytes, ..limits });
         pool.is_in_test = true;
         pool
     }
@@ -98,10 +100,10 @@ impl<K, T: Serialize + DeserializeOwned> ChildPool<K, T> {
 
     /// Like [`Self::start`], and returns the child's pid.
     pub(super) fn spawn(&mut self, key: K, work: impl FnOnce() -> T) -> Result<Pid, ForkError> {
-        let _alone =
-            if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
         // The child would inherit unflushed output and write it again.
         io::stdout().flush().map_err(system("write"))?;
+        let _alone =
+            if self.is_in_test { Some(FORKING.lock()) } else { check_threads().map(|()| None)? };
         let (value, value_in) = pipe()?;
         let (message, output_writer) = pipe()?;
         let deadline = Instant::now() + self.limits.real_time;
@@ -260,6 +262,13 @@ fn kill_and_reap(pid: Pid) {
     // The child has not been reaped yet, so its pid cannot have been reused.
     let _ = kill_process(pid, Signal::KILL);
     let _ = reap(pid);
+}
+
+/// Returns the size of this process's private writable mappings, which `RLIMIT_DATA` limits.
+fn data_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let size = status.lines().find_map(|line| line.strip_prefix("VmData:"))?;
+    Some(size.trim_end_matches("kB").trim().parse::<u64>().ok()? * 1024)
 }
 
 fn reap(pid: Pid) -> io::Result<WaitStatus> {

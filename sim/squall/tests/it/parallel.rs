@@ -6,7 +6,7 @@ use std::thread;
 
 use squall::{Host, Test, millis};
 
-use crate::library::hello;
+use crate::library::{assert_contains, fails, hello};
 
 /// Plans and runs a short test that starts PostgreSQL with an init script. Returns the trace hash.
 fn run_postgres(seed: u64) -> String {
@@ -58,4 +58,36 @@ fn lock_held_by_another_thread_during_fork_does_not_block_the_run() {
         test.seeds(0).run();
     });
     assert!(marker.exists());
+}
+
+#[test]
+fn panic_in_spawned_task_fails_the_run_after_another_test_removes_the_hook() {
+    let mut test = hello();
+    test.workload("checker", async |_: Host| {
+        drop(tokio::spawn(async { panic!("lost write") }).await)
+    });
+    test.check("the workload finished", |_| ());
+    assert_contains(&fails(&test), &["lost write"]);
+    drop(std::panic::take_hook());
+    assert_contains(&fails(&test), &["lost write"]);
+}
+
+#[test]
+fn check_that_waits_with_a_timeout_runs_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let marker = directory.path().join("check-started");
+    let mut test = hello();
+    test.check("runs once", move |_| {
+        std::fs::File::create_new(&marker).unwrap();
+        thread::park_timeout(millis(300));
+    });
+    test.seeds(0).run();
+}
+
+#[test]
+fn memory_of_other_tests_does_not_count_against_the_limit() {
+    let _reserved = std::hint::black_box(Vec::<u8>::with_capacity(2 << 30));
+    let mut test = hello();
+    test.check("the run finished", |_| ());
+    test.seeds(0).run();
 }
