@@ -105,7 +105,8 @@ async fn rejected_request_is_not_retried() {
 #[tokio::test]
 async fn down_member_is_skipped_and_used_after_recovery() {
     let host = Host::real();
-    let any = "127.0.0.1:0".parse().unwrap();
+    // No parallel test binds this loopback address, so the port stays free.
+    let any = "127.0.0.2:0".parse().unwrap();
     let closed = host.net.listen(any).unwrap().local_addr().unwrap();
     let etcd = Scripted::new(|_| Fault::None);
     let (open, dies) = etcd.member(&host, 1).await;
@@ -122,7 +123,7 @@ async fn down_member_is_skipped_and_used_after_recovery() {
 #[tokio::test]
 async fn call_without_reachable_member_fails_definitely_at_deadline() {
     let host = Host::real();
-    let any = "127.0.0.1:0".parse().unwrap();
+    let any = "127.0.0.3:0".parse().unwrap();
     let closed = host.net.listen(any).unwrap().local_addr().unwrap();
     let client = client(&host, &[closed], long_limits());
     let soon = Deadline::after(Duration::from_millis(100));
