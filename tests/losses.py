@@ -36,7 +36,7 @@ def check_row(directory, seed):
     if not done.stdout:
         sys.exit(f"the sweep of {directory} did not start:\n{done.stderr}")
     summary = json.loads(done.stdout.splitlines()[-1])["summary"]
-    found = next((one["first_seed"] for one in summary["failures"] if one["name"] == "no-lost-write"), None)
+    found = next((one["first_seed"] for one in summary["failures"] if one["name"] == "counter"), None)
     seen = f"no lost write in {summary['runs']} runs" if found is None else f"seed {found} loses a write"
     wrong = "" if found == seed else f", but {PAGE} and {directory}/README.md cite seed {seed}"
     print(f"{directory}: {seen} after {summary['wall_ms'] // 1000} s{wrong}", flush=True)

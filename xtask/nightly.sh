@@ -56,6 +56,8 @@ check '' 'cargo bench --locked --workspace'
 
 # Real programs in the simulation, including those that start slowly.
 check 'java go haproxy patroni' 'cargo test --locked -p squall-guest --test it -- --ignored'
+check 'pytest-3' 'cargo test --locked -p squall-cli --test it pytest_tutorial -- --ignored'
+check 'k6' 'cargo test --locked -p squall-cli --test it k6 -- --ignored'
 check 'python3' 'sim/guest/tests/seeds/twice.sh'
 check 'cc go javac python3' 'sim/guest/tests/races/shrunk.sh'
 check "redis-server redis-sentinel rabbitmq-server $postgres python3" 'tests/losses.py'

@@ -9,8 +9,17 @@ system:
   real: [orders, prices, nginx, redis, postgres]
 
 clients:
-  - {name: buyers, post: http://localhost:8080/orders, rate: 5/s, timeout: 5s}
-  - {name: office, get: http://localhost:8080/orders, rate: 2/s, timeout: 5s, value: $.orders}
+  - name: buyers
+    post: http://localhost:8080/orders
+    json: {reference: '${id}'}
+    rate: 5/s
+    timeout: 5s
+    operation: {f: add, value: '${id}'}
+  - name: office
+    get: http://localhost:8080/orders
+    rate: 2/s
+    timeout: 5s
+    operation: {f: read, value: $.references}
 
 phases:
   - phase: baseline
@@ -24,11 +33,11 @@ phases:
     steps: [start: db]
 
 invariants:
-  - no-lost-write: {writes: buyers, reads: office}
+  - set
   - recovers: {within: 5s}
 
 variants:
   answers-early:
     description: The service responds before it commits. This loses orders only when the database fails.
     system: {environment: {ANSWER: early}}
-    expected: {failures: [no-lost-write]}
+    expected: {failures: [set]}

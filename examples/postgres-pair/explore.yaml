@@ -6,11 +6,11 @@ system:
   real: [postgres, visits]
 
 clients:
-  - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s}
-  - {name: owner, get: http://localhost:8080/, rate: 2/s, timeout: 3s, value: $.visits}
+  - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}
+  - {name: owner, get: http://localhost:8080/, rate: 2/s, timeout: 3s, operation: {f: read, value: $.visits}}
 
 invariants:
-  - no-lost-write: {writes: visitors, reads: owner}
+  - counter: {max_lag: 0s}
 
 variants:
   synchronous:

@@ -9,8 +9,8 @@ system:
   real: [redis, visits]
 
 clients:
-  - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s}
-  - {name: owner, get: http://localhost:8080/, rate: 2/s, timeout: 3s, value: $.visits}
+  - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}
+  - {name: owner, get: http://localhost:8080/, rate: 2/s, timeout: 3s, operation: {f: read, value: $.visits}}
 
 phases:
   - phase: baseline
@@ -24,8 +24,8 @@ phases:
     for: 20s
 
 invariants:
-  - no-lost-write: {writes: visitors, reads: owner}
-expected: {failures: [no-lost-write]}
+  - counter: {max_lag: 0s}
+expected: {failures: [counter]}
 
 variants:
   copied:

@@ -15,6 +15,7 @@ seed: 2
 clients:
   - name: increments
     post: http://localhost:8080/increment
+    no_effect: [400-499, 503]
     think_time: 50ms
     users: 6
     timeout: 30s

@@ -13,6 +13,7 @@ network: {latency: 2ms, jitter: 500us}
 clients:
   - name: increments
     post: http://localhost:8080/increment
+    no_effect: [400-499, 503]
     think_time: 100ms
     users: 6
     timeout: 30s

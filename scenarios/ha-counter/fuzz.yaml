@@ -16,6 +16,7 @@ links:
 clients:
   - name: increments
     post: http://localhost:8080/increment
+    no_effect: [400-499, 503]
     rate: 5/s
     timeout: 30s
     value: {matches: 'count value = ([0-9]+)'}

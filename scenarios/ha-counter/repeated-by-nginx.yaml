@@ -16,6 +16,7 @@ expected: {failures: [counter/linearizable, counter/increments-add-up]}
 clients:
   - name: increments
     get: http://localhost:8080/increment
+    no_effect: [400-499, 503]
     think_time: 20ms
     users: 6
     timeout: 30s

@@ -13,6 +13,7 @@ clients:
   - {name: static, get: 'http://localhost:30180/static', think_time: 500ms, backend: $.pod}
   - name: increments
     post: http://localhost:30180/increment
+    no_effect: [400-499, 503]
     think_time: 200ms
     users: 3
     timeout: 30s

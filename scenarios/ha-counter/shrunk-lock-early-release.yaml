@@ -23,6 +23,7 @@ network: {latency: 2ms, jitter: 500us}
 clients:
   - name: increments
     post: http://localhost:8080/increment
+    no_effect: [400-499, 503]
     think_time: 400ms
     users: 6
     value: {matches: "count value = ([0-9]+)"}

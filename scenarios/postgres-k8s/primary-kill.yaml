@@ -20,12 +20,13 @@ clients:
     think_time: 100ms
     timeout: 30s
     backend: $.pod
+    operation: {f: add, value: 1}
   - name: reads
     get: http://localhost:8081/users
     think_time: 200ms
     timeout: 30s
     backend: $.pod
-    value: $.users
+    operation: {f: read, value: $.users}
 
 phases:
   - phase: settle
@@ -58,4 +59,4 @@ phases:
 
 invariants:
   - every-request-answered
-  - no-lost-write: {writes: writes, reads: reads}
+  - counter: {from: 3, max_lag: 0s}

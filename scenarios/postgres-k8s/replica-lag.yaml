@@ -1,7 +1,7 @@
 scenario: replica-lag
 description: >
   The link from the primary to one replica becomes slow. No request fails, because a commit waits for only one replica.
-  But reads from the lagging replica miss acknowledged writes, so `no-lost-write` is expected to fail.
+  But reads from the lagging replica miss acknowledged writes, so `counter` is expected to fail.
 
 seed: 1
 expected: {verdict: failed}
@@ -23,13 +23,14 @@ clients:
     think_time: 500ms
     timeout: 30s
     backend: $.pod
+    operation: {f: add, value: 1}
   - name: reads
     get: http://localhost:8081/users
     think_time: 200ms
     timeout: 30s
     backend: $.pod
     database: {log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}
-    value: $.users
+    operation: {f: read, value: $.users}
 
 phases:
   - phase: settle
@@ -58,4 +59,4 @@ phases:
 
 invariants:
   - no-failed-request
-  - no-lost-write: {writes: writes, reads: reads}
+  - counter: {from: 3, max_lag: 0s}

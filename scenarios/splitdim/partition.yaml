@@ -14,6 +14,7 @@ seed: 36
 clients:
   - name: transfers
     post: http://localhost:8080/api/transfer
+    no_effect: [400-499, 503]
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
     generate: {a: 1..20, b: 1..20, n: 1..100}

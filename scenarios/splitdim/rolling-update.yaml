@@ -11,6 +11,7 @@ seed: 4
 clients:
   - name: transfers
     post: http://localhost:30080/api/transfer
+    no_effect: [400-499, 503]
     headers: {content-type: application/json}
     body: '{"sender":"u${a}","receiver":"u${b}","amount":${n}}'
     generate: {a: 1..20, b: 1..20, n: 1..100}

@@ -23,6 +23,7 @@ network: {latency: 2ms, jitter: 500us}
 clients:
   - name: transfers
     post: http://localhost:8080/api/transfer
+    no_effect: [400-499, 503]
     body: "{\"sender\":\"u${a}\",\"receiver\":\"u${b}\",\"amount\":${n}}"
     generate: {a: 1..20, b: 1..20, n: 1..100}
     distinct: [a, b]

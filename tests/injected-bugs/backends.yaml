@@ -17,12 +17,14 @@ clients:
     rate: 15/s
     timeout: 10s
     backend: $.pod
+    operation: {f: add, value: 1}
   - name: count
     get: http://localhost:8080/users
     rate: 20/s
     timeout: 10s
     backend: $.pod
     value: $.users
+    operation: {f: read, value: $.users}
 
 phases:
   - phase: baseline
@@ -63,8 +65,7 @@ phases:
     for: 7s
 
 invariants:
-  - no-lost-write: {writes: add, reads: count}
-  - no-repeated-write: {writes: add, reads: count}
+  - counter: {max_lag: 0s}
   - monotonic-reads: {writes: add, reads: count}
   - recovers: {within: 5s}
   - balanced-after-recovery: {within: 5s}

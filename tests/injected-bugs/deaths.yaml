@@ -17,12 +17,14 @@ clients:
     rate: 5/s
     timeout: 10s
     backend: $.pod
+    operation: {f: add, value: 1}
   - name: count
     get: http://localhost:8080/users
     rate: 30/s
     timeout: 10s
     backend: $.pod
     value: $.users
+    operation: {f: read, value: $.users}
 
 phases:
   - phase: slow database
@@ -63,8 +65,7 @@ phases:
       - heal: all
 
 invariants:
-  - no-lost-write: {writes: add, reads: count}
-  - no-repeated-write: {writes: add, reads: count}
+  - counter: {max_lag: 0s}
   - monotonic-reads: {writes: add, reads: count}
   - recovers: {within: 2s}
   - balanced-after-recovery: {within: 2s}

@@ -83,14 +83,19 @@ fn services_do_not_depend_on_simulator_or_other_services() {
 }
 
 #[test]
-fn simulator_crates_respect_layering() {
+fn simulator_crates_import_only_their_allowed_dependencies() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("squall-fault", &[] as &[&str]),
         ("squall-image", &[]),
         ("squall-record", &[]),
+        ("squall-antithesis", &[]),
+        ("squall-history", &["squall-record"]),
         ("squall-units", &["squall-yaml"]),
         ("squall-engine", &["squall-fault", "squall-host"]),
-        ("squall-guest", &["squall-fault", "squall-host", "squall-units", "squall-yaml"]),
+        (
+            "squall-guest",
+            &["squall-antithesis", "squall-fault", "squall-host", "squall-units", "squall-yaml"],
+        ),
         ("squall-calibrate", &["squall-engine", "squall-fault", "squall-host"]),
         ("squall-container", &["squall-fault", "squall-host", "squall-record", "squall-yaml"]),
         (
@@ -102,11 +107,12 @@ fn simulator_crates_respect_layering() {
             &["squall-container", "squall-fault", "squall-host", "squall-record", "squall-yaml"],
         ),
         ("squall-chaos", &["squall-fault", "squall-host", "squall-yaml"]),
-        ("squall-check", &["squall-record", "squall-units", "squall-yaml"]),
+        ("squall-check", &["squall-history", "squall-record", "squall-units", "squall-yaml"]),
         // The invariants of the reference systems. Only `squall` and `squall-cli` import them.
         ("squall-ha-counter-invariants", &["squall-check", "squall-record", "squall-yaml"]),
         ("squall-splitdim-invariants", &["squall-check", "squall-record"]),
-        ("squall-weather-patroni-invariants", &["squall-check", "squall-record"]),
+        ("squall-weather-patroni-invariants", &["squall-check", "squall-history", "squall-record"]),
+        ("squall-load", &["squall-clients", "squall-host", "squall-record", "squall-units"]),
         // Reading scenarios must not require the engine, guest support or Docker.
         (
             "squall-scenario",
@@ -158,6 +164,7 @@ fn simulator_crates_respect_layering() {
         (
             "squall-platform-common",
             &[
+                "squall-antithesis",
                 "squall-container",
                 "squall-fault",
                 "squall-host",
@@ -169,6 +176,7 @@ fn simulator_crates_respect_layering() {
         (
             "squall-platform-kubernetes",
             &[
+                "squall-antithesis",
                 "squall-chaos",
                 "squall-container",
                 "squall-kubernetes",
@@ -184,6 +192,7 @@ fn simulator_crates_respect_layering() {
         (
             "squall-platform-docker",
             &[
+                "squall-antithesis",
                 "squall-platform-common",
                 "squall-chaos",
                 "squall-compose",
@@ -281,7 +290,7 @@ fn service_binary_and_turmoil_adapter_do_not_link_engine() {
 }
 
 #[test]
-fn reference_system_containers_do_not_run_as_root() {
+fn dockerfiles_of_the_example_systems_set_a_non_root_user() {
     let mut files = Vec::new();
     let systems = squall_tests::root().join("scenarios");
     walk(&systems, "Dockerfile", &mut files);

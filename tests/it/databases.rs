@@ -15,13 +15,13 @@ system:
   environment: {{FSYNC: '{fsync}'}}
   programs: {{squall/users-api: users-api}}
 clients:
-  - {{name: add, post: 'http://localhost:8080/users', body: jane.doe, rate: 20/s}}
-  - {{name: count, get: 'http://localhost:8080/users', rate: 10/s, value: $.users}}
+  - {{name: add, post: 'http://localhost:8080/users', body: jane.doe, rate: 20/s, operation: {{f: add, value: 1}}}}
+  - {{name: count, get: 'http://localhost:8080/users', rate: 10/s, operation: {{f: read, value: $.users}}}}
 phases:
   - {{phase: baseline, for: 2s}}
 {phases}
 invariants:
-  - no-lost-write: {{writes: add, reads: count}}
+  - counter: {{max_lag: 0s}}
 "
     );
     let scenario = Scenario::read("databases.yaml".into(), &text);

@@ -9,22 +9,22 @@ use squall::strategies::{Budget, config, faults, for_all, try_for_all};
 use squall::{Failure, Fault, Test, secs};
 
 #[test]
-fn splitdim_transactional_mode_passes_generated_faults() {
+fn splitdim_transactional_mode_keeps_balances_correct_under_random_faults() {
     splitdim().assert_passes("transactionalkvstore");
 }
 
 #[test]
-fn splitdim_non_atomic_transfer_shrinks_to_one_fault() {
+fn failure_caused_by_non_atomic_transfer_shrinks_to_one_fault() {
     splitdim().assert_shrinks_to_one_fault("resilientkvstore", "bank/balances-sum-to-zero");
 }
 
 #[test]
-fn counter_coalesced_mode_passes_generated_faults() {
+fn counter_with_batched_increments_stays_correct_under_random_faults() {
     counter().assert_passes("coalesced");
 }
 
 #[test]
-fn counter_early_unlock_shrinks_to_one_fault() {
+fn failure_caused_by_early_lock_release_shrinks_to_one_fault() {
     counter().assert_shrinks_to_one_fault("lock-early-release", "counter/linearizable");
 }
 

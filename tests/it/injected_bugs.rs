@@ -103,7 +103,7 @@ fn assert_passes_without_bugs(scenario: &str, seeds: impl IntoIterator<Item = u6
 }
 
 #[test]
-fn each_bug_is_detected_at_its_recorded_seed() {
+fn each_injected_bug_is_detected_at_its_recorded_seed() {
     let mut differ = Vec::new();
     for bug in BUGS {
         let Some((seed, caught_by, _)) = bug.found else {
@@ -119,12 +119,12 @@ fn each_bug_is_detected_at_its_recorded_seed() {
     let differ = differ.join("\n");
     assert!(
         differ.is_empty(),
-        "results changed; run the slow test `search_seeds_for_injected_bugs`:\n{differ}"
+        "results changed; run the slow test `searching_all_seeds_finds_each_injected_bug_at_its_recorded_seed`:\n{differ}"
     );
 }
 
 #[test]
-fn recorded_seeds_pass_without_bugs() {
+fn recorded_seeds_pass_when_no_bug_is_injected() {
     let found = BUGS.iter().map(|bug| {
         let seed = bug.found.map_or(0, |(seed, ..)| seed);
         (bug.scenario, seed)
@@ -177,7 +177,7 @@ fn release_build_contains_no_injected_bugs() {
 }
 
 #[test]
-fn bugs_in_code_match_list() {
+fn injected_bugs_in_source_code_match_the_catalog() {
     let mut in_code = BTreeSet::new();
     let mut directories = vec![root().join("services")];
     while let Some(directory) = directories.pop() {
@@ -210,14 +210,14 @@ fn names_in(path: &PathBuf) -> Vec<String> {
 }
 
 #[test]
-fn book_table_matches_bug_list() {
+fn documented_injected_bugs_match_the_catalog() {
     let docs =
         std::fs::read_to_string(Path::new(&root()).join("docs/src/injected-bugs.md")).unwrap();
     let rows: Vec<&str> = docs.lines().filter(|l| l.starts_with("| `")).collect();
     let listed: Vec<String> = BUGS.iter().map(|d| row(d, recorded_result(d))).collect();
     assert_eq!(
         rows, listed,
-        "the table is out of date; `search_seeds_for_injected_bugs` prints its rows"
+        "the table is out of date; `searching_all_seeds_finds_each_injected_bug_at_its_recorded_seed` prints its rows"
     );
 }
 
@@ -243,7 +243,7 @@ fn row(bug: &InjectedBug, found: Option<(Detection, String)>) -> String {
 
 #[test]
 #[ignore = "slow: runs 200 seeds per bug; SQUALL_BUG filters by name; use a release build"]
-fn search_seeds_for_injected_bugs() {
+fn searching_all_seeds_finds_each_injected_bug_at_its_recorded_seed() {
     let mut differ = Vec::new();
     let wanted = std::env::var("SQUALL_BUG").unwrap_or_default();
     let is_wanted = |bug: &&InjectedBug| bug.name.contains(&wanted);
@@ -263,7 +263,7 @@ fn search_seeds_for_injected_bugs() {
 
 #[test]
 #[ignore = "slow: runs 200 seeds per scenario; use a release build"]
-fn all_seeds_pass_without_bugs() {
+fn all_seeds_pass_when_no_bug_is_injected() {
     let scenarios: BTreeSet<&str> = BUGS.iter().map(|bug| bug.scenario).collect();
     for scenario in scenarios {
         assert_passes_without_bugs(scenario, SEEDS);

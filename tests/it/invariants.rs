@@ -55,7 +55,7 @@ fn parameter((key, schema): (&String, &Value)) -> String {
 }
 
 #[test]
-fn the_book_lists_every_invariant() {
+fn docs_list_every_invariant() {
     let rows = all().into_iter().map(|(name, what, own)| {
         let parameters = own["properties"].as_object().into_iter().flatten();
         let parameters: Vec<String> = parameters.map(parameter).collect();
@@ -82,7 +82,7 @@ fn each_invariant_is_in_a_file_with_its_name() {
 }
 
 #[test]
-fn reference_system_invariants_round_trip() {
+fn invariants_of_the_example_systems_are_unchanged_after_writing_and_parsing() {
     for entry in [
         "bank/balances-sum-to-zero: {transfers: load, accounts: full, settle: 1500ms}",
         "bank/clear-settles: {clear: full, transfers: load, accounts: full}",
@@ -123,13 +123,13 @@ fn invalid_invariant_is_reported_with_file_and_line() {
         ),
         (
             "postgres/alerts:\n      expect:\n        - {alert: a, phase: q, fires_within: 1s, resolves_within: 1s}",
-            "10: no phase `q`",
+            "10: the scenario has no phase `q`",
         ),
         ("bank/balances-sum-to-zero", "8: `bank/balances-sum-to-zero` needs a client `transfers`"),
         ("bank/balances-sum-to-zero", "8: `bank/balances-sum-to-zero` needs a client `accounts`"),
         (
             "bank/clear-settles: {transfers: load, accounts: lode}",
-            "8: no client `lode`\n    help: did you mean `load`?",
+            "8: the scenario has no client `lode`\n    help: did you mean `load`?",
         ),
         (
             "bank/clear-settles: {clear: load}",

@@ -44,12 +44,12 @@ fn unknown_workload_and_node_names_are_rejected() {
     assert_eq!(
         validation_errors(SYSTEM, phases, "postgres-k8s"),
         [
-            "no workload `bakend` in the system",
+            "no workload `bakend` exists in the system under test",
             "`backend` is not a node; only nodes can be powered off or on",
             "unknown node `agent-9` in the cluster",
-            "no workload `bakend` in the system",
-            "no workload `nginx-1` in the system",
-            "no workload `web` in the system",
+            "no workload `bakend` exists in the system under test",
+            "no workload `nginx-1` exists in the system under test",
+            "no workload `web` exists in the system under test",
         ]
     );
 }

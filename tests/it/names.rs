@@ -23,7 +23,7 @@ const EXTERNAL: [&str; 10] = [
 ];
 
 #[test]
-fn paths_and_identifiers_in_book_exist() {
+fn paths_and_identifiers_mentioned_in_the_docs_exist() {
     let code = texts(&["rs", "yaml", "toml", "sh", "py", "js", "conf", "json", "txt"]);
     let others = code.iter().filter(|path| !path.ends_with("names.rs"));
     let words = words(&others.cloned().collect::<Vec<_>>());

@@ -30,6 +30,11 @@ impl Rows {
             let at = at.trim_start_matches('#').replace("%3C", "<").replace("%3E", ">");
             self.schema.pointer(&at).unwrap_or_else(|| panic!("no {at}")).clone()
         });
+        // Flow steps and requests have the same keys everywhere, so list them only once.
+        let shared = node["$ref"].as_str().filter(|at| at.starts_with("#/definitions/Flow"));
+        if shared.is_some_and(|at| !self.seen.insert(at.to_owned())) {
+            return;
+        }
         definition.iter().for_each(|node| self.add(node, path));
         for choice in ["allOf", "anyOf", "oneOf"] {
             let choices = node[choice].as_array().into_iter().flatten();
@@ -57,7 +62,7 @@ impl Rows {
 }
 
 #[test]
-fn key_reference_matches_schema() {
+fn documented_scenario_keys_match_the_schema() {
     let stub = squall_stub::schema();
     let schema = schema(
         &[("stub", stub), ("run", squall_guest::schema())].into(),

@@ -33,32 +33,32 @@ fn describe_run(path: &Path, variant: Option<&str>, seed: u64, record: &RunRecor
 }
 
 #[test]
-fn postgres_compose_has_expected_results() {
+fn postgres_on_compose_scenarios_pass_or_fail_as_their_files_declare() {
     assert_expected_results("postgres-compose", &["kill-follower"]);
 }
 
 #[test]
-fn postgres_k8s_has_expected_results() {
+fn postgres_on_kubernetes_scenarios_pass_or_fail_as_their_files_declare() {
     assert_expected_results("postgres-k8s", &["demo-failover", "node-loss"]);
 }
 
 #[test]
-fn splitdim_has_expected_results() {
+fn money_transfer_scenarios_pass_or_fail_as_their_files_declare() {
     assert_expected_results("splitdim", &["answers-lost kvstore", "store-power-loss"]);
 }
 
 #[test]
-fn ha_counter_has_expected_results() {
+fn etcd_counter_scenarios_pass_or_fail_as_their_files_declare() {
     assert_expected_results("ha-counter", &["counter-killed", "counter-killed lock-early-release"]);
 }
 
 #[test]
-fn weather_patroni_has_expected_results() {
+fn patroni_scenarios_pass_or_fail_as_their_files_declare() {
     assert_expected_results("weather-patroni", &["stop-agent"]);
 }
 
 #[test]
-fn fast_outages_reproduce_and_their_fixes_pass() {
+fn short_outage_examples_fail_as_declared_and_pass_once_fixed() {
     let quick = ["keep-alive-hangs-up-first", "nginx-resolves-once", "readiness-asks-the-database"];
     let differ = quick.map(|name| {
         check_variants(&outages().join(name).join("scenario.yaml"), own_seed_or(&[1]))
@@ -69,7 +69,7 @@ fn fast_outages_reproduce_and_their_fixes_pass() {
 }
 
 #[test]
-fn book_lists_every_outage() {
+fn docs_list_all_outage_examples() {
     let page = std::fs::read_to_string(root().join("docs/src/outages.md")).unwrap();
     for directory in std::fs::read_dir(outages()).unwrap() {
         let name = directory.unwrap().file_name().into_string().unwrap();
@@ -83,7 +83,7 @@ fn book_lists_every_outage() {
 
 #[test]
 #[ignore = "slow, and needs the real programs that the outages use; run `cargo xtask nightly outage`"]
-fn every_outage_reproduces_and_its_fix_passes() {
+fn every_outage_example_fails_as_declared_and_passes_once_fixed() {
     let mut directories: Vec<_> =
         std::fs::read_dir(outages()).unwrap().map(|it| it.unwrap().path()).collect();
     directories.retain(|directory| directory.is_dir());
@@ -102,7 +102,7 @@ fn outages() -> PathBuf {
 
 #[test]
 #[ignore = "an hour in a debug build: cargo test --release -p squall-tests --test it reference_systems -- --ignored"]
-fn every_scenario_has_expected_result_at_several_seeds() {
+fn every_scenario_passes_or_fails_as_its_file_declares_for_several_seeds() {
     let all = scenarios();
     let differ: Vec<String> =
         all.iter().flat_map(|path| check_variants(path, own_seed_or(&[1, 2, 3]))).collect();
@@ -114,7 +114,7 @@ fn every_scenario_has_expected_result_at_several_seeds() {
 /// change.
 #[test]
 #[ignore = "searches seeds for the scenarios in SQUALL_SCENARIOS, such as `splitdim/loss ha-counter/repeated-by-nginx`"]
-fn search_seeds() {
+fn print_first_seed_that_gives_each_scenario_its_declared_result() {
     let wanted = std::env::var("SQUALL_SCENARIOS").unwrap_or_default();
     for name in wanted.split_whitespace() {
         let path = root().join("scenarios").join(format!("{name}.yaml"));

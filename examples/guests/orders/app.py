@@ -39,9 +39,11 @@ def database():
     idle.append(session)
 
 
-def insert(cost):
+def insert(reference, cost):
     with database() as session, session.cursor() as cursor:
-        cursor.execute("INSERT INTO orders (fruit, price) VALUES ('apple', %s) RETURNING id", (cost,))
+        cursor.execute(
+            "INSERT INTO orders (reference, fruit, price) VALUES (%s, 'apple', %s) RETURNING id", (reference, cost)
+        )
         return cursor.fetchone()[0]
 
 
@@ -50,17 +52,18 @@ class Orders(BaseHTTPRequestHandler):
 
     def do_GET(self):
         with database() as session, session.cursor() as cursor:
-            cursor.execute("SELECT count(*), coalesce(sum(price), 0) FROM orders")
-            count, total = cursor.fetchone()
-        self.answer(200, {"orders": count, "total": int(total)})
+            cursor.execute("SELECT count(*), coalesce(sum(price), 0), array_agg(reference ORDER BY id) FROM orders")
+            count, total, references = cursor.fetchone()
+        self.answer(200, {"orders": count, "total": int(total), "references": references or []})
 
     def do_POST(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        reference = json.loads(body or "{}").get("reference")
         cost = price("apple")
         if os.environ.get("ANSWER") == "early":  # faster, and wrong
-            threading.Thread(target=insert, args=(cost,)).start()
+            threading.Thread(target=insert, args=(reference, cost)).start()
             return self.answer(201, {"id": None})
-        self.answer(201, {"id": insert(cost)})
+        self.answer(201, {"id": insert(reference, cost)})
 
     def answer(self, status, body):
         text = json.dumps(body).encode()

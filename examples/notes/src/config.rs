@@ -45,7 +45,10 @@ impl Config {
         let mut config = Self::default();
         let mut problems = Vec::new();
         let mut reject = |key: &str, value: &str, help: &str| {
-            problems.push(Diagnostic::new(format!("invalid value {key}={value}")).help(help));
+            problems.push(
+                Diagnostic::new(format!("invalid value in the environment variable {key}={value}"))
+                    .help(help),
+            );
         };
         if let Some(text) = env.get("LISTEN") {
             match text.parse() {

@@ -7,8 +7,8 @@ system:
   real: [web, worker]
 
 clients:
-  - {name: users, post: http://localhost:8080/reminders, think_time: 1s}
-  - {name: readers, get: http://localhost:8080/reminders, think_time: 5m, value: $.sent}
+  - {name: users, post: http://localhost:8080/reminders, think_time: 1s, operation: {f: add, value: 1}}
+  - {name: readers, get: http://localhost:8080/reminders, think_time: 5m, operation: {f: read, value: $.sent}}
 
 phases:
   - phase: schedule a reminder
@@ -19,8 +19,8 @@ phases:
     load: {users: off, readers: on}
 
 invariants:
-  - no-repeated-write: {writes: users, reads: readers}
-expected: {failures: [no-repeated-write]}
+  - counter
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -11,8 +11,8 @@ links:
   - {between: west, and: [east, haproxy, etcd], latency: 30ms}
 
 clients:
-  - {name: writes, post: 'http://localhost:8080/', rate: 5/s, timeout: 10s}
-  - {name: reads, get: 'http://localhost:8080/', rate: 1/s, timeout: 10s, value: $.users}
+  - {name: writes, post: 'http://localhost:8080/', rate: 5/s, timeout: 10s, operation: {f: add, value: 1}}
+  - {name: reads, get: 'http://localhost:8080/', rate: 1/s, timeout: 10s, operation: {f: read, value: $.users}}
 
 phases:
   - phase: settle
@@ -28,9 +28,9 @@ phases:
   - phase: both coasts again
     for: 30s
 
-invariants: [no-lost-write]
+invariants: [counter: {max_lag: 0s}]
 
-expected: {failures: [no-lost-write]}
+expected: {failures: [counter]}
 
 variants:
   fixed:

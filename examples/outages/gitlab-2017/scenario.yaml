@@ -9,8 +9,8 @@ system:
   real: [app, postgres]
 
 clients:
-  - {name: users, post: http://localhost:8080/issues, rate: 5/s, timeout: 5s}
-  - {name: readers, get: http://localhost:8080/issues, rate: 1/s, timeout: 5s, value: $.issues}
+  - {name: users, post: http://localhost:8080/issues, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}
+  - {name: readers, get: http://localhost:8080/issues, rate: 1/s, timeout: 5s, operation: {f: read, value: $.issues}}
 
 phases:
   - phase: the replica falls behind
@@ -26,8 +26,8 @@ phases:
       - {at: 5s, exec: {target: db2, command: [psql, -U, postgres, -c, SELECT pg_promote()]}}
 
 invariants:
-  - no-lost-write: {writes: users, reads: readers}
-expected: {failures: [no-lost-write]}
+  - counter: {max_lag: 0s}
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -6,8 +6,8 @@ description: >
 system: {compose: docker-compose.yml}
 
 clients:
-  - {name: writes, post: 'http://localhost:8080/orders', rate: 2/s, timeout: 10s}
-  - {name: reads, get: 'http://localhost:8080/orders', rate: 1/s, timeout: 10s, value: $.users}
+  - {name: writes, post: 'http://localhost:8080/orders', rate: 2/s, timeout: 10s, operation: {f: add, value: 1}}
+  - {name: reads, get: 'http://localhost:8080/orders', rate: 1/s, timeout: 10s, operation: {f: read, value: $.users}}
 
 phases:
   - phase: settle
@@ -23,9 +23,9 @@ phases:
   - phase: recovered
     for: 15s
 
-invariants: [no-repeated-write]
+invariants: [counter]
 
-expected: {failures: [no-repeated-write]}
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -8,8 +8,8 @@ system:
   real: [api, worker]
 
 clients:
-  - {name: uploads, post: http://localhost:8080/videos, think_time: 1s}
-  - {name: owner, get: http://localhost:8080/ready, think_time: 10s, value: $.ready}
+  - {name: uploads, post: http://localhost:8080/videos, think_time: 1s, operation: {f: add, value: 1}}
+  - {name: owner, get: http://localhost:8080/ready, think_time: 10s, operation: {f: read, value: $.ready}}
 
 phases:
   - phase: one video
@@ -19,8 +19,8 @@ phases:
     load: {uploads: off}
 
 invariants:
-  - no-repeated-write: {writes: uploads, reads: owner}
-expected: {failures: [no-repeated-write]}
+  - counter
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -7,8 +7,8 @@ system:
   real: [app]
 
 clients:
-  - {name: buyers, post: http://localhost:8080/basket, rate: 5/s, timeout: 5s}
-  - {name: readers, get: http://localhost:8080/basket, rate: 1/s, timeout: 5s, value: $.items}
+  - {name: buyers, post: http://localhost:8080/basket, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}
+  - {name: readers, get: http://localhost:8080/basket, rate: 1/s, timeout: 5s, operation: {f: read, value: $.items}}
 
 phases:
   - phase: the replica copies the master
@@ -23,8 +23,8 @@ phases:
     steps: [restart: master]
 
 invariants:
-  - no-lost-write: {writes: buyers, reads: readers}
-expected: {failures: [no-lost-write]}
+  - counter: {max_lag: 0s}
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -8,8 +8,8 @@ system:
   real: [shop]
 
 clients:
-  - {name: buyers, post: http://localhost:8080/orders, rate: 5/s, timeout: 5s}
-  - {name: owner, get: http://localhost:8080/orders, rate: 1/s, timeout: 5s, value: $.orders}
+  - {name: buyers, post: http://localhost:8080/orders, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}
+  - {name: owner, get: http://localhost:8080/orders, rate: 1/s, timeout: 5s, operation: {f: read, value: $.orders}}
 
 phases:
   - phase: baseline
@@ -23,8 +23,8 @@ phases:
     for: 20s
 
 invariants:
-  - no-lost-write: {writes: buyers, reads: owner}
-expected: {failures: [no-lost-write]}
+  - counter: {max_lag: 0s}
+expected: {failures: [counter]}
 
 variants:
   fixed:

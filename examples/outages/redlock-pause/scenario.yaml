@@ -8,8 +8,8 @@ system:
   real: [editor1, editor2, storage]
 
 clients:
-  - {name: writers, post: http://localhost:8080/lines, rate: 1/s}
-  - {name: readers, get: http://localhost:8000/, rate: 1/s, value: {matches: '([0-9]+)'}}
+  - {name: writers, post: http://localhost:8080/lines, rate: 1/s, operation: {f: add, value: 1}}
+  - {name: readers, get: http://localhost:8000/, rate: 1/s, operation: {f: read, value: {matches: '([0-9]+)'}}}
 
 phases:
   - phase: writing
@@ -18,8 +18,8 @@ phases:
       - {at: 4300ms, pause: editor1, for: 5s}
 
 invariants:
-  - no-lost-write: {writes: writers, reads: readers}
-expected: {failures: [no-lost-write]}
+  - counter: {max_lag: 0s}
+expected: {failures: [counter]}
 
 variants:
   fixed:

@@ -6,7 +6,7 @@
 #   NAMESPACE=highload-dns
 #
 # The database comes from HAProxy's last log line within LOG_WINDOW (default: 1s). If there is none, the output
-# is db=unknown. `squall load` uses the log line of the request itself.
+# is db=unknown. `squall-load` (../load) uses the log line of the request itself.
 set -euo pipefail
 
 url=${1:-http://127.0.0.1:8081/users}

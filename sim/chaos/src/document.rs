@@ -193,7 +193,8 @@ fn document(node: &YamlNode, context: &mut DocumentContext) -> Option<ChaosDocum
     }
     for (key, value) in &head.metadata.annotations.0 {
         if key.value == PAUSE && value == "true" {
-            let message = format!("`{PAUSE}` prevents this fault from being injected");
+            let message =
+                format!("the annotation `{PAUSE}` prevents this fault from being injected");
             context.error(key.line, message, "remove the annotation");
         }
     }

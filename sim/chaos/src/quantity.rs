@@ -117,7 +117,7 @@ mod tests {
         }
 
         #[test]
-        fn go_duration_round_trips(millis in 0_u64..10_000_000_000) {
+        fn go_duration_with_seconds_and_milliseconds_parses_to_their_sum(millis in 0_u64..10_000_000_000) {
             let text = format!("{}s{}ms", millis / 1000, millis % 1000);
             prop_assert_eq!(text.parse::<GoDuration>().unwrap().0, Duration::from_millis(millis));
         }

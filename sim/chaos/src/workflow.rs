@@ -124,7 +124,10 @@ fn step(
 ) -> Option<WorkflowStep> {
     let kind = &head.template_type;
     if matches!(kind.as_str(), "Task" | "StatusCheck") {
-        let message = format!("`{}` is not supported: {NO_CONDITIONS}", kind.value);
+        let message = format!(
+            "the template type `{template_type}` is not supported: {NO_CONDITIONS}",
+            template_type = kind.value
+        );
         let help = "remove this template, and write `expect` in the scenario's phases instead";
         context.error(kind.line, message, help);
         return None;
@@ -188,7 +191,10 @@ fn check_cycles(workflow: &ChaosWorkflow, lines: &[u32], context: &mut DocumentC
     }
     let templates = workflow.templates.iter().zip(lines);
     for ((template, line), _) in templates.zip(is_sound).filter(|(_, is_sound)| !is_sound) {
-        let message = format!("the template `{}` contains itself", template.name);
+        let message = format!(
+            "the template `{template}` contains itself, directly or through other templates",
+            template = template.name
+        );
         context.error(*line, message, "remove it from its own children");
     }
 }
@@ -202,8 +208,9 @@ fn check_deadlines(workflow: &ChaosWorkflow, lines: &[u32], context: &mut Docume
         for child in children.iter().rev().skip(1) {
             let Template { name, deadline, step } = &workflow.templates[*child];
             if matches!(step, WorkflowStep::Body(_)) && deadline.is_none() {
-                let message =
-                    format!("`{name}` has no deadline, so the templates after it never start");
+                let message = format!(
+                    "the workflow template `{name}` has no deadline, so the templates after it never start"
+                );
                 context.error(lines[*child], message, "write `deadline: 30s`");
             }
         }

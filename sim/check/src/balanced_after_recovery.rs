@@ -41,10 +41,14 @@ impl InvariantCheck for BalancedAfterRecovery {
         }
         let total: u64 = counts.values().sum();
         if total == 0 {
-            return Err(format!("no response after {from} identifies its backend"));
+            return Err(format!(
+                "no response after {from} identifies its backend, so the load distribution cannot be checked"
+            ));
         }
         if let [only] = counts.keys().collect::<Vec<_>>()[..] {
-            return Err(format!("{only} is the only backend that ever responded"));
+            return Err(format!(
+                "{only} is the only backend that ever responded, so the load distribution cannot be checked"
+            ));
         }
         let even = 1.0 / counts.len() as f64;
         let shares = counts.iter();
@@ -103,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_on_equal_shares() {
+    fn passes_when_backends_serve_equal_shares_of_the_requests() {
         let record = run(&[(0, "a"), (1, "b"), (11, "a"), (12, "b"), (13, "a"), (14, "b")]);
         let InvariantResult { passed: holds, detail, .. } = evaluate(&EVEN, &record);
         assert_eq!(holds, Some(true));

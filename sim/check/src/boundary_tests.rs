@@ -6,13 +6,10 @@ use squall_record::RequestRecord;
 use squall_units::Share;
 
 use crate::fixtures::*;
-use crate::{
-    BalancedAfterRecovery, BoundedRetries, MonotonicReads, NoFailedRequest, NoLostWrite,
-    NoRepeatedWrite, Recovers,
-};
+use crate::{BalancedAfterRecovery, BoundedRetries, MonotonicReads, NoFailedRequest, Recovers};
 
 #[test]
-fn request_invariants_at_their_boundaries() {
+fn request_checks_give_the_right_result_exactly_at_time_and_tolerance_limits() {
     let waits = RequestRecord { client: "other".into(), ..lasting(11, fails(11)) };
     let recovered = vec![ok(0), waits, ok(22), ok(23)];
     let three_to_one = ["a", "a", "a", "b"].map(|backend| by(1, backend)).to_vec();
@@ -51,20 +48,9 @@ fn request_invariants_at_their_boundaries() {
 }
 
 #[test]
-fn count_invariants_at_their_boundaries() {
-    let late_write = vec![after_answer(5, write(5, 1)), read(5, 1)];
+fn monotonic_reads_check_orders_simultaneous_events_correctly() {
     let back = vec![read(0, 2), after_answer(0, read(0, 1))];
     assert_results(&[
-        (
-            "a write is answered when the read is sent",
-            evaluate(&NoLostWrite::default(), &record(vec![write(0, 2), read(2, 0)])).passed,
-            Some(false),
-        ),
-        (
-            "a write is sent when the read is answered",
-            evaluate(&NoRepeatedWrite::default(), &record(late_write)).passed,
-            Some(true),
-        ),
         (
             "a read is sent when the one before is answered",
             evaluate(&MonotonicReads::default(), &record(back)).passed,

@@ -135,13 +135,13 @@ mod tests {
     }
 
     #[test]
-    fn counter_reset_keeps_earlier_calls() {
+    fn calls_made_before_a_counter_reset_still_count_towards_the_limit() {
         let again = check_one_request(&[0, 15, 10], &[0]);
         assert_eq!((again.passed, again.metrics["calls"]), (Some(false), 25));
     }
 
     #[test]
-    fn request_after_last_counter_read_adds_no_budget() {
+    fn request_sent_after_the_last_counter_read_does_not_raise_the_call_limit() {
         let reads = [("calls1", 1, 0), ("calls1", 2, 25), ("calls2", 1, 0)];
         let mut samples = vec![empty(0, "transfers")];
         samples.extend(reads.map(|(client, at_s, value)| counter(at_s, client, value)));

@@ -14,7 +14,7 @@ impl InvariantCheck for EveryRequestAnswered {
     const NAME: &str = "every-request-answered";
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let unanswered = |one: &RequestRecord| !matches!(one.outcome, HttpResult::Status(_));
+        let unanswered = |one: &RequestRecord| !requests::is_answered(one);
         let result = requests::check_requests(&run.requests, unanswered, "answered");
         Ok(requests::under_faults(run, result))
     }

@@ -38,6 +38,8 @@ pub fn record(requests: Vec<RequestRecord>) -> RunRecord {
             trace_hash: String::new(),
             phases: vec![],
             invariants: vec![],
+            unmet: Vec::new(),
+            faults_had_no_effect: false,
             ignored: vec![],
             notes: vec![],
         },
@@ -91,6 +93,8 @@ pub fn repair(at_s: u64) -> TimedEvent {
 fn request(at_s: u64, outcome: HttpResult) -> RequestRecord {
     RequestRecord {
         request: None,
+        operation: None,
+        effect: None,
         client: "load".into(),
         sent_us: at_s * 1_000_000,
         latency_us: 1000,

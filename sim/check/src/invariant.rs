@@ -28,6 +28,9 @@ pub trait InvariantCheck:
     /// The name in scenario files and reports.
     const NAME: &str;
 
+    /// Whether the invariant is a checker of the operations that a workload reports.
+    const CHECKS_HISTORY: bool = false;
+
     /// Checks the invariant against a run's requests and events, not its summary. An error explains
     /// why the result is inconclusive.
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
@@ -44,6 +47,11 @@ impl Invariant {
     /// Returns the name in scenario files and reports.
     pub fn name(&self) -> &'static str {
         self.0.name()
+    }
+
+    /// Returns true if the invariant is a checker of the operations that a workload reports.
+    pub fn checks_history(&self) -> bool {
+        self.0.checks_history()
     }
 
     /// Fills in defaults that depend on the scenario, and reports missing clients and phases.
@@ -89,6 +97,8 @@ pub fn check_invariants(
             detail: result.detail,
             metrics: result.metrics,
             blames: result.blames,
+            cycle: result.cycle,
+            property: None,
         }
     });
     result.collect()
@@ -121,6 +131,7 @@ impl Debug for Invariant {
 /// The dyn-compatible counterpart of [`InvariantCheck`].
 pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
     fn name(&self) -> &'static str;
+    fn checks_history(&self) -> bool;
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String>;
     fn bind(&mut self, needs: &mut InvariantRequirements<'_>);
     fn changed_parameters(&self) -> YamlNode;
@@ -132,6 +143,10 @@ pub(crate) trait DynInvariant: Any + Debug + Send + Sync {
 impl<T: InvariantCheck> DynInvariant for T {
     fn name(&self) -> &'static str {
         T::NAME
+    }
+
+    fn checks_history(&self) -> bool {
+        T::CHECKS_HISTORY
     }
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {

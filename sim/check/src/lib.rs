@@ -12,6 +12,7 @@
 //! | `run` | the run record with a cache for shared computations |
 //! | [`requirements`] | validation of the clients and phases that an invariant needs |
 //! | [`requests`], `counted` | queries and checks on client requests |
+//! | [`history`] | the checkers for operation histories, as invariants |
 //! | [`targets`] | matching step targets with host names |
 //! | [`workload_log`] | parsing the JSON log of a workload |
 //! | [`fixtures`] | run records for unit tests |
@@ -22,12 +23,11 @@ pub mod answered_within;
 pub mod balanced_after_recovery;
 pub mod bounded_retries;
 pub mod every_request_answered;
+pub mod history;
 pub mod monotonic_reads;
 pub mod never_restarts;
 pub mod no_empty_success;
 pub mod no_failed_request;
-pub mod no_lost_write;
-pub mod no_repeated_write;
 pub mod no_server_error;
 pub mod recovers;
 
@@ -50,12 +50,17 @@ pub use answered_within::AnsweredWithin;
 pub use balanced_after_recovery::BalancedAfterRecovery;
 pub use bounded_retries::BoundedRetries;
 pub use every_request_answered::EveryRequestAnswered;
+pub use history::bank::BankInvariant;
+pub use history::counter::CounterInvariant;
+pub use history::linearizable::LinearizableInvariant;
+pub use history::list_append::ListAppendInvariant;
+pub use history::lock::LockInvariant;
+pub use history::queue::QueueInvariant;
+pub use history::set::SetInvariant;
 pub use monotonic_reads::MonotonicReads;
 pub use never_restarts::NeverRestarts;
 pub use no_empty_success::NoEmptySuccess;
 pub use no_failed_request::NoFailedRequest;
-pub use no_lost_write::NoLostWrite;
-pub use no_repeated_write::NoRepeatedWrite;
 pub use no_server_error::NoServerError;
 pub use recovers::Recovers;
 
@@ -100,12 +105,17 @@ fn register(registry: &mut InvariantRegistry) {
     registry.add::<NoFailedRequest>();
     registry.add::<NoServerError>();
     registry.add::<NoEmptySuccess>();
-    registry.add::<NoLostWrite>();
-    registry.add::<NoRepeatedWrite>();
+    registry.add::<CounterInvariant>();
     registry.add::<MonotonicReads>();
     registry.add::<Recovers>();
     registry.add::<BalancedAfterRecovery>();
     registry.add::<AnsweredWithin>();
     registry.add::<BoundedRetries>();
     registry.add::<NeverRestarts>();
+    registry.add::<ListAppendInvariant>();
+    registry.add::<SetInvariant>();
+    registry.add::<QueueInvariant>();
+    registry.add::<LinearizableInvariant>();
+    registry.add::<LockInvariant>();
+    registry.add::<BankInvariant>();
 }

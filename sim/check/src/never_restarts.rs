@@ -122,7 +122,7 @@ mod tests {
     const EXIT: Event = Event::ContainerExited(1);
 
     #[test]
-    fn passes_when_steps_cause_all_exits() {
+    fn passes_when_every_container_exit_is_caused_by_an_injected_fault() {
         let good = run_check(vec![
             at(10, "weather", Event::Killed, &["weather", "weather-abc"]),
             at(11, "weather-abc", Event::ContainerExited(137), &[]),

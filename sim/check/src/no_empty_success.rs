@@ -65,7 +65,7 @@ mod tests {
     use crate::fixtures::{by, evaluate, fails, ok, record, status};
 
     #[test]
-    fn fails_when_one_success_lacks_the_backend() {
+    fn fails_when_one_successful_response_does_not_name_its_backend() {
         let InvariantResult { passed: holds, detail, .. } =
             evaluate(&NoEmptySuccess::default(), &record(vec![by(0, "a"), ok(1), by(2, "b")]));
         assert_eq!(holds, Some(false));
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn fails_when_configured_value_is_never_present() {
+    fn fails_when_no_response_contains_the_value_the_client_should_extract() {
         let reads = BTreeMap::from([("load".to_owned(), (false, true))]);
         let result = evaluate(&NoEmptySuccess { reads }, &record(vec![ok(0), ok(1)]));
         assert_eq!(result.passed, Some(false), "{}", result.detail);
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_for_client_without_extractors() {
+    fn passes_when_the_client_extracts_nothing_from_responses() {
         assert_eq!(
             evaluate(&NoEmptySuccess::default(), &record(vec![ok(0), ok(1)])).passed,
             Some(true)

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn deadline_counts_from_the_start_without_faults() {
+    fn recovery_deadline_counts_from_the_start_of_a_run_without_faults() {
         assert_eq!(
             evaluate(&Recovers { within: WITHIN.into() }, &record(vec![fails(0), ok(3)])).passed,
             Some(true)

@@ -100,6 +100,12 @@ impl InvariantRegistry {
         if let Some(known) = names.iter().find_map(find) {
             return (known.parse)(path, entry, problems);
         }
+        if let Some(name @ (&"no-lost-write" | &"no-repeated-write")) = names.first() {
+            let help = "use `set`, or `counter` if the system only returns a count, and give each \
+                client an `operation` such as `{f: add, value: '${id}'}`";
+            problems.add_with_help(entry.line, format!("{path}: `{name}` was removed"), help);
+            return None;
+        }
         let message = match names.first() {
             Some(name) => format!("{path}: unknown invariant `{name}`"),
             None => format!("{path}: expected the name of an invariant"),

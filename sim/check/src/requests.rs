@@ -1,6 +1,6 @@
 //! Queries and checks on the client requests of a run, relative to its faults.
 
-use squall_record::{Cause, RequestRecord, RunRecord};
+use squall_record::{Cause, Failure, HttpResult, RequestRecord, RunRecord};
 use squall_units::Time;
 
 use crate::{Counted, InvariantResult, seconds, us};
@@ -31,6 +31,17 @@ pub fn check_requests<'a>(
         None if total == 0 => InvariantResult::inconclusive("no request was sent"),
         None => InvariantResult::pass(format!("{total} of {total} {good_word}")),
     }
+}
+
+/// Returns true if the request got an HTTP response, even one that its client did not expect, or is
+/// an operation with a definite outcome.
+pub fn is_answered(request: &RequestRecord) -> bool {
+    matches!(
+        request.outcome,
+        HttpResult::Status(_)
+            | HttpResult::Failure(Failure::Unexpected)
+            | HttpResult::Reported(squall_record::Outcome::Ok | squall_record::Outcome::Failed)
+    )
 }
 
 /// Downgrades a pass to inconclusive if all requests completed before the first fault.

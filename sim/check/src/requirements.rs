@@ -89,7 +89,8 @@ impl<'a> InvariantRequirements<'a> {
         let mut clients = self.clients().iter();
         let found = clients.find(|client| *client.name == **name);
         if found.is_none() && !name.is_explicit() {
-            let message = format!("needs a client `{name}`, but there is none");
+            let message =
+                format!("needs a client `{name}`, but the scenario does not define that client");
             let help = format!("write `- {}: {{{key}: CLIENT}}`", self.name);
             self.error(&message, &help);
         } else if found.is_none() {
@@ -103,7 +104,9 @@ impl<'a> InvariantRequirements<'a> {
     pub fn client_with_number(&mut self, key: &str, name: &SpannedName) {
         let client = self.client(key, name);
         if client.is_some_and(|client| !client.reads_number) {
-            let message = format!("the client `{name}` has no `value`");
+            let message = format!(
+                "the client `{name}` has no `value` key, so it reads no number from its responses"
+            );
             let help = "specify where the number is in the response, for example `value: $.users`";
             self.add(name, InvalidValue::new(message, help));
         }
@@ -127,7 +130,7 @@ impl<'a> InvariantRequirements<'a> {
 
     fn unknown(&mut self, what: &str, name: &SpannedName, known: &[&str]) {
         let help = suggestion(name, known);
-        self.add(name, InvalidValue::new(format!("no {what} `{name}`"), help));
+        self.add(name, InvalidValue::new(format!("the scenario has no {what} `{name}`"), help));
     }
 
     fn add(&mut self, name: &SpannedName, problem: InvalidValue) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_record::{Name, RequestRecord};
+use squall_record::{Dependency, Name, RequestRecord};
 
 /// The result of checking an invariant, with its metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub struct InvariantResult {
     pub metrics: BTreeMap<String, i64>,
     /// Indexes of the violating requests in the run record.
     pub blames: Vec<usize>,
+    /// The dependency cycle of the violation, if it is one.
+    pub cycle: Vec<Dependency>,
     /// Client and send time of the first violating request, if its index is not known.
     pub(crate) first: Option<(Name, u64)>,
 }
@@ -21,7 +23,14 @@ pub struct InvariantResult {
 impl InvariantResult {
     pub fn new(passed: Option<bool>, detail: impl Into<String>) -> Self {
         let detail = detail.into();
-        Self { passed, detail, metrics: BTreeMap::new(), blames: Vec::new(), first: None }
+        Self {
+            passed,
+            detail,
+            metrics: BTreeMap::new(),
+            blames: Vec::new(),
+            cycle: Vec::new(),
+            first: None,
+        }
     }
 
     pub fn pass(detail: impl Into<String>) -> Self {

@@ -51,7 +51,7 @@ mod tests {
     use crate::fixtures::record;
 
     #[test]
-    fn value_is_computed_once_per_key_and_type() {
+    fn cached_value_is_computed_once_per_key_and_type() {
         let record = record(Vec::new());
         let run = CheckedRun::new(&record);
         assert_eq!(*run.cached(&"a", || 1), 1);

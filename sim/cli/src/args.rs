@@ -8,7 +8,6 @@ use clap_complete::Shell;
 
 use crate::compare::args::CompareArgs;
 use crate::history::HistoryArgs;
-use crate::load::args::LoadArgs;
 use crate::matrix::args::MatrixArgs;
 use crate::options::{Format, RunSelection, duration};
 use crate::output::OutputArgs;
@@ -48,7 +47,6 @@ Examples:
   squall run FILE --on kubernetes                    run the scenario on a cluster
   squall why FILE --seed 7 --request 812             trace a request back to the fault
   squall watch FILE                                  replay the run in a dashboard
-  squall load http://127.0.0.1:8081/users            send requests to a real deployment
   squall run FILE --html run.html                    write an HTML report with charts
   squall history run.json --format edn               export a history for Jepsen checkers
   squall sweep scenarios --seeds 0..200              run many seeds on all cores
@@ -75,8 +73,6 @@ pub(crate) enum CliCommand {
     Compare(CompareArgs),
     /// Replay a run in a terminal dashboard
     Watch(WatchArgs),
-    /// Send sequential requests and print the backend and database that served each
-    Load(LoadArgs),
     /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run
     Report(ReportArgs),
     /// Export a recorded run as a Jepsen-style history
@@ -146,6 +142,8 @@ impl CliCommand {
         match self {
             Self::Run(args) => args.on == RunPlatform::Simulation,
             Self::Clean { images, .. } => *images,
+            // Generating faults for a workload requires a run.
+            Self::Generate(_) => true,
             Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Watch(_) | Self::Shrink(_) => {
                 true
             }
@@ -203,8 +201,7 @@ pub(crate) struct RunArgs {
     /// Write the event trace to this file, one line per event
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
-    /// Save the run's record to this file, for `squall report`, `squall watch`, `squall load` and
-    /// `squall history`
+    /// Save the run's record to this file, for `squall report`, `squall watch` and `squall history`
     #[arg(long, value_name = "FILE")]
     pub(crate) record: Option<PathBuf>,
     /// Print the services' logs to stderr after the run
@@ -227,13 +224,16 @@ pub(crate) enum RunPlatform {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct GenerateArgs {
-    /// A scenario file in which at least one phase has `explore`
+    /// A scenario with `explore` or a test template
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
     /// Use this variant of the scenario
     #[arg(long, value_name = "NAME")]
     pub(crate) variant: Option<String>,
-    /// The seed to generate faults from
+    /// Run a command in a service as the workload, such as 'tests: pytest -x'
+    #[arg(long, value_name = "SERVICE: COMMAND", value_parser = crate::options::test)]
+    pub(crate) test: Option<String>,
+    /// The seed to generate faults and test commands from
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
 }

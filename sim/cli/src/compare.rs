@@ -44,10 +44,10 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
     } else {
         let versions = configs::open(args, programs).map_err(reject_input)?;
         let plans = versions.each_ref();
-        let plans = plans.map(|version| (&*version.name, &version.plan));
+        let plans = plans.map(|version| (&*version.name, &version.generator));
         let mut runs = runs::run_all(args, &plans)?.into_iter();
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
-        let tolerance = args.tolerance(&versions[0].plan.scenario);
+        let tolerance = args.tolerance(&versions[0].generator.base().scenario);
         let differences = VersionDifferences::new(&runs, &tolerance);
         check_stdout(print::print(args, &versions, &differences))?;
         if args.html.is_some() {

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn first_difference_includes_time_and_host() {
+    fn first_difference_between_traces_is_reported_with_its_time_and_host() {
         let same = "0.000001 a run x\n";
         assert_eq!(difference(same, same), None);
         assert_eq!(difference("", ""), None);
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn shorter_trace_is_a_difference() {
+    fn trace_that_ends_early_is_reported_as_different() {
         let text = difference("0.1 a run x\n0.2 b run y\n", "0.1 a run x\n").unwrap();
         assert!(text.contains("event 2, at 0.2 ms on b"), "{text}");
         assert!(text.contains("second: (the end)"), "{text}");

@@ -1,21 +1,22 @@
-//! `squall init`, `squall generate` and `--explore`, plus the helpers that all commands use to open
-//! and run a scenario.
+//! `squall init`, `squall generate` and `--explore`, plus the helpers that all commands use to run
+//! a scenario.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_explore::SystemLayout;
-use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_explore::RunGenerator;
+use squall_explore::sweep::ChildRunResult;
+use squall_host::Diagnostics;
 use squall_record::{BuildInfo, Replay, RunRecord, Verdict};
 use squall_report::page;
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::file::ScenarioProgram;
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::args::GenerateArgs;
 use crate::exit::{CommandExit, CommandResult, check_stdout, reject_input};
+use crate::open;
 use crate::options::RunSelection;
 
 /// The default seed.
@@ -23,17 +24,27 @@ pub(crate) const SEED: u64 = 1;
 
 /// Runs `squall generate`.
 pub(crate) fn generate(args: &GenerateArgs, programs: &ProgramRegistry) -> CommandResult {
-    print_scenario(&args.file, &RunSelection::new(&args.variant, args.seed, true), programs)
+    let mut selection = RunSelection::new(&args.variant, args.seed, true).with_test(&args.test);
+    let generator = open::simulated(&args.file, &selection, programs).map_err(reject_input)?;
+    selection.explore = generator.has_budget() || generator.harness().templates.is_empty();
+    let (plan, seed) = open::select(&generator, &selection).map_err(reject_input)?;
+    print_scenario(&args.file, &selection, &plan, seed)
 }
 
 /// Runs `squall init`.
 pub(crate) fn init(file: &Path, programs: &ProgramRegistry) -> CommandResult {
-    print_scenario(file, &RunSelection::new(&None, SEED, false), programs)
+    let selection = RunSelection::new(&None, SEED, false);
+    let generator = open::simulated(file, &selection, programs).map_err(reject_input)?;
+    print_scenario(file, &selection, generator.base(), SEED)
 }
 
 /// Prints a standalone scenario that reproduces the selected run.
-fn print_scenario(path: &Path, chance: &RunSelection, programs: &ProgramRegistry) -> CommandResult {
-    let (plan, seed) = open(path, chance, programs)?;
+fn print_scenario(
+    path: &Path,
+    chance: &RunSelection,
+    plan: &ScenarioPlan,
+    seed: u64,
+) -> CommandResult {
     let mut scenario = Scenario::clone(&plan.scenario);
     scenario.seed = Some(seed);
     // The file's `expected` and `allow_failure` do not apply to generated faults.
@@ -53,58 +64,14 @@ fn print_scenario(path: &Path, chance: &RunSelection, programs: &ProgramRegistry
     Ok(CommandExit::Passed)
 }
 
-/// Plans a scenario file, generating faults if `--explore` is set, and returns the plan and the
-/// seed. Prints any errors.
+/// Returns the plan and the seed of the selected run in the simulation. Prints any errors.
 pub(crate) fn open(
     file: &Path,
     chance: &RunSelection,
     programs: &ProgramRegistry,
 ) -> Result<(ScenarioPlan, u64), CommandExit> {
-    try_to_open(file, chance, programs).map_err(reject_input)
-}
-
-fn try_to_open(
-    file: &Path,
-    chance: &RunSelection,
-    programs: &ProgramRegistry,
-) -> Result<(ScenarioPlan, u64), Diagnostics> {
-    let mut scenario =
-        Scenario::open_as(file, chance.variant.as_deref(), &programs.invariants, &|project| {
-            programs.host_network_ports(project)
-        })?;
-    if let Some(program) = &chance.default_program {
-        let others = ScenarioProgram::named(0, program);
-        scenario.system.programs.insert("*".to_owned(), others);
-    }
-    let plan = plan_scenario(scenario, file, programs)?;
-    let seed = chance.seed.or(plan.scenario.seed).unwrap_or(SEED);
-    if !chance.explore {
-        return Ok((plan, seed));
-    }
-    if !has_budget(&plan) {
-        let origin = Origin::new(plan.scenario.file.clone(), 0);
-        let problem = Diagnostic::at(origin, "nothing to explore: no phase has an `explore`");
-        let help = "add the faults and their targets to a phase: `explore: {faults: [kill], services: [NAME]}`";
-        return Err(problem.help(help).into());
-    }
-    Ok((with_generated_faults(&plan, file, seed, programs)?, seed))
-}
-
-/// Returns true if any phase has an `explore` section, which limits the faults to generate.
-pub(crate) fn has_budget(plan: &ScenarioPlan) -> bool {
-    let mut phases = plan.scenario.phases.iter();
-    phases.any(|phase| phase.explore.is_some())
-}
-
-/// Plans a scenario with the faults generated from `seed`.
-pub(crate) fn with_generated_faults(
-    plan: &ScenarioPlan,
-    file: &Path,
-    seed: u64,
-    programs: &ProgramRegistry,
-) -> Result<ScenarioPlan, Diagnostics> {
-    let scenario = squall_explore::generate(&plan.scenario, &SystemLayout::from_plan(plan), seed);
-    Ok(ScenarioPlan { allow_ineffective_faults: true, ..plan_scenario(scenario, file, programs)? })
+    let generator = open::simulated(file, chance, programs).map_err(reject_input)?;
+    open::select(&generator, chance).map_err(reject_input)
 }
 
 /// Plans a scenario, resolving its paths relative to `file`.
@@ -120,7 +87,28 @@ pub(crate) fn plan_scenario(
 /// Runs a plan in the simulation without printing anything.
 pub(crate) fn simulate(plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, RunError> {
     let options = RunOptions { seed, trace: None };
-    squall_platform_simulated::run(plan, squall_service::exec, &options, Arc::new(()))
+    let mut record =
+        squall_platform_simulated::run(plan, squall_service::exec, &options, Arc::new(()))?;
+    plan.add_unmet_commands(&mut record.summary);
+    Ok(record)
+}
+
+/// Generates the run of one seed and runs it in the simulation.
+pub(crate) fn simulate_seed(
+    generator: &RunGenerator,
+    seed: u64,
+    explore: bool,
+) -> Result<RunRecord, Box<ChildRunResult>> {
+    let plan = generator.plan(seed, explore).map_err(|error| ChildRunResult::SimulatorError {
+        what: "cannot plan the generated steps".to_owned(),
+        text: error.to_string(),
+    })?;
+    simulate(&plan, seed).map_err(|error| Box::new(Err(error).into()))
+}
+
+/// Reduces the result of [`simulate_seed`] to what a child process returns.
+pub(crate) fn child_result(result: Result<RunRecord, Box<ChildRunResult>>) -> ChildRunResult {
+    result.map_or_else(|error| *error, |record| ChildRunResult::Completed(record.summary))
 }
 
 /// Runs a plan for an HTML report, adding the container implementations, the replay command and
@@ -165,15 +153,22 @@ pub(crate) fn command(what: &str, file: &Path, chance: &RunSelection) -> String 
 
 /// Returns the program and arguments that reproduce this run.
 pub(crate) fn replay(file: &Path, chance: &RunSelection) -> Replay {
-    let file = file.display().to_string();
-    let file = if file.contains(char::is_whitespace) { format!("'{file}'") } else { file };
+    let words = std::iter::once(file.display().to_string()).chain(options(chance));
     // Use `argv[0]`, which is `squall` or the name of a custom binary.
     let path = std::env::args_os().next().map(PathBuf::from);
     let name = path.as_deref().and_then(Path::file_name);
     Replay {
         program: name.map_or("squall".into(), |name| name.to_string_lossy().into_owned()),
-        arguments: [vec![file], options(chance)].concat().join(" "),
+        arguments: words.map(quote).collect::<Vec<_>>().join(" "),
     }
+}
+
+/// Quotes a word for a POSIX shell, if necessary.
+fn quote(word: String) -> String {
+    if word.chars().all(|char| char.is_alphanumeric() || "%+,-./:=@_".contains(char)) {
+        return word;
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 /// Converts a run selection back to command-line options.
@@ -184,6 +179,9 @@ pub(crate) fn options(chance: &RunSelection) -> Vec<String> {
     }
     if let Some(variant) = &chance.variant {
         options.extend(["--variant".to_owned(), variant.clone()]);
+    }
+    if let Some(test) = &chance.test {
+        options.extend(["--test".to_owned(), test.clone()]);
     }
     if chance.explore {
         options.push("--explore".to_owned());

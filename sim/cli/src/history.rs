@@ -1,4 +1,4 @@
-//! `squall history`: exports a run's requests as a Jepsen-style history.
+//! `squall history`: exports a run's requests and operations as a Jepsen-style history.
 //!
 //! `squall_report::history` builds the history; this module selects the clients and the format.
 
@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use squall_record::RequestRecord;
-use squall_report::history::draw::{self, DiagramWindow, HistoryDrawing};
+use squall_record::{RequestRecord, RunRecord};
+use squall_report::history::draw::{self, DiagramWindow, HistoryDrawing, violation};
 use squall_report::history::{edn, operations, write_json_lines};
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
@@ -22,7 +22,7 @@ pub(crate) struct HistoryArgs {
     /// A record written by `squall run --record`
     #[arg(value_name = "RECORD")]
     record: PathBuf,
-    /// Include only this client's requests; can be repeated
+    /// Include only this client's requests, or this container's operations; can be repeated
     #[arg(long, value_name = "NAME")]
     client: Vec<String>,
     /// Show a diagram of the first invariant violation; same as `--format text`
@@ -49,7 +49,7 @@ enum HistoryFormat {
 }
 
 const EXAMPLES: &str = "\
-Prints an invocation and a completion for each request, in time order:
+Prints an invocation and a completion for each request or operation, in time order:
   {\"process\":0,\"type\":\"invoke\",\"f\":\"transfers\",\"value\":{…},\"time\":1203000,\"index\":0}
   {\"process\":0,\"type\":\"ok\",\"f\":\"transfers\",\"value\":{…},\"time\":4210000,\"index\":1}
 
@@ -74,6 +74,12 @@ pub(crate) fn history(args: &HistoryArgs) -> CommandResult {
     };
     let samples: Vec<&RequestRecord> = record.requests.iter().filter(is_asked_for).collect();
     let drawn = || -> Result<HistoryDrawing, CommandExit> {
+        if args.around.is_none()
+            && args.client.is_empty()
+            && let Some(drawing) = operations_in_violation(&record)
+        {
+            return Ok(drawing);
+        }
         let around_us = args.around.map(|around| around.as_micros());
         let around_us = around_us.map(|us| u64::try_from(us).unwrap_or(u64::MAX));
         let stretch = DiagramWindow::select(&record, &args.client, around_us)
@@ -97,4 +103,13 @@ pub(crate) fn history(args: &HistoryArgs) -> CommandResult {
     };
     check_stdout(result.and_then(|()| out.flush()))?;
     Ok(CommandExit::Passed)
+}
+
+/// Draws only the operations of the first violation, if it consists of operations. They can be far
+/// apart, so a time window that covers them may contain thousands of others.
+fn operations_in_violation(record: &RunRecord) -> Option<HistoryDrawing> {
+    let mut failed = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
+    let check = failed.find(|one| !one.blames.is_empty() || !one.cycle.is_empty())?;
+    let mut blamed = check.blames.iter().filter_map(|index| record.requests.get(*index));
+    blamed.all(|one| one.operation.is_some()).then(|| violation::draw(record, check))?
 }

@@ -73,7 +73,10 @@ fn find(
     let engine = finder.engine();
     if let Some(build) = image.build.as_ref().filter(|_| found.is_none() && engine.is_some()) {
         if !builds {
-            return Ok(Err(format!("not built: `docker compose build {}`", build.service)));
+            return Ok(Err(format!(
+                "the image is not built; run `docker compose build {}`",
+                build.service
+            )));
         }
         finder.build(std::slice::from_ref(&build.file), &build.project, &build.service)?;
         found = look()?;
@@ -81,7 +84,9 @@ fn find(
     let reference = &image.reference;
     Ok(match (found, engine) {
         (Some(found), _) => Ok(LocalImage { root: found.root, config: found.config }),
-        (None, Some(engine)) => Err(format!("not found locally: `{engine} pull {reference}`")),
+        (None, Some(engine)) => {
+            Err(format!("the image is not available locally; run `{engine} pull {reference}`"))
+        }
         (None, None) => Err(format!(
             "the image {reference} was not found locally, and neither Docker nor Podman is available"
         )),

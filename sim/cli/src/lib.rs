@@ -13,11 +13,11 @@
 //! | `matrix` | `squall matrix` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
-//! | `explore` | `--explore`, `squall generate`, `squall init`; opening scenarios |
+//! | `explore` | `--explore`, `squall generate`, `squall init` |
+//! | `open` | opens a scenario with its options and its test harness |
 //! | `shrink` | `squall shrink` |
 //! | `why` | `squall why` |
 //! | `watch` | `squall watch` |
-//! | `load` | `squall load` |
 //! | `history` | `squall history` |
 //! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
@@ -49,9 +49,9 @@ mod files;
 mod history;
 mod images;
 mod kubernetes;
-mod load;
 mod manual;
 mod matrix;
+mod open;
 mod options;
 mod outages;
 mod output;
@@ -145,7 +145,6 @@ impl Cli {
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
             CliCommand::Watch(args) => watch::watch(&args, programs),
-            CliCommand::Load(args) => load::load(&args),
             CliCommand::Report(args) => report::report(&args),
             CliCommand::History(args) => history::history(&args),
             CliCommand::Clean { images: true, .. } => images::clean(),

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
+use squall_scenario::file::ExecStep;
+use squall_scenario::file::parse_command;
 use squall_scenario::units;
 
 /// The options that, together with the files, determine a run.
@@ -20,12 +22,24 @@ pub(crate) struct RunSelection {
     /// Generate faults from the seed, within the scenario's `explore` budgets
     #[arg(long)]
     pub(crate) explore: bool,
+    /// Run a command in a service as the workload, such as 'tests: pytest -x'
+    #[arg(long, value_name = "SERVICE: COMMAND", value_parser = test)]
+    pub(crate) test: Option<String>,
 }
 
 impl RunSelection {
     /// Selects a seed of a variant, or of the base scenario.
     pub(crate) fn new(variant: &Option<String>, seed: u64, explore: bool) -> Self {
-        Self { variant: variant.clone(), default_program: None, seed: Some(seed), explore }
+        Self { variant: variant.clone(), seed: Some(seed), explore, ..Self::default() }
+    }
+
+    /// Selects the base scenario or one of its variants.
+    pub(crate) fn from_variant(variant: Option<&str>) -> Self {
+        Self { variant: variant.map(str::to_owned), ..Self::default() }
+    }
+
+    pub(crate) fn with_test(self, test: &Option<String>) -> Self {
+        Self { test: test.clone(), ..self }
     }
 
     pub(crate) fn with_seed(&self, seed: u64) -> Self {
@@ -44,4 +58,19 @@ pub(crate) enum Format {
 /// Parses a duration in the syntax of scenario files.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     units::duration(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
+}
+
+/// Validates the value of `--test`.
+pub(crate) fn test(text: &str) -> Result<String, String> {
+    test_workload(text).map(|_| text.to_owned())
+}
+
+/// Parses `SERVICE: COMMAND`. The command is split as in Compose.
+pub(crate) fn test_workload(text: &str) -> Result<ExecStep, String> {
+    let (service, command) = text.split_once(':').unwrap_or_default();
+    let (service, command) = (service.trim(), parse_command(command)?);
+    if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {
+        return Err("expected a service and a command, such as 'tests: pytest -x'".to_owned());
+    }
+    Ok(ExecStep::new(service.to_owned().into(), command))
 }

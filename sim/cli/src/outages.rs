@@ -45,7 +45,8 @@ pub(crate) fn list() -> CommandResult {
 pub(crate) fn file(name: &str) -> Result<PathBuf, CommandExit> {
     if !names().any(|known| known == name) {
         let known: Vec<&str> = names().collect();
-        let problem = Diagnostic::new(format!("there is no outage `{name}`"));
+        let problem =
+            Diagnostic::new(format!("there is no outage `{name}` in the incident gallery"));
         return Err(reject_input(problem.help(suggestion(name, &known))));
     }
     let directory = ImageStore::default_directory().with_file_name("outages");

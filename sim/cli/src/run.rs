@@ -18,7 +18,7 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
 };
 use crate::options::Format;
-use crate::{determinism, docker, explore, files, kubernetes, shell, why};
+use crate::{determinism, docker, explore, files, kubernetes, open, shell, why};
 use live::{Header, LiveReport};
 use status::StatusLine;
 
@@ -33,17 +33,18 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         files::check(trace, files::TRACE)?;
     }
     shell::check(args)?;
-    let mut elsewhere = ProgramRegistry::for_real_platform();
-    elsewhere.invariants = programs.invariants.clone();
-    let programs = match args.on {
-        RunPlatform::Simulation => programs,
+    let generator = match args.on {
+        RunPlatform::Simulation => open::simulated(file, &args.selection, programs),
         _ if args.check_determinism || args.trace.is_some() => {
             let why = "`--check-determinism` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
-        RunPlatform::Docker | RunPlatform::Kubernetes => &elsewhere,
+        RunPlatform::Docker | RunPlatform::Kubernetes => {
+            open::real(file, &args.selection, programs)
+        }
     };
-    let (plan, seed) = explore::open(file, &args.selection, programs)?;
+    let generator = generator.map_err(reject_input)?;
+    let (plan, seed) = open::select(&generator, &args.selection).map_err(reject_input)?;
     if let Some(host) = &args.shell {
         plan.check_machine(host).map_err(reject_input)?;
     }
@@ -55,10 +56,25 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     for warning in of_system.iter().chain(&plan.warnings) {
         output.print_note(format_args!("warning: {warning}"));
     }
-    if !args.selection.explore && explore::has_budget(&plan) {
-        output.print_note("note: `explore` in this file has no effect without `--explore`");
+    let is_generated = plan.scenario.is_generated();
+    if args.selection.explore {
+        open::untargeted_note(&generator).into_iter().for_each(|note| output.print_note(note));
+    } else if generator.has_budget() {
+        // Default phases have no line in the file.
+        let mut phases = plan.scenario.phases.iter();
+        let has_key = phases.any(|phase| phase.explore.is_some() && phase.name.line > 0);
+        output.print_note(if is_generated || !has_key {
+            "note: this run has no faults; add `--explore` to generate some"
+        } else {
+            "note: `explore` in this file has no effect without `--explore`"
+        });
     }
-    if plan.scenario.is_generated() {
+    if is_generated && plan.scenario.clients.is_empty() && !plan.provides_sdk() {
+        output.print_note(
+            "note: no service publishes a port for HTTP, so only the containers' exits are checked; \
+             run your tests with `--test 'SERVICE: COMMAND'`",
+        );
+    } else if is_generated && args.selection.test.is_none() {
         let file = file.display();
         output.print_note(format_args!(
             "note: this is a generated scenario; to edit it, run `squall init {file} > scenario.yaml`"
@@ -150,6 +166,7 @@ fn run_once(
         }
     };
     finish_status();
+    plan.add_unmet_commands(&mut record.summary);
     record.origin.replay = Some(replay.clone());
     if args.on == RunPlatform::Simulation {
         record.origin.containers = containers;

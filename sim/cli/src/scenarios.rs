@@ -63,16 +63,21 @@ pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
     collect(&named, 0, &mut paths).map_err(|error| error.to_string())?;
     let is_scenario =
         |path: &&PathBuf| std::fs::read_to_string(path).is_ok_and(|text| file::is_scenario(&text));
-    let scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
-    let compose =
-        || DEFAULT_FILE_NAMES.iter().map(|name| named.join(name)).find(|path| path.is_file());
+    let mut scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
+    let compose = || compose_file(&named);
+    if compose().is_some() && scenarios.iter().all(|path| is_shrunk(path)) {
+        scenarios.clear();
+    }
     let found = match &scenarios[..] {
         [one] => PathBuf::clone(one),
         [] => compose().ok_or("this directory has no Compose file and no scenario")?,
         several => {
             let names = several.iter().filter_map(|path| path.file_name());
             let names: Vec<_> = names.map(|name| name.to_string_lossy()).collect();
-            return Err(format!("name one of its scenarios: {}", names.join(", ")));
+            return Err(format!(
+                "this directory has several scenarios; name one: {scenario_files}",
+                scenario_files = names.join(", ")
+            ));
         }
     };
     let other = compose().filter(|other| *other != found);
@@ -80,6 +85,17 @@ pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
         other.map(|other| format!("; pass {} to kill each service in turn", other.display()));
     let note = format!("note: using {}{}", found.display(), other.unwrap_or_default());
     Ok(ResolvedFile { path: found, note: Some(note) })
+}
+
+/// Returns the Compose file of a directory, if it has one.
+pub(crate) fn compose_file(directory: &Path) -> Option<PathBuf> {
+    DEFAULT_FILE_NAMES.iter().map(|name| directory.join(name)).find(|path| path.is_file())
+}
+
+/// Returns true if a file has a name that `squall shrink` generates. Shrinking a run of a Compose
+/// directory must not change what that directory selects.
+pub(crate) fn is_shrunk(path: &Path) -> bool {
+    path.to_string_lossy().ends_with("-shrunk.yaml")
 }
 
 /// Returns the file in the same directory whose name is most similar to the missing one.

@@ -8,7 +8,9 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::isolated::{self, ChildLimits};
-use squall_explore::shrink::{ShrinkGoal, ShrinkStatistics, ShrunkScenario, shrink as search};
+use squall_explore::shrink::{
+    CheckFailure, ShrinkGoal, ShrinkStatistics, ShrunkScenario, shrink as search,
+};
 use squall_explore::{FailedCheck, SystemLayout};
 use squall_record::Verdict;
 use squall_runner::RunError;
@@ -28,7 +30,7 @@ const PROGRESS_INTERVAL: u64 = 25;
 #[derive(Serialize, Deserialize)]
 struct CandidateResult {
     verdict: Verdict,
-    failed_checks: Vec<FailedCheck>,
+    failures: Vec<CheckFailure>,
     /// The trace hash, or empty after a simulator error.
     trace_hash: String,
 }
@@ -39,18 +41,24 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     files::check(&path, files::SHRUNK)?;
     let (plan, seed) = explore::open(&args.file, &args.selection, programs)?;
     let first = run_isolated(&plan, seed);
-    let Some((breach, others)) = first.failed_checks.split_first() else {
+    let Some((CheckFailure { check: breach, signature }, others)) = first.failures.split_first()
+    else {
         let verdict = first.verdict.as_str();
         print_stderr(format_args!("{verdict} at seed {seed}: nothing to shrink"));
         return Ok(first.verdict.into());
     };
     print_stderr(format_args!("fails at seed {seed}: {breach}"));
     if !others.is_empty() {
-        let others: Vec<String> = others.iter().map(FailedCheck::to_string).collect();
+        let others: Vec<String> = others.iter().map(|other| other.check.to_string()).collect();
         print_stderr(format_args!("fails as well: {}", others.join(", ")));
     }
     let facts = SystemLayout::from_plan(&plan);
-    let goal = ShrinkGoal { failed_check: breach, layout: &facts, runs_max: args.max_runs };
+    let goal = ShrinkGoal {
+        failed_check: breach,
+        signature: signature.as_ref(),
+        layout: &facts,
+        runs_max: args.max_runs,
+    };
     let began = Instant::now();
     // Clear the expected failures, which would stop the search from removing the checks that they
     // name.
@@ -65,7 +73,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
         &mut |candidate| {
             // A candidate that cannot be planned counts as not failing.
             let plan = explore::plan_scenario(candidate.clone(), &args.file, programs);
-            plan.map_or(Vec::new(), |plan| resolved(&plan).failed_checks)
+            plan.map_or(Vec::new(), |plan| resolved(&plan).failures)
         },
         &mut |statistics| {
             if statistics.runs.is_multiple_of(PROGRESS_INTERVAL) {
@@ -78,10 +86,11 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
             }
         },
     );
+    // Guests can see the new file in their directory, so it must exist before the reference run is
+    // planned.
+    files::write(&path, |out| writeln!(out, "{}", files::SHRUNK.0))?;
     let smallest = explore::plan_scenario(shrunk.scenario.clone(), &args.file, programs)
         .map_err(reject_input)?;
-    // Guests can see the new file in their directory, so it must exist before the reference run.
-    files::write(&path, |out| writeln!(out, "{}", files::SHRUNK.0))?;
     finish(args, &shrunk, breach, seed, &resolved(&smallest), programs)
 }
 
@@ -115,10 +124,11 @@ fn finish(
     scenario.name = explore::file_stem(&scenario.name, variant) + "-shrunk";
     scenario.verdict = Verdict::Failed;
     // A simulator error is not a check, so it cannot be listed as an expected failure.
-    let checked = smallest.failed_checks.iter().filter(|_| !trace_hash.is_empty());
-    let fails = checked.map(|breach| Located { line: 0, value: breach.to_string() });
+    let checked = smallest.failures.iter().filter(|_| !trace_hash.is_empty());
+    let fails = checked.map(|failure| Located { line: 0, value: failure.check.to_string() });
     scenario.expected_failures = fails.collect();
-    for named in scenario.system.manifests.paths_mut() {
+    let system = &mut scenario.system;
+    for named in system.manifests.paths_mut().iter_mut().chain(&mut system.images) {
         named.value = rebase_path(&named.value, &args.file, &path);
     }
     let replay = explore::command("run", &path, &RunSelection::default());
@@ -132,9 +142,9 @@ fn finish(
     );
     let text = write(&scenario, &comment);
     files::write(&path, |out| out.write_all(text.as_bytes()))?;
-    let written = ScenarioPlan::open(&path, programs).map_err(reject_input)?;
+    let (written, _) = explore::open(&path, &RunSelection::default(), programs)?;
     let again = run_isolated(&written, scenario.seed.unwrap_or(seed));
-    if again.trace_hash != *trace_hash || !again.failed_checks.contains(breach) {
+    if again.trace_hash != *trace_hash || again.failures.iter().all(|one| one.check != *breach) {
         print_stderr(format_args!(
             "error: {shown} does not replay: its trace is {}, and was {trace_hash}",
             again.trace_hash
@@ -152,7 +162,7 @@ fn run_isolated(plan: &ScenarioPlan, seed: u64) -> CandidateResult {
     let ended = isolated::run(&ChildLimits::default(), || match explore::simulate(plan, seed) {
         Ok(record) => CandidateResult {
             verdict: record.summary.verdict,
-            failed_checks: FailedCheck::from_summary(&record.summary),
+            failures: CheckFailure::from_summary(&record.summary),
             trace_hash: record.summary.trace_hash,
         },
         Err(RunError::Simulator { what, .. }) => CandidateResult::simulator_error(what),
@@ -174,10 +184,10 @@ impl CandidateResult {
     fn simulator_error(what: String) -> Self {
         Self {
             verdict: Verdict::Failed,
-            failed_checks: vec![FailedCheck {
+            failures: vec![CheckFailure::from(FailedCheck {
                 what: format!("simulator error: {what}"),
                 phase: None,
-            }],
+            })],
             trace_hash: String::new(),
         }
     }
@@ -185,11 +195,7 @@ impl CandidateResult {
     /// Prints an error that prevented the run, and returns an inconclusive result.
     fn not_run(error: &dyn std::error::Error) -> Self {
         print_error(error);
-        Self {
-            verdict: Verdict::Inconclusive,
-            failed_checks: Vec::new(),
-            trace_hash: String::new(),
-        }
+        Self { verdict: Verdict::Inconclusive, failures: Vec::new(), trace_hash: String::new() }
     }
 }
 

@@ -6,7 +6,9 @@
 //! | [`args`] | command-line arguments |
 //! | `progress` | progress output |
 //! | `page` | the HTML report |
+//! | `junit` | JUnit XML |
 //! | `print` | text and JSON output |
+//! | `properties` | the table of properties |
 //! | `interrupt` | signal handling |
 //! | `merge` | `squall merge`: combines the outputs of shards |
 //!
@@ -14,24 +16,25 @@
 
 pub(crate) mod args;
 pub(crate) mod interrupt;
+mod junit;
 mod merge;
 mod page;
 mod print;
 pub(crate) mod progress;
+mod properties;
 
-use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
+use squall_explore::RunGenerator;
 use squall_explore::isolated::ChildLimits;
 use squall_explore::sweep::{
-    self, ChildRunResult, FailureAllowance, SweepGrid, SweepOutcome, SweepSettings, SweepSummary,
-    SweepTally, SweepUpdate, SweepVerdict,
+    self, FailureAllowance, SweepGrid, SweepOutcome, SweepSettings, SweepSummary, SweepTally,
+    SweepUpdate,
 };
-use squall_host::Diagnostics;
 use squall_record::Implementation;
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
@@ -43,7 +46,7 @@ use crate::exit::{
 };
 use crate::files::FileMark;
 use crate::options::{Format, RunSelection};
-use crate::{explore, files, parallel, scenarios, shrink};
+use crate::{explore, files, open, parallel, scenarios, shrink};
 use args::SweepArgs;
 use interrupt::InterruptSignal;
 use progress::SweepProgress;
@@ -57,6 +60,9 @@ const PRINTED_MAX: u64 = 20;
 pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(page) = &args.html {
         files::check(page, FileMark(squall_report::page::MARK))?;
+    }
+    if let Some(path) = &args.junit {
+        files::check(path, FileMark(squall_report::junit::MARK))?;
     }
     let scenarios = open(args, programs)?;
     // Write results line by line, so that they survive if the sweep is killed.
@@ -81,35 +87,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
 /// A planned scenario and its path as given on the command line.
 struct Scenario {
     file: String,
-    plan: ScenarioPlan,
-}
-
-impl Scenario {
-    /// Runs the scenario with one seed. Must be called in a dedicated child process.
-    fn run(&self, seed: u64, explore: bool, programs: &ProgramRegistry) -> ChildRunResult {
-        match self.plan(seed, explore, programs) {
-            Ok(plan) => explore::simulate(&plan, seed).map(|record| record.summary).into(),
-            Err(diagnostics) => ChildRunResult::SimulatorError {
-                what: "cannot plan the generated faults".to_owned(),
-                text: diagnostics.to_string(),
-            },
-        }
-    }
-
-    /// Returns the plan, with faults generated from the seed if `explore` is set.
-    fn plan(
-        &self,
-        seed: u64,
-        explore: bool,
-        programs: &ProgramRegistry,
-    ) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
-        if explore {
-            explore::with_generated_faults(&self.plan, Path::new(&self.file), seed, programs)
-                .map(Cow::Owned)
-        } else {
-            Ok(Cow::Borrowed(&self.plan))
-        }
-    }
+    generator: RunGenerator,
 }
 
 /// Opens all scenarios and prints all their errors.
@@ -122,6 +100,12 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             continue;
         }
         let found = scenarios::find_in(path).map_err(reject_input)?;
+        if let Some(compose) = scenarios::compose_file(path)
+            && found.iter().all(|(path, _)| scenarios::is_shrunk(path))
+        {
+            files.push((compose, true));
+            continue;
+        }
         if found.is_empty() {
             return Err(bad_input(format_args!(
                 "{}: no scenario in this directory or below\n    help: `squall list DIR` shows what is found",
@@ -134,39 +118,44 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
     }
     let (mut scenarios, mut is_good): (Vec<Scenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
+    let selection = RunSelection::new(&args.variant, 0, args.explore).with_test(&args.test);
     for (path, is_named) in files {
         let file = path.display().to_string();
         if scenarios.iter().any(|scenario| scenario.file == file) {
             continue;
         }
-        let plan = match ScenarioPlan::open_as(&path, args.variant.as_deref(), programs) {
-            Ok(plan) => plan,
+        let generator = match open::simulated(&path, &selection, programs) {
+            Ok(generator) => generator,
             Err(problems) => {
                 reject_input(problems);
                 is_good = false;
                 continue;
             }
         };
-        if let Some(why) = exclusion_reason(args, &plan, is_named) {
+        let plan = generator.base();
+        if let Some(why) = exclusion_reason(args, &generator, is_named) {
             let word = if is_named { "error" } else { "skipped" };
             print_stderr(format_args!("{word}: {file}: {why}"));
             is_good &= !is_named;
             continue;
         }
-        for warning in &plan.outline.warnings {
+        for warning in plan.outline.warnings.iter().chain(&plan.warnings) {
             // Scenarios often share a Compose file, so print each warning once.
             if !warned.contains(warning) {
                 print_stderr(format_args!("warning: {warning}"));
                 warned.push(warning.clone());
             }
         }
-        if has_cold_start(&plan) {
+        if let Some(note) = open::untargeted_note(&generator).filter(|_| args.explore) {
+            print_stderr(note);
+        }
+        if has_cold_start(plan) {
             print_stderr(format_args!(
                 "note: every run of {file} starts its guests from scratch. Set `start: warm` under `system` to do \
                  that once and speed up the runs"
             ));
         }
-        scenarios.push(Scenario { file, plan });
+        scenarios.push(Scenario { file, generator });
     }
     match (is_good, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
@@ -196,11 +185,15 @@ fn has_variant(args: &SweepArgs, path: &Path, text: &str) -> bool {
 }
 
 /// Returns the reason to exclude a scenario from this sweep, if any.
-fn exclusion_reason(args: &SweepArgs, plan: &ScenarioPlan, is_named: bool) -> Option<&'static str> {
-    if args.explore && !explore::has_budget(plan) {
+fn exclusion_reason(
+    args: &SweepArgs,
+    generator: &RunGenerator,
+    is_named: bool,
+) -> Option<&'static str> {
+    if args.explore && !generator.has_budget() {
         return Some("no phase has an `explore`, so there are no faults to generate");
     }
-    let keeps_failure = plan.scenario.verdict != squall_record::Verdict::Passed;
+    let keeps_failure = generator.base().scenario.verdict != squall_record::Verdict::Passed;
     (keeps_failure && !is_named)
         .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
@@ -236,14 +229,19 @@ fn run_all(
         range,
         &settings,
         Some(interrupt.as_fd()),
-        |item| scenarios[item.scenario].run(item.seed, args.explore, programs),
+        |item| {
+            let generator = &scenarios[item.scenario].generator;
+            explore::child_result(explore::simulate_seed(generator, item.seed, args.explore))
+        },
         |update| match update {
             SweepUpdate::Outcome(item, ended, wall) => {
-                let Scenario { file, plan } = &scenarios[item.scenario];
+                let Scenario { file, generator } = &scenarios[item.scenario];
+                let plan = generator.base();
                 let mut outcome =
                     SweepOutcome::new(&plan.scenario.name, file, item.seed, ended, wall);
                 outcome.variant.clone_from(&args.variant);
                 outcome.explored = args.explore;
+                outcome.test.clone_from(&args.test);
                 let known = plan.scenario.allow_failure.as_ref();
                 outcome.allow_failure =
                     known.and_then(|known| FailureAllowance::for_run(known, ended));
@@ -266,7 +264,8 @@ fn shrink_all(summary: &SweepSummary, programs: &ProgramRegistry) {
         let name = explore::file_stem(&failure.scenario, failure.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
-        let chance = RunSelection::new(&failure.variant, seed, failure.explored);
+        let chance =
+            RunSelection::new(&failure.variant, seed, failure.explored).with_test(&failure.test);
         let args = ShrinkArgs {
             file,
             selection: chance,
@@ -293,13 +292,13 @@ struct Reporter<'a> {
 impl Reporter<'_> {
     fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
         self.tally.add(outcome);
-        if self.args.html.is_some() && outcome.verdict != SweepVerdict::Passed {
+        if self.args.html.is_some() && !outcome.verdict.has_passed_checks() {
             self.not_passed.push(outcome.clone());
         }
         let counts = *self.tally.counts();
         let is_shown = self.args.format == Format::Text
-            && outcome.verdict != SweepVerdict::Passed
-            && counts.runs - counts.passed <= PRINTED_MAX;
+            && !outcome.verdict.has_passed_checks()
+            && counts.not_passed() <= PRINTED_MAX;
         let result = self.line(&print::line(outcome)).and_then(|()| {
             if is_shown {
                 let out = &mut anstream::stdout().lock();
@@ -362,9 +361,13 @@ impl Reporter<'_> {
                     .and_then(|()| print::distributions(out, &summary, &self.args.metric)),
             )?;
         }
+        if let Some(path) = &self.args.junit
+            && let Err(exit) = files::write(path, |out| junit::write(out, &summary))
+        {
+            return Ok(exit);
+        }
         if let Some(page) = &self.args.html {
-            let page =
-                page::write(page, self.args, scenarios, &summary, &self.not_passed, programs);
+            let page = page::write(page, self.args, scenarios, &summary, &self.not_passed);
             if let Err(exit) = page {
                 return Ok(exit);
             }

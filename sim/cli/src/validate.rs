@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use squall_compose::{self as compose, plan};
 use squall_container::FileSource;
+use squall_explore::RunGenerator;
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
@@ -17,6 +18,8 @@ use self::input_kind::{InputKind, ProgramConfig, WHOLE};
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
+use crate::options::RunSelection;
+use crate::{open, scenarios};
 
 struct FileReport {
     what: String,
@@ -82,10 +85,15 @@ fn print(path: &Path, good: &FileReport) -> io::Result<()> {
 
 fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
     let shown = path.display().to_string();
-    if path.is_dir() {
-        return manifests(&shown, programs);
-    }
     let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
+    if path.is_dir() {
+        // Select the same file as `squall run`.
+        return match scenarios::resolve(&shown) {
+            Ok(found) => validate_file(&found.path, programs),
+            Err(why) if scenarios::compose_file(path).is_some() => Err(about_file(why).into()),
+            Err(_) => manifests(&shown, programs),
+        };
+    }
     let text = std::fs::read(path)
         .and_then(squall_host::launch::text)
         .map_err(|error| about_file(format!("cannot read: {error}")))?;
@@ -114,14 +122,17 @@ fn scenario(
     variants: &[String],
     programs: &ProgramRegistry,
 ) -> Result<FileReport, Diagnostics> {
-    let plan = ScenarioPlan::open(path, programs)?;
+    let open = |variant| open::simulated(path, &RunSelection::from_variant(variant), programs);
+    let generator = open(None)?;
+    let plan = generator.base();
     let scenario = &plan.scenario;
+    let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let mut good = FileReport {
         what: format!(
-            "the scenario {}: {} containers, {} phases, {:?}",
+            "the scenario {}: {}, {}, {:?}",
             scenario.name,
-            plan.outline.members.len(),
-            scenario.phases.len(),
+            count(plan.outline.members.len(), "container"),
+            count(scenario.phases.len(), "phase"),
             plan.timeline.end
         ),
         without_effect: Vec::new(),
@@ -130,16 +141,24 @@ fn scenario(
     if !variants.is_empty() {
         good.what += &format!(", variants: {}", variants.join(", "));
     }
-    good.add(&plan);
+    good.what += &describe_templates(&generator);
+    good.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
-        match ScenarioPlan::open_as(path, Some(variant), programs) {
-            Ok(plan) => good.add(&plan),
+        match open(Some(variant)) {
+            Ok(generator) => good.add(generator.base()),
             Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
         }
     }
     Diagnostics::check(problems)?;
     Ok(good)
+}
+
+/// Returns the names of the test templates as a suffix for [`FileReport::what`].
+fn describe_templates(generator: &RunGenerator) -> String {
+    let templates = generator.harness().templates.iter();
+    let names: Vec<&str> = templates.filter_map(|template| template.name.as_deref()).collect();
+    if names.is_empty() { String::new() } else { format!(", test templates: {}", names.join(", ")) }
 }
 
 impl FileReport {
@@ -189,8 +208,13 @@ fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Di
     let project = compose::read(path, &compose::ComposeOptions::default())?;
     let cluster =
         programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
+    // A Compose file can be valid even if its default scenario is not.
+    let templates = match ScenarioPlan::open(Path::new(path), programs) {
+        Ok(plan) => describe_templates(&open::generator(plan)?),
+        Err(_) => String::new(),
+    };
     Ok(FileReport {
-        what: format!("a Compose file: {} containers", cluster.containers.len()),
+        what: format!("a Compose file: {} containers{templates}", cluster.containers.len()),
         without_effect: cluster.ignored,
         warnings: cluster.warnings,
     })
@@ -205,7 +229,7 @@ fn config(
 ) -> Result<FileReport, Diagnostics> {
     let (what, program) = (sort.what, sort.program);
     let Some(load) = programs.load(program) else {
-        let message = format!("this is {what}, but this build has no emulator for {program}");
+        let message = format!("cannot validate {what}: this build has no emulator for {program}");
         let problem = Diagnostic::at(Origin::new(path, 0), message);
         return Err(problem.help("`cargo squall` builds with all emulators").into());
     };

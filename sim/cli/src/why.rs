@@ -6,7 +6,10 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use squall_record::{PhaseView, PlatformKind, RequestTrace, RunRecord, Summary, Verdict};
+use squall_record::{
+    PhaseView, PlatformKind, RequestRecord, RequestTrace, RunRecord, Summary, Verdict,
+};
+use squall_report::operation::is_reported;
 use squall_report::request_trace;
 use squall_scenario::ProgramRegistry;
 
@@ -45,6 +48,10 @@ Examples:
 `squall run` prints this command with the most relevant request after a failure.
 
 Exit status: 0, or 2 if there is no such request";
+
+const REPORTED: &str = "\
+error: cannot trace an operation that a program reported, only requests of the scenario's clients
+  help: write a record with `squall run --record run.json`, then use `squall history run.json --draw`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RequestSelector {
@@ -101,11 +108,19 @@ pub(crate) fn suggested_request(record: &RunRecord) -> Option<usize> {
     blamed(record).filter(|_| can_be_asked)
 }
 
-/// Returns a request involved in a failed check, or else the first failed request.
+/// Returns a request involved in a failed check, or else the first failed request. Reported
+/// operations are skipped, because they cannot be traced.
 fn blamed(record: &RunRecord) -> Option<usize> {
     let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
-    let by_invariant = || broken.find_map(|one| one.blames.first().copied());
-    in_failed_phase(record).or_else(by_invariant).or_else(|| first_failed(record))
+    let by_invariant = || {
+        broken.find_map(|one| {
+            one.blames
+                .iter()
+                .copied()
+                .find(|index| record.requests.get(*index).is_some_and(|one| !is_reported(one)))
+        })
+    };
+    in_failed_phase(record).or_else(by_invariant).or_else(|| first_failed(&record.requests))
 }
 
 /// Finds the first phase with a failed expectation, and returns its first failed request, or its
@@ -115,27 +130,33 @@ fn in_failed_phase(record: &RunRecord) -> Option<usize> {
     let phase =
         phases.find(|phase| phase.expectations.iter().any(|one| one.passed == Some(false)))?;
     let view = PhaseView::new(phase, &record.requests, &[], &[]);
-    let failed = view.requests.iter().position(|sample| !sample.is_ok());
-    let slowest = || (0..view.requests.len()).max_by_key(|place| view.requests[*place].latency_us);
-    failed.or_else(slowest).map(|place| view.first + place)
+    let failed = first_failed(view.requests);
+    failed.or_else(|| slowest(view.requests)).map(|place| view.first + place)
 }
 
-fn first_failed(record: &RunRecord) -> Option<usize> {
-    record.requests.iter().position(|sample| !sample.is_ok())
+fn first_failed(requests: &[RequestRecord]) -> Option<usize> {
+    requests.iter().position(|one| !one.is_ok() && !is_reported(one))
+}
+
+fn slowest(requests: &[RequestRecord]) -> Option<usize> {
+    let sent = requests.iter().enumerate().filter(|(_, one)| !is_reported(one));
+    sent.max_by_key(|(_, one)| one.latency_us).map(|(index, _)| index)
 }
 
 impl WhyArgs {
     fn choose(&self, record: &RunRecord) -> Result<usize, CommandExit> {
-        let slowest = || {
-            let samples = record.requests.iter().enumerate();
-            let slowest = samples.max_by_key(|(_, sample)| sample.latency_us);
-            slowest.map(|(index, _)| index)
-        };
+        let requests = &record.requests;
         let (request, none) = match self.request {
+            Some(RequestSelector::Number(number))
+                if requests.get(number).is_some_and(is_reported) =>
+            {
+                (None, REPORTED)
+            }
             Some(RequestSelector::Number(number)) => (Some(number), ""),
-            Some(RequestSelector::FirstFailed) => (first_failed(record), "no request failed"),
-            Some(RequestSelector::Slowest) => (slowest(), "no request was sent"),
-            None => (blamed(record).or_else(slowest), "no request was sent"),
+            _ if !requests.is_empty() && requests.iter().all(is_reported) => (None, REPORTED),
+            Some(RequestSelector::FirstFailed) => (first_failed(requests), "no request failed"),
+            Some(RequestSelector::Slowest) => (slowest(requests), "no request was sent"),
+            None => (blamed(record).or_else(|| slowest(requests)), "no request was sent"),
         };
         request.ok_or_else(|| {
             print_stderr(none);
@@ -158,4 +179,20 @@ fn print(format: Format, request: usize, trace: &RequestTrace) -> Result<(), Com
             .map_err(Into::into)
             .and_then(|()| writeln!(out)),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_record::HttpResult;
+
+    use super::*;
+
+    #[test]
+    fn operation_logged_by_a_workload_is_not_suggested_as_a_request_to_trace() {
+        let record = include_str!("../../report/tests/it/workload.json");
+        let mut record: RunRecord = serde_json::from_str(record).unwrap();
+        assert_eq!(suggested_request(&record), None);
+        record.requests[1].outcome = HttpResult::Status(200);
+        assert_eq!(suggested_request(&record), Some(1));
+    }
 }

@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn assumptions_about_dependency_behaviour_hold() {
+    fn linked_dependencies_behave_as_the_engine_assumes() {
         assert_eq!(verify(), Ok(()));
     }
 

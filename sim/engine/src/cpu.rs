@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn poll_time_varies_around_the_configured_mean() {
+    fn cpu_time_per_task_poll_varies_around_the_configured_mean() {
         let cpu = CpuModel { cores: 1, limit: None, poll: Duration::from_micros(10), spread: 0.3 };
         let mut cpu = HostCpu::new(cpu, SeededRandom::new(1, "test"));
         let mut times_ns: Vec<u64> = (0..10_000)

@@ -194,7 +194,7 @@ impl Engine {
         if at_ns == self.now_ns {
             if self.events_at_this_instant > EVENTS_AT_ONE_INSTANT_MAX {
                 let what = format!(
-                    "no progress: {EVENTS_AT_ONE_INSTANT_MAX} events without virtual time passing"
+                    "the simulation makes no progress: {EVENTS_AT_ONE_INSTANT_MAX} events without virtual time passing"
                 );
                 return Err(self.simulator_error(interpose::host(), &what));
             }
@@ -208,7 +208,9 @@ impl Engine {
         self.progress.now_ns.store(elapsed_ns, Ordering::Relaxed);
         if elapsed_ns > self.virtual_limit_ns {
             let s = elapsed_ns / 1_000 / MS;
-            let what = format!("the root task is still running after {s} s of virtual time");
+            let what = format!(
+                "the simulation exceeded its time limit: the root task is still running after {s} s of virtual time"
+            );
             return Err(self.simulator_error(ROOT_HOST, &what));
         }
         Ok(())

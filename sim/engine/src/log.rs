@@ -25,6 +25,10 @@ pub struct ProcessLine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineStream {
     Output,
+    /// Output of the command with this id.
+    Command(u32),
+    /// A JSON message for the runner, from the command with this id.
+    Message(u32),
     /// A `tracing` event at this level.
     Log(Level),
     Note,
@@ -66,6 +70,14 @@ pub(crate) struct CapturedOutput(pub(crate) SharedLines);
 impl OutputDriver for CapturedOutput {
     fn line(&self, line: &str) {
         push(&self.0, LineStream::Output, line.to_owned());
+    }
+
+    fn command_line(&self, command_id: u32, line: &str) {
+        push(&self.0, LineStream::Command(command_id), line.to_owned());
+    }
+
+    fn message(&self, command_id: u32, json: &str) {
+        push(&self.0, LineStream::Message(command_id), json.to_owned());
     }
 
     fn trace(&self, what: &dyn std::fmt::Display) {

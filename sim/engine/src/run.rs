@@ -142,7 +142,9 @@ where
                 if now != events {
                     (events, since) = (now, Instant::now());
                 } else if since.elapsed() >= stall_limit {
-                    let what = format!("blocked the simulation for {stall_limit:?} of real time");
+                    let what = format!(
+                        "a task on this host blocked the simulation for {stall_limit:?} of real time"
+                    );
                     return Err(watchdog_error(&progress, &what));
                 }
             }

@@ -3,6 +3,9 @@
 //! The result is an ordinary scenario with explicit steps, which can be run, recorded, shrunk and
 //! saved. Every fault ends with its phase, so later phases can expect a healthy system.
 //!
+//! A phase that ends with its workload has no known duration. Its faults start within the duration
+//! that a run without faults measured, and are healed when the workload exits.
+//!
 //! This uses swarm testing (Groce et al., ISSTA 2012): each seed omits a random half of the fault
 //! kinds and services, and picks its own fault density. Runs are more diverse than with a uniform
 //! mix, and a fault that masks another is absent from half of them.
@@ -15,7 +18,8 @@ use squall_fault::SeededRandom;
 use squall_host::pattern;
 use squall_scenario::OutlineUnit;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
-use squall_scenario::file::{Scenario, ScenarioStep};
+use squall_scenario::file::{PhaseLength, Scenario, ScenarioStep};
+use squall_scenario::units::Time;
 
 use crate::layout::SystemLayout;
 use fault::{FaultVictim, GeneratedFault};
@@ -39,11 +43,24 @@ const SAME_ASPECT_GAP: Duration = Duration::from_secs(1);
 /// Approximate maximum number of faults per phase, so that schedules stay readable.
 const FAULTS_MAX: u32 = 100;
 
+/// Numbers of faults for a workload that is short compared to a fault.
+const WORKLOAD_FAULTS: [u32; 4] = [1, 1, 2, 4];
+
+/// The default time limit of a workload under generated faults is this multiple of its duration
+/// without faults, but at least [`WORKLOAD_TIMEOUT_MIN`].
+const WORKLOAD_SLOWDOWN_MAX: u32 = 10;
+const WORKLOAD_TIMEOUT_MIN: Duration = Duration::from_secs(600);
+
 /// Returns the scenario with each `explore` setting replaced by the faults generated from `seed`.
 pub fn generate(scenario: &Scenario, facts: &SystemLayout, seed: u64) -> Scenario {
     let mut drawn = scenario.clone();
     for (phase, steps) in drawn.phases.iter_mut().zip(steps(scenario, facts, seed)) {
-        phase.explore = None;
+        if phase.explore.take().is_some()
+            && let Some(baseline) = facts.baseline.get(&phase.name.value)
+            && let PhaseLength::Workload(exec) = &mut phase.length
+        {
+            exec.within.get_or_insert(Time(workload_timeout(*baseline)));
+        }
         phase.steps.extend(steps);
         // The sort is stable, so at equal times explicit steps precede generated ones.
         phase.steps.sort_by_key(|step| step.at);
@@ -55,32 +72,43 @@ pub fn generate(scenario: &Scenario, facts: &SystemLayout, seed: u64) -> Scenari
 pub fn steps(scenario: &Scenario, facts: &SystemLayout, seed: u64) -> Vec<Vec<ScenarioStep>> {
     let phases = scenario.phases.iter().enumerate();
     let steps = phases.map(|(number, phase)| {
-        // The parser rejects a budget on a phase without a fixed duration.
-        let Some((budget, lasts)) = phase.explore.as_ref().zip(phase.length.fixed()) else {
+        let Some(budget) = &phase.explore else {
             return Vec::new();
         };
         let mut random = SeededRandom::new(seed, &format!("faults of phase {number}"));
-        let faults = schedule(budget, lasts, facts, &mut random).into_iter();
+        let faults = match (&phase.length, facts.baseline.get(&phase.name.value)) {
+            (PhaseLength::For(lasts), _) => schedule(budget, *lasts, facts, &mut random),
+            (PhaseLength::Workload(exec), Some(&baseline)) => {
+                let timeout = exec.within.map_or(workload_timeout(baseline), |time| time.0);
+                schedule_for_workload(budget, baseline, timeout, facts, &mut random)
+            }
+            // The run without faults did not reach this phase. The parser rejects other lengths.
+            _ => Vec::new(),
+        };
         let step = |fault: GeneratedFault| ScenarioStep {
             line: phase.name.line,
             at: fault.from,
             duration: fault.act.can_be_undone().then_some(fault.to - fault.from),
             action: fault.act,
         };
-        faults.map(step).collect()
+        faults.into_iter().map(step).collect()
     });
     steps.collect()
 }
 
-fn schedule(
+fn workload_timeout(baseline: Duration) -> Duration {
+    round_duration(baseline.saturating_mul(WORKLOAD_SLOWDOWN_MAX)).max(WORKLOAD_TIMEOUT_MIN)
+}
+
+/// Selects the targets and the fault kinds of one seed.
+fn swarm<'a>(
     budget: &ExploreBudget,
-    lasts: Duration,
-    facts: &SystemLayout,
+    facts: &'a SystemLayout,
     random: &mut SeededRandom,
-) -> Vec<GeneratedFault> {
-    let wanted = |name: &str| {
-        let mut patterns = budget.services.iter();
-        budget.services.is_empty() || patterns.any(|pattern| pattern::text(&pattern.value, name))
+) -> (Vec<FaultVictim<'a>>, Vec<ExploreFault>) {
+    let wanted = |name: &str| match budget.services.as_slice() {
+        [] => !facts.untargeted.contains(name),
+        patterns => patterns.iter().any(|pattern| pattern::text(&pattern.value, name)),
     };
     // Roles and jobs must be named explicitly: `*` matches services, and jobs have usually finished
     // by then.
@@ -98,7 +126,77 @@ fn schedule(
         _ => true,
     };
     let kinds: Vec<ExploreFault> = budget.faults.iter().copied().filter(can_target).collect();
-    let kinds = random.swarm(&kinds);
+    (victims, random.swarm(&kinds))
+}
+
+/// Returns true if the fault would kill a workload, unless the budget names its targets.
+fn kills_workload(
+    kind: ExploreFault,
+    victim: FaultVictim<'_>,
+    budget: &ExploreBudget,
+    facts: &SystemLayout,
+) -> bool {
+    matches!(kind, ExploreFault::Kill | ExploreFault::Stop | ExploreFault::PowerOff)
+        && matches!(victim, FaultVictim::Service(unit) if facts.workload_hosts.contains(&unit.name))
+        && budget.services.is_empty()
+}
+
+/// Generates faults that start at uniformly distributed points of a workload's progress. Their
+/// durations are not scaled to the workload, because they must exceed its timeouts to cause retries.
+fn schedule_for_workload(
+    budget: &ExploreBudget,
+    baseline: Duration,
+    timeout: Duration,
+    facts: &SystemLayout,
+    random: &mut SeededRandom,
+) -> Vec<GeneratedFault> {
+    let (victims, kinds) = swarm(budget, facts, random);
+    let mut faults: Vec<GeneratedFault> = Vec::new();
+    if victims.is_empty() || kinds.is_empty() {
+        return faults;
+    }
+    let (shortest, longest) = budget.duration;
+    let mean_gap = (shortest + longest).mul_f64(random.choose(&DENSITIES) / 2.0);
+    let count = random.choose(&WORKLOAD_FAULTS).max(baseline.div_duration_f64(mean_gap) as u32);
+    // The runner's timers have a resolution of one millisecond.
+    let baseline_ms = u64::try_from(baseline.as_millis()).unwrap_or(u64::MAX);
+    let offsets = (0..count.min(FAULTS_MAX)).map(|_| random.below(baseline_ms));
+    let mut offsets_ms: Vec<u64> = offsets.collect();
+    offsets_ms.sort_unstable();
+    // The time by which the earlier faults are assumed to have delayed the workload.
+    let mut delay = Duration::ZERO;
+    for offset_ms in offsets_ms {
+        let at = Duration::from_millis(offset_ms) + delay;
+        if at >= timeout {
+            break;
+        }
+        for _ in 0..TRIES {
+            let (victim, kind) = (random.choose(&victims), random.choose(&kinds));
+            let length = match kind {
+                ExploreFault::Reset => Duration::ZERO,
+                _ => length(shortest, longest, random),
+            };
+            let fault = fault::generate(kind, victim, facts, at, length, random);
+            if !kills_workload(kind, victim, budget, facts) && fits(&fault, &faults, budget, facts)
+            {
+                faults.push(fault);
+                if random.coin() {
+                    delay += length;
+                }
+                break;
+            }
+        }
+    }
+    faults
+}
+
+fn schedule(
+    budget: &ExploreBudget,
+    lasts: Duration,
+    facts: &SystemLayout,
+    random: &mut SeededRandom,
+) -> Vec<GeneratedFault> {
+    let (victims, kinds) = swarm(budget, facts, random);
     let (shortest, longest) = budget.duration;
     let gap = (shortest + longest).mul_f64(random.choose(&DENSITIES));
     let gap = gap.max(lasts / FAULTS_MAX);
@@ -123,7 +221,8 @@ fn schedule(
                 _ => length(shortest, longest, random).min(lasts - at),
             };
             let fault = fault::generate(kind, victim, facts, at, length, random);
-            if fits(&fault, &faults, budget, facts) {
+            if !kills_workload(kind, victim, budget, facts) && fits(&fault, &faults, budget, facts)
+            {
                 faults.push(fault);
                 if budget.max_concurrent > 1 && random.coin() {
                     within = gap.min(HEARTBEAT);

@@ -1,11 +1,12 @@
 //! The system topology that fault generation and shrinking need: services, replicas and
 //! dependencies.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use squall_host::pattern;
 use squall_record::{ContainerInfo, Implementation};
-use squall_scenario::file::{LinkEnd, Located};
+use squall_scenario::file::{LinkEnd, Located, PropertyCondition};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 /// The topology of the system under test.
@@ -20,6 +21,13 @@ pub struct SystemLayout {
     pub shares_machines: bool,
     /// Whether the system has guests, whose threads can be preempted.
     pub has_threads: bool,
+    /// The services that generated faults target only if `explore.services` matches them: those
+    /// that only host commands and, in a default scenario, those that may exit on their own.
+    pub untargeted: BTreeSet<String>,
+    /// The services in which a workload runs. Killing them would end the workload without a result.
+    pub workload_hosts: BTreeSet<String>,
+    /// The duration of each phase in a run without generated faults, by name, if it was measured.
+    pub baseline: BTreeMap<String, Duration>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,14 +81,62 @@ impl SystemLayout {
         });
         let clients = plan.scenario.clients.iter().map(|client| ClientLayout {
             name: client.name.value.clone(),
-            targets: containers_on_port(plan, client.url.port),
+            targets: {
+                let ports: BTreeSet<u16> = client.requests().map(|one| one.url.port).collect();
+                let all = ports.into_iter().flat_map(|port| containers_on_port(plan, port));
+                let mut seen = BTreeSet::new();
+                all.filter(|name| seen.insert(name.clone())).collect()
+            },
         });
-        Self {
+        let mut layout = Self {
             clients: clients.collect(),
             roles: roles.collect(),
             services: services.clone(),
             shares_machines: !plan.outline.nodes.is_empty(),
             has_threads: plan.outline.containers.iter().any(is_real),
+            ..Self::default()
+        };
+        layout.add_command_hosts(plan);
+        layout
+    }
+
+    /// Finds the services in which commands run. Commands can connect to any service, so their
+    /// hosts become peers of all others.
+    fn add_command_hosts(&mut self, plan: &ScenarioPlan) {
+        let scenario = &plan.scenario;
+        let service = |target: &Located<String>| {
+            let mut units = plan.outline.units.iter();
+            let unit = units.find(|unit| unit.name == target.value || unit.pods.contains(target));
+            unit.map(|unit| unit.name.clone())
+        };
+        let workloads = scenario.phases.iter().filter_map(|phase| phase.length.workload());
+        let steps = scenario.exec_commands().filter(|exec| exec.is_top_level_workload());
+        self.workload_hosts =
+            workloads.chain(steps).filter_map(|exec| service(&exec.target)).collect();
+        let drivers = scenario.exec_commands().filter(|exec| exec.driver.is_some());
+        let properties =
+            scenario.properties.iter().filter_map(|property| match &property.condition {
+                PropertyCondition::Command { exec, .. } => Some(exec),
+                PropertyCondition::Log { .. } => None,
+            });
+        let targets = drivers.chain(properties).map(|exec| &exec.target);
+        let targets = targets.chain(scenario.commands.iter().map(|command| &command.service));
+        let mut hosts: BTreeSet<String> = targets.filter_map(service).collect();
+        hosts.extend(self.workload_hosts.iter().cloned());
+        let has_no_load =
+            scenario.is_generated() && hosts.is_empty() && scenario.clients.is_empty();
+        for unit in &mut self.services {
+            let is_new = |host: &&String| **host != unit.name && !unit.peers.contains(host);
+            let peers: Vec<String> = hosts.iter().filter(is_new).cloned().collect();
+            unit.peers.extend(peers);
+            if (hosts.contains(&unit.name) && !plan.is_server(&unit.name))
+                || (has_no_load && !unit.is_job && plan.may_be_one_shot(&unit.name))
+            {
+                self.untargeted.insert(unit.name.clone());
+            }
+        }
+        if self.services.iter().all(|unit| unit.is_job || self.untargeted.contains(&unit.name)) {
+            self.untargeted.clear();
         }
     }
 }

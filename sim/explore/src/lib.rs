@@ -6,15 +6,19 @@
 //! | [`isolated`] | runs work in a forked child with time and memory limits |
 //! | [`sweep`] | runs scenarios with many seeds, in parallel and sharded, and aggregates the results |
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
+//! | [`commands`] | generates schedules of test commands from seeds |
+//! | `runs` | the plan of one seed, with its commands and faults |
 //! | [`layout`] | the topology of the system under test |
 //! | [`shrink`] | reduces a scenario to the smallest one that fails in the same way |
 //! | `strategies` | proptest strategies for faults and load (feature `proptest`) |
 //!
 //! Out of scope: executing a single run (`squall_runner`), and the command line.
 
+pub mod commands;
 pub mod generate;
 pub mod isolated;
 pub mod layout;
+mod runs;
 pub mod shrink;
 #[cfg(feature = "proptest")]
 pub mod strategies;
@@ -22,4 +26,5 @@ pub mod sweep;
 
 pub use generate::generate;
 pub use layout::SystemLayout;
+pub use runs::{BASELINE_SEED, RunGenerator};
 pub use squall_record::FailedCheck;

@@ -3,8 +3,9 @@
 //! | module | contents |
 //! |---|---|
 //! | [`size`] | the size order; every accepted candidate is smaller, so the search terminates |
+//! | `signature` | how a property fails, which a candidate must preserve |
 //! | `subset` | delta debugging |
-//! | `structure` | removes checks, steps, phases, clients and services |
+//! | `structure` | removes checks, properties, steps, phases, clients and services |
 //! | `numbers` | reduces and rounds durations, rates and percentages |
 //! | `action` | simplifies a step's action |
 //! | `timing` | fault overlap and recovery time, which a candidate must not worsen |
@@ -13,15 +14,20 @@
 //! file that replays. A candidate that is invalid or cannot be planned counts as not failing.
 //!
 //! A failure caused by faults must remain caused by faults. A failing candidate is therefore also
-//! run without its steps; if it still fails (for example because a required service was removed),
+//! run without its faults; if it still fails (for example because a required service was removed),
 //! it is a different failure and is rejected. For the same reason, a candidate may not have more
-//! concurrent faults or less recovery time than the original.
+//! concurrent faults or less recovery time than the original. Likewise, a failure that needs no
+//! fault but needs commands must disappear without them.
+//!
+//! A property must keep its [`FailureSignature`], and the workloads that precede it are never
+//! removed, because they may create the data that it reads.
 //!
 //! The search is deterministic: it uses no clock and no randomness. The caller runs the candidates
 //! and reports their failures.
 
 mod action;
 mod numbers;
+mod signature;
 pub mod size;
 mod structure;
 mod subset;
@@ -33,8 +39,10 @@ use std::time::Duration;
 
 use squall_scenario::Scenario;
 use squall_scenario::file::write::write;
+use squall_scenario::file::{ExecStep, StepAction};
 
 use crate::layout::SystemLayout;
+pub use signature::{CheckFailure, FailureSignature};
 pub use size::ScenarioSize;
 use squall_record::FailedCheck;
 
@@ -43,6 +51,8 @@ use squall_record::FailedCheck;
 pub struct ShrinkGoal<'a> {
     /// The check that every accepted candidate must fail. Other checks may fail too.
     pub failed_check: &'a FailedCheck,
+    /// How the check must fail, if it is a property.
+    pub signature: Option<&'a FailureSignature>,
     pub layout: &'a SystemLayout,
     /// Maximum number of candidates to run.
     pub runs_max: u64,
@@ -68,22 +78,22 @@ pub struct ShrunkScenario {
 
 /// Shrinks `scenario`, which must fail the goal's check. `run` runs a candidate with its `seed` and
 /// returns the failed checks. `progress` is called after each run and can stop the search.
-pub fn shrink(
+pub fn shrink<F: Into<CheckFailure>>(
     scenario: &Scenario,
     goal: &ShrinkGoal<'_>,
-    run: &mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
+    run: &mut dyn FnMut(&Scenario) -> Vec<F>,
     progress: &mut dyn FnMut(&ShrinkStatistics) -> ControlFlow<()>,
 ) -> ShrunkScenario {
     let size = ScenarioSize::new(scenario, goal.layout);
     let mut search = ShrinkSearch {
         goal,
-        run,
+        run: &mut |scenario| run(scenario).into_iter().map(Into::into).collect(),
         progress,
         best: scenario.clone(),
         seen: BTreeSet::new(),
         controls: BTreeMap::new(),
         time_to_recover: timing::time_to_recover(scenario, goal.failed_check),
-        is_caused_by_steps: false,
+        cause: None,
         is_ended: false,
         statistics: ShrinkStatistics {
             runs: 0,
@@ -93,7 +103,8 @@ pub fn shrink(
             is_finished: false,
         },
     };
-    search.is_caused_by_steps = !search.fails_without_steps(scenario);
+    let mut causes = [FailureCause::Faults, FailureCause::Steps].into_iter();
+    search.cause = causes.find(|cause| !search.fails_without(*cause, scenario));
     loop {
         let before = search.statistics.size;
         structure::reduce(&mut search);
@@ -106,20 +117,39 @@ pub fn shrink(
     ShrunkScenario { scenario: search.best, statistics: search.statistics }
 }
 
+/// The steps without which a scenario does not fail.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FailureCause {
+    /// All steps other than commands.
+    Faults,
+    /// All steps.
+    Steps,
+}
+
+impl FailureCause {
+    fn remove_from(self, scenario: &mut Scenario) {
+        for phase in &mut scenario.phases {
+            let steps = &mut phase.steps;
+            steps.retain(|step| self == Self::Faults && matches!(step.action, StepAction::Exec(_)));
+        }
+    }
+}
+
 struct ShrinkSearch<'a> {
     goal: &'a ShrinkGoal<'a>,
-    run: &'a mut dyn FnMut(&Scenario) -> Vec<FailedCheck>,
+    run: &'a mut dyn FnMut(&Scenario) -> Vec<CheckFailure>,
     progress: &'a mut dyn FnMut(&ShrinkStatistics) -> ControlFlow<()>,
     best: Scenario,
     /// Serialized candidates that have already been run.
     seen: BTreeSet<String>,
-    /// Cached results of control runs (candidates without their steps), keyed by serialized
+    /// Cached results of control runs (candidates without the `cause`), keyed by serialized
     /// scenario.
     controls: BTreeMap<String, bool>,
     /// Time between the last step of earlier phases and the phase whose expectation fails, in the
     /// original scenario. Shrinking must not reduce it.
     time_to_recover: Option<Duration>,
-    is_caused_by_steps: bool,
+    /// `None` if the original scenario fails without any steps.
+    cause: Option<FailureCause>,
     is_ended: bool,
     statistics: ShrinkStatistics,
 }
@@ -134,7 +164,10 @@ impl ShrinkSearch<'_> {
         let mut candidate = self.best.clone();
         change(&mut candidate);
         let size = ScenarioSize::new(&candidate, self.goal.layout);
-        if size >= self.statistics.size || self.is_harsher(&candidate) {
+        if size >= self.statistics.size
+            || self.is_harsher(&candidate)
+            || self.lacks_setup(&candidate)
+        {
             return false;
         }
         let text = write(&candidate, "");
@@ -146,8 +179,8 @@ impl ShrinkSearch<'_> {
         if !self.seen.insert(text) {
             return false;
         }
-        let fails = self.fails(&candidate)
-            && !(self.is_caused_by_steps && self.fails_without_steps(&candidate));
+        let fails = self.failure(&candidate).is_some_and(|failure| self.is_same(&failure))
+            && !self.cause.is_some_and(|cause| self.fails_without(cause, &candidate));
         if fails {
             self.best = candidate;
             self.statistics.size = size;
@@ -177,30 +210,65 @@ impl ShrinkSearch<'_> {
             || left.zip(self.time_to_recover).is_some_and(|(left, had)| left < had)
     }
 
-    fn fails_without_steps(&mut self, scenario: &Scenario) -> bool {
+    /// Returns true if `failure` has the original's signature. The output must match too, unless a
+    /// control run without faults shows that the candidate is otherwise intact.
+    fn is_same(&self, failure: &CheckFailure) -> bool {
+        self.goal.signature.is_none_or(|original| {
+            let compare_output = !self.is_caused_by_faults();
+            failure.signature.as_ref().is_some_and(|own| original.matches(own, compare_output))
+        })
+    }
+
+    /// Returns true if the candidate lacks a command on which the failing property may depend: an
+    /// earlier workload, or any earlier command other than a driver if neither a control run nor
+    /// the output can show that it is not needed.
+    fn lacks_setup(&self, candidate: &Scenario) -> bool {
+        let Some(signature) = self.goal.signature else {
+            return false;
+        };
+        let is_unverifiable = signature.last_line.is_empty() && !self.is_caused_by_faults();
+        let workloads = self.best.phases.iter().filter_map(|phase| phase.length.workload());
+        let is_setup = |exec: &&ExecStep| {
+            exec.is_top_level_workload()
+                || workloads.clone().any(|workload| workload == *exec)
+                || (is_unverifiable && exec.driver.is_none())
+        };
+        let name = Some(&self.goal.failed_check.what);
+        let all: Vec<&ExecStep> = self.best.exec_commands().collect();
+        let failing = all.iter().rposition(|exec| exec.property_name().as_ref() == name);
+        let mut setup = all[..failing.unwrap_or(all.len())].iter().copied().filter(is_setup);
+        setup.any(|exec| {
+            let mut kept = candidate.exec_commands();
+            !kept.any(|own| own.target.value == exec.target.value && own.command == exec.command)
+        })
+    }
+
+    fn is_caused_by_faults(&self) -> bool {
+        self.cause == Some(FailureCause::Faults)
+    }
+
+    fn fails_without(&mut self, cause: FailureCause, scenario: &Scenario) -> bool {
         let mut control = scenario.clone();
-        for phase in &mut control.phases {
-            phase.steps.clear();
-        }
+        cause.remove_from(&mut control);
         let text = write(&control, "");
         if let Some(fails) = self.controls.get(&text) {
             return *fails;
         }
-        let fails = self.fails(&control);
+        let fails = self.failure(&control).is_some();
         self.controls.insert(text, fails);
         fails
     }
 
-    /// Returns true if the scenario fails the check that shrinking preserves. Returns false once
-    /// the run limit is reached.
-    fn fails(&mut self, scenario: &Scenario) -> bool {
+    /// Runs the scenario and returns its failure of the check that shrinking preserves. Returns
+    /// `None` once the run limit is reached.
+    fn failure(&mut self, scenario: &Scenario) -> Option<CheckFailure> {
         if self.is_ended || self.statistics.runs >= self.goal.runs_max {
             self.is_ended = true;
-            return false;
+            return None;
         }
         self.statistics.runs += 1;
-        let fails = (self.run)(scenario).contains(self.goal.failed_check);
+        let mut failures = (self.run)(scenario).into_iter();
         self.is_ended = (self.progress)(&self.statistics).is_break();
-        fails
+        failures.find(|failure| failure.check == *self.goal.failed_check)
     }
 }

@@ -16,10 +16,9 @@ use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
-use squall_scenario::file::client::TIMEOUT;
+use squall_scenario::file::client::FlowRequest;
 use squall_scenario::file::{
-    HttpUrl, Links, Located, ProcessAction, RequestPace, RequestVariables, ScenarioClient,
-    ScenarioStep, StepAction,
+    HttpUrl, Links, Located, ProcessAction, RequestPace, ScenarioClient, ScenarioStep, StepAction,
 };
 
 /// A kind of fault, ordered from simplest to most complex.
@@ -144,24 +143,15 @@ pub fn load(
     vec(client, clients).prop_map(|drawn| {
         let numbered = drawn.into_iter().zip(1..);
         let client = |((url, method, pace, users), number)| ScenarioClient {
-            name: format!("load{number}").into(),
-            method,
-            url: Located::from(url),
-            headers: Vec::new(),
-            body: String::new(),
-            generated: RequestVariables::default(),
-            pace,
             users: match pace {
                 RequestPace::Open { .. } => 1,
                 RequestPace::Closed { .. } => users,
             },
-            timeout: TIMEOUT,
-            retries: 0,
-            keep_alive: false,
-            keep_body: false,
-            backend: None,
-            database: None,
-            value: None,
+            ..ScenarioClient::new(
+                format!("load{number}").into(),
+                FlowRequest::new(method, Located::from(url)),
+                pace,
+            )
         };
         numbered.map(client).collect()
     })

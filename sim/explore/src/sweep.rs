@@ -6,6 +6,7 @@
 //! | `outcome` | the result of one run, as a line of JSON |
 //! | `distribution` | the distribution of a metric over runs |
 //! | `tally` | aggregated results from one or more shards |
+//! | `property` | the results of properties |
 //! | `confidence` | confidence intervals for the failure rate |
 //! | `allowance` | failures permitted by `allow_failure` |
 //!
@@ -20,6 +21,7 @@ mod confidence;
 mod distribution;
 mod grid;
 mod outcome;
+mod property;
 mod tally;
 
 use std::collections::BTreeMap;
@@ -35,6 +37,7 @@ pub use confidence::FailureRateInterval;
 pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
 pub use outcome::{ChildRunResult, FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
+pub use property::{ExampleSeed, PropertyTally, SweepProperty, SweepPropertyStatus};
 pub use tally::{
     DistinctFailure, SweepEnding, SweepRunKey, SweepSummary, SweepTally, VerdictCounts,
 };

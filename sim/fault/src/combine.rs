@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn added_delay_survives_a_latency_override() {
+    fn delay_faults_add_to_the_latency_set_by_a_latency_fault() {
         let normal = Link::default();
         let faults = [
             LinkFault::Delay(delay(10, 1)),
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn clock_skews_add_and_rules_concatenate() {
+    fn overlapping_clock_skews_are_summed_and_cpu_loads_are_combined() {
         let skew = |offset_ns| MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 1.0 });
         let one = |workers| MachineFault::Stress(vec![CpuLoad { workers, load: 1.0 }]);
         let all = [skew(5), one(1), skew(-7), one(2)];

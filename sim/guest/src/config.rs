@@ -44,6 +44,8 @@ pub struct Config {
     /// Whether the root file system is read-only. Volumes and tmpfs directories stay writable.
     pub(crate) is_read_only: bool,
     pub(crate) volumes: Vec<String>,
+    /// The command id for the Antithesis SDK variables, or `None` for a guest without the SDK.
+    pub(crate) sdk_command_id: Option<u32>,
 }
 
 impl Config {
@@ -67,8 +69,7 @@ impl Config {
         directory: &Path,
         launch: &ProcessSpec,
     ) -> Result<Self, Diagnostics> {
-        let words = command.iter();
-        let guest = words.fold(Guest::default(), |guest, word| guest.arg(word));
+        let guest = command.iter().fold(Guest::default(), |guest, word| guest.arg(word));
         Self::resolve_in(guest, directory, launch)
     }
 
@@ -93,6 +94,20 @@ impl Config {
         };
         let shell = ["sh", "-c", script, "docker-entrypoint.sh"].map(str::to_owned);
         Self { program: "/bin/sh".to_owned(), args: [&shell[..], &self.args].concat(), ..self }
+    }
+
+    /// Lets commands in a guest without an image run a program from Squall's own `PATH`.
+    pub(crate) fn add_program(&mut self, name: &str) {
+        let path = self.env.entry("PATH".to_owned()).or_default();
+        let search = format!("{path}:{}", std::env::var("PATH").unwrap_or_default());
+        let program = find_program(name, Path::new(&self.directory), &search);
+        if let Some(program) = program.filter(|_| self.mounts.image.is_none()) {
+            self.mounts.merge_program(&program, &UserAccounts::read().homes());
+            let directory = program.parent().unwrap_or(&program).display().to_string();
+            if !name.contains('/') && !path.split(':').any(|own| own == directory) {
+                *path += &format!(":{directory}");
+            }
+        }
     }
 
     fn resolve(
@@ -197,6 +212,7 @@ impl Config {
             unseen.map(|path| format!("`{}` is not mounted: list it in `mounts`", path.display())),
         );
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
+        let is_volume = |path: &&String| launch.files.read(path).is_err();
         Some(Self {
             program: shown.guest_path(&program).to_string_lossy().into_owned(),
             args: guest.command.into_iter().map(|word| word.value).collect(),
@@ -214,14 +230,10 @@ impl Config {
             tmpfs: launch.tmpfs_mounts.clone(),
             read_only_paths: launch.read_only_mounts.clone(),
             is_read_only: false,
-            volumes: directories_mounted(launch),
+            volumes: launch.directories.iter().filter(is_volume).cloned().collect(),
+            sdk_command_id: launch.has_sdk.then_some(0),
         })
     }
-}
-
-fn directories_mounted(launch: &ProcessSpec) -> Vec<String> {
-    let is_directory = |place: &&String| launch.files.read(place).is_err();
-    launch.directories.iter().filter(is_directory).cloned().collect()
 }
 
 /// Returns the environment variable that stops OpenSSL from using RDRAND and RDSEED.

@@ -64,13 +64,12 @@ pub(crate) fn script(command: &[String]) -> Option<&'static str> {
 }
 
 /// Returns Debian's PostgreSQL `bin` directories, which are not in `PATH`, newest version first.
-pub(crate) fn postgres_bin_dirs() -> impl Iterator<Item = PathBuf> {
+pub fn postgres_bin_dirs() -> impl Iterator<Item = PathBuf> {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
     let names = versions.flatten().map(|version| version.file_name());
     let mut numbers: Vec<u32> = names.filter_map(|name| name.to_str()?.parse().ok()).collect();
     numbers.sort_unstable_by(|one, other| other.cmp(one));
-    let directory = |number| format!("/usr/lib/postgresql/{number}/bin").into();
-    numbers.into_iter().map(directory)
+    numbers.into_iter().map(|number| format!("/usr/lib/postgresql/{number}/bin").into())
 }
 
 /// Returns Debian's name for a Prometheus program: `alertmanager` is `prometheus-alertmanager`.

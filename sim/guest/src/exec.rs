@@ -1,5 +1,4 @@
-//! Runs a command in a guest's sandbox, with its image's files. Used for health checks, probes and
-//! `exec` steps.
+//! Runs a command in a guest's sandbox, with its image's files. Used for health checks and probes.
 
 use std::fs::File;
 use std::io::{self, Read, Seek};

@@ -77,6 +77,7 @@ impl Config {
             read_only_paths: launch.read_only_mounts.clone(),
             is_read_only: image.is_read_only,
             volumes: launch.directories.clone(),
+            sdk_command_id: launch.has_sdk.then_some(0),
         })
     }
 }

@@ -18,7 +18,7 @@
 //! |---|---|
 //! | [`settings`], `program` | guest settings in a scenario file, and their builder for Rust tests |
 //! | `config`, `image` | resolving the command and user on the local machine, or in an image |
-//! | `entry`, `package` | entrypoint scripts and versions of locally installed programs |
+//! | `entry` | entrypoint scripts of locally installed programs |
 //! | `run` | the task that drives a sandbox within the simulation |
 //! | `sandbox` | the scheduler: threads, processes, blocking, signals, preemption |
 //! | `syscalls` | the seccomp filter and the syscall handlers |
@@ -33,7 +33,7 @@
 //! | `safe_open` | symlink-safe access to guest files |
 //! | `tracee`, `proc`, `symbols` | ptrace wrappers, /proc parsing and symbol lookup |
 //! | `sys` | all unsafe code: raw syscalls, assembly, and the interposed `fork` and `posix_spawnp` |
-//! | `exec`, `shell`, `console` | commands and shells in a sandbox, like `docker exec` |
+//! | `handle`, `exec`, `shell`, `console` | commands and shells in a sandbox, like `docker exec` |
 //!
 //! Out of scope: fetching and unpacking images, io_uring, and architectures other than x86-64.
 //!
@@ -90,10 +90,10 @@ mod console;
 mod entry;
 mod exec;
 mod filesystem;
+mod handle;
 mod image;
 mod mounts;
 mod netlink;
-mod package;
 mod proc;
 mod program;
 mod rootfs;
@@ -118,9 +118,10 @@ use squall_host::{Diagnostics, ProcessSpec, Program, ProgramInfo};
 
 pub use config::Config;
 pub use console::Console;
+pub use entry::postgres_bin_dirs;
 pub use exec::exec;
+pub use handle::{GuestCommand, GuestHandle};
 pub use mounts::VisibleFiles;
-pub use package::InstalledPackages;
 pub use run::{Error, run};
 pub use settings::Guest;
 pub use shell::{ShellError, shell};

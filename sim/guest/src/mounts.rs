@@ -73,21 +73,11 @@ impl VisibleFiles {
     ) -> Self {
         let mut shown = Self::default();
         SYSTEM_DIRS.iter().for_each(|directory| shown.add_path(Path::new(directory)));
-        let is_shared = |directory: &Path| {
-            let is = |other: &dyn AsRef<Path>| directory == other.as_ref();
-            directory == Path::new("/")
-                || PRIVATE_DIRS.iter().any(|own| is(own))
-                || SKELETON_DIRS.iter().any(|own| is(own))
-                || homes.iter().any(|home| is(home))
-        };
-        let project = project(directory, &is_shared);
+        let project = project(directory, &|directory| is_shared(directory, homes));
         if let Some(project) = &project {
             shown.add_path(project);
         }
-        for file in exec_chain(program) {
-            let directories = installation(&file, &is_shared);
-            directories.iter().for_each(|directory| shown.add_path(directory));
-        }
+        shown.add_program(program, homes);
         more.iter().for_each(|directory| shown.add_path(directory));
         shown.normalize(&local_mount_points());
         if let Some(project) = project.and_then(|project| fs::canonicalize(project).ok()) {
@@ -105,6 +95,27 @@ impl VisibleFiles {
             }
         }
         shown
+    }
+
+    /// Adds the installations of a program and of its interpreters.
+    fn add_program(&mut self, program: &Path, homes: &[PathBuf]) {
+        for file in exec_chain(program) {
+            let paths = installation(&file, &|directory| is_shared(directory, homes));
+            paths.iter().for_each(|path| self.add_path(path));
+        }
+    }
+
+    /// Adds the mounts of another program that are not yet visible.
+    pub(crate) fn merge_program(&mut self, program: &Path, homes: &[PathBuf]) {
+        let mut other = Self::default();
+        other.add_program(program, homes);
+        for path in other.directories.into_keys().chain(other.files.into_keys()) {
+            if !self.is_visible(&path) {
+                self.add_path(&path);
+            }
+        }
+        other.links.retain(|link, _| link.parent().is_some_and(|it| !self.is_visible(it)));
+        self.links.extend(other.links);
     }
 
     /// Returns the mounts of a container: its whole image and its bind mounts.
@@ -247,6 +258,12 @@ impl VisibleFiles {
     }
 }
 
+/// Returns true for a directory that holds unrelated files, such as `/opt` or a home directory.
+fn is_shared(directory: &Path, homes: &[PathBuf]) -> bool {
+    let fixed = ["/"].iter().chain(&PRIVATE_DIRS).chain(&SKELETON_DIRS).map(Path::new);
+    fixed.chain(homes.iter().map(PathBuf::as_path)).any(|shared| shared == directory)
+}
+
 /// Returns the components of a path in reverse order.
 fn reversed_components(path: &Path) -> Vec<OsString> {
     let names = path.components().filter_map(|part| match part {
@@ -254,9 +271,7 @@ fn reversed_components(path: &Path) -> Vec<OsString> {
         Component::ParentDir => Some("..".into()),
         _ => None,
     });
-    let mut names: Vec<OsString> = names.collect();
-    names.reverse();
-    names
+    names.rev().collect()
 }
 
 /// Returns the project root: the Git repository that contains `directory`, or else `directory`
@@ -276,10 +291,8 @@ fn exec_chain(program: &Path) -> Vec<PathBuf> {
         let Some(file) = files.get(index) else {
             break;
         };
-        let link = fs::read_link(file).ok();
-        let link = link.and_then(|target| Some(file.parent()?.join(target)));
-        let next = link.or_else(|| interpreter(file));
-        files.extend(next);
+        let link = fs::read_link(file).ok().and_then(|target| Some(file.parent()?.join(target)));
+        files.extend(link.or_else(|| interpreter(file)));
     }
     files
 }
@@ -308,9 +321,8 @@ fn installation(file: &Path, is_shared: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> 
         let own = if is_shared(directory) { file } else { directory };
         return vec![own.to_owned()];
     }
-    let libraries = LIBRARIES.map(|name| above.join(name));
-    let mut libraries: Vec<PathBuf> =
-        libraries.into_iter().filter(|directory| directory.is_dir()).collect();
+    let mut libraries = LIBRARIES.map(|name| above.join(name)).to_vec();
+    libraries.retain(|directory| directory.is_dir());
     // Home directories and `.local` also hold unrelated private files.
     let is_of_many = is_shared(above) || above.ends_with(".local");
     if !is_of_many && !libraries.is_empty() {
@@ -415,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn sandbox_exposes_only_project_and_program_install_dirs_of_home() {
+    fn only_the_project_and_installed_programs_are_visible_in_the_home_directory() {
         let home = home(&[
             (".ssh/id_rsa", ""),
             (".local/bin/tool", ""),

@@ -5,15 +5,9 @@ use std::time::Duration;
 
 use squall_host::launch::ProgramLoader;
 use squall_units::Time;
-use squall_yaml::Located;
 
 use crate::config::Config;
 use crate::settings::Guest;
-
-/// Wraps a value from Rust code, which has no line in a scenario file.
-fn located(value: &str) -> Located<String> {
-    Located { line: 0, value: value.to_owned() }
-}
 
 impl Guest {
     /// Creates a guest from a locally installed program, given as a path or as a name to look up in
@@ -30,7 +24,7 @@ impl Guest {
 
     #[must_use]
     pub fn arg(mut self, arg: &str) -> Self {
-        self.command.push(located(arg));
+        self.command.push(arg.to_owned().into());
         self
     }
 
@@ -43,7 +37,7 @@ impl Guest {
 
     #[must_use]
     pub fn current_dir(mut self, directory: &str) -> Self {
-        self.directory = Some(located(directory));
+        self.directory = Some(directory.to_owned().into());
         self
     }
 
@@ -57,7 +51,7 @@ impl Guest {
     /// Sets the user to run as, by name or uid. Default: the container's root.
     #[must_use]
     pub fn user(mut self, user: &str) -> Self {
-        self.user = Some(located(user));
+        self.user = Some(user.to_owned().into());
         self
     }
 }

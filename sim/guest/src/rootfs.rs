@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use rustix::fs::{CWD, FileType, Mode};
 use rustix::process::{getegid, geteuid};
+use squall_antithesis::{DIRECTORY_MAX_BYTES, EXECUTABLES, MESSAGE_DIRECTORY};
 use squall_fault::SeededRandom;
 use squall_host::Host;
 use squall_host::net::Net;
@@ -226,8 +227,14 @@ impl SandboxDirectory<'_> {
                 let _ = set_opaque(&layer.ensure_dir(directory)?);
             }
         }
+        let has_sdk = config.sdk_command_id.is_some();
         for (path, content) in &files {
-            put(path, content)?;
+            // Mounted files have no mode, and a workload's scripts must be executable.
+            let is_script = has_sdk && content.starts_with(b"#!");
+            layer.write(Path::new(path), content, if is_script { 0o755 } else { 0o644 })?;
+        }
+        for (path, content) in EXECUTABLES.iter().filter(|_| has_sdk) {
+            layer.write(Path::new(path), content, 0o755)?;
         }
         let mut plan = SpawnPlan::default();
         self.plan_mounts(&mut plan, resident, random)?;
@@ -241,7 +248,7 @@ impl SandboxDirectory<'_> {
                 remount_read_only(&mut plan, &path);
             }
         }
-        reset_and_exec(&mut plan, config, None, output);
+        reset_and_exec(&mut plan, config, None, [output; 2]);
         Ok(plan)
     }
 
@@ -292,6 +299,13 @@ impl SandboxDirectory<'_> {
             bind(plan, what, &real, &own);
             remount_read_only(plan, &own); // these are the local machine's nodes, so protect their owner, mode and times
         }
+        if resident.config.sdk_command_id.is_some() {
+            // A separate tmpfs is unaffected by a full disk.
+            fs::create_dir(self.directory.join(&MESSAGE_DIRECTORY[1..]))?;
+            let to = format!("root{MESSAGE_DIRECTORY}");
+            let options = format!("size={DIRECTORY_MAX_BYTES},nr_inodes=1m");
+            mount(plan, "mount the message directory", "tmpfs", &to, "tmpfs", 0, &options);
+        }
         let new_root = plan.add_c_string("root");
         plan.require("enter the new root", libc::SYS_chdir, [new_root]);
         let here = plan.add_c_string(".");
@@ -299,10 +313,7 @@ impl SandboxDirectory<'_> {
         plan.require(what, libc::SYS_pivot_root, [here, here]);
         plan.require(what, libc::SYS_umount2, [here, libc::MNT_DETACH as u64]);
         plan.require(what, libc::SYS_chdir, [root]);
-        let Config { directory, container_workdir: inside, .. } = resident.config;
-        let directory = inside.as_ref().unwrap_or(directory);
-        let place = plan.add_c_string(directory);
-        plan.require(format!("enter {directory}"), libc::SYS_chdir, [place]);
+        enter_workdir(plan, resident.config);
         Ok(())
     }
 
@@ -322,7 +333,8 @@ impl SandboxDirectory<'_> {
             let place = self.ensure_dir(place)?;
             if place.contains(SEPARATORS) {
                 let message = format!(
-                    "cannot mount `{place}` in a guest: rename it to avoid `,`, `:` and `\\`"
+                    "cannot mount `{place}` in a guest: overlayfs paths must not contain `,`, \
+                     `:` or `\\`; rename the directory"
                 );
                 return Err(io::Error::other(message));
             }
@@ -476,11 +488,10 @@ fn remount_read_only(plan: &mut SpawnPlan, path: &str) {
 
 /// Resets all inherited process state, installs the seccomp filter, and executes the program.
 /// Without `input`, stdin is /dev/null.
-fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, output: RawFd) {
+fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, output: [RawFd; 2]) {
     // Some guest memory is not accounted, such as pipe buffers. If the local machine runs out, the
     // OOM killer should pick the guest.
     write_proc_setting(plan, "/proc/self/oom_score_adj", "1000");
-    let output = output as u64;
     let (null, here) = (plan.add_c_string("/dev/null"), libc::AT_FDCWD as u64);
     match input {
         Some(input) => plan.require("redirect stdin", libc::SYS_dup2, [input as u64, 0]),
@@ -489,8 +500,8 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, o
             plan.attempt_on_last_fd(libc::SYS_dup2, [0, 0]);
         }
     }
-    plan.require("redirect output", libc::SYS_dup2, [output, 1]);
-    plan.require("redirect output", libc::SYS_dup2, [output, 2]);
+    plan.require("redirect output", libc::SYS_dup2, [output[0] as u64, 1]);
+    plan.require("redirect output", libc::SYS_dup2, [output[1] as u64, 2]);
     let on_exec = libc::CLOSE_RANGE_CLOEXEC.into();
     let all = [3, u64::from(u32::MAX), on_exec];
     plan.require("close inherited fds", libc::SYS_close_range, all);
@@ -519,11 +530,11 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, o
         let limit = plan.add_bytes([soft, hard].map(u64::to_ne_bytes).concat());
         plan.attempt(libc::SYS_prlimit64, [0, u64::from(what), limit, 0]);
     }
-    let path = plan.add_c_string(&config.program);
     let args = plan.add_c_string_array(config.args.iter().cloned());
-    let env = config.env.iter();
-    let env = plan.add_c_string_array(env.map(|(name, value)| format!("{name}={value}")));
-    let filter = syscalls::seccomp_filter();
+    let mut env = config.env.clone();
+    env.extend(config.sdk_command_id.into_iter().flat_map(squall_antithesis::environment));
+    let env = plan.add_c_string_array(env.iter().map(|(name, value)| format!("{name}={value}")));
+    let filter = syscalls::seccomp_filter(config.sdk_command_id.is_some());
     let count = filter.len() as u64 / 8;
     let filter = plan.add_bytes(filter);
     let filter = plan.add_bytes([count.to_ne_bytes(), filter.to_ne_bytes()].concat()); // struct sock_fprog
@@ -535,6 +546,14 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, o
     for capability in (0..=CAPABILITY_LAST).filter(|one| !CAPABILITIES_KEPT.contains(one)) {
         plan.attempt(libc::SYS_prctl, [libc::PR_CAPBSET_DROP as u64, capability]);
     }
+    // Search PATH for a plain name, as execvp(3) does. The empty path then fails with ENOENT.
+    let is_path = config.program.contains('/');
+    for directory in config.env.get("PATH").iter().filter(|_| !is_path).flat_map(|it| it.split(':'))
+    {
+        let path = plan.add_c_string(&Path::new(directory).join(&config.program).to_string_lossy());
+        plan.attempt(libc::SYS_execve, [path, args, env]);
+    }
+    let path = plan.add_c_string(if is_path { &config.program } else { "" });
     let what = format!("run {}", config.program);
     plan.require(what, libc::SYS_execve, [path, args, env]);
 }
@@ -549,8 +568,9 @@ fn become_user(plan: &mut SpawnPlan, GuestUser { uid, gid }: GuestUser, groups: 
     let kept = plan.add_bytes([KEPT, KEPT, 0, 0, 0, 0].map(u32::to_ne_bytes).concat());
     let count = groups.len() as u64;
     let groups = plan.add_bytes(groups.iter().flat_map(|group| group.to_ne_bytes()).collect());
-    // Allow the user to open /dev/stdout, as under Docker.
+    // Allow the user to open /dev/stdout and /dev/stderr, as under Docker.
     plan.attempt(libc::SYS_fchown, [1, uid.into(), u32::MAX.into()]);
+    plan.attempt(libc::SYS_fchown, [2, uid.into(), u32::MAX.into()]);
     plan.require(what.clone(), libc::SYS_setgroups, [count, groups]);
     plan.require(what.clone(), libc::SYS_setgid, [gid.into()]);
     plan.require(what.clone(), libc::SYS_prctl, [libc::PR_SET_KEEPCAPS as u64, 1]);
@@ -567,8 +587,23 @@ pub(crate) fn exec_plan(config: &Config, [read, written]: [OwnedFd; 2]) -> Spawn
     plan.attempt(libc::SYS_ioctl, [input as u64, libc::TIOCSCTTY, 0]);
     let directory = plan.add_c_string("/proc/1/cwd");
     plan.attempt(libc::SYS_chdir, [directory]);
-    reset_and_exec(&mut plan, config, Some(input), output);
+    reset_and_exec(&mut plan, config, Some(input), [output; 2]);
     plan.keep_open(read).keep_open(written)
+}
+
+/// Returns the plan that spawns a workload command in the container's working directory.
+pub(crate) fn command_plan(config: &Config, [stdout, stderr]: [OwnedFd; 2]) -> SpawnPlan {
+    let mut plan = SpawnPlan::default();
+    plan.require("create a session", libc::SYS_setsid, []);
+    enter_workdir(&mut plan, config);
+    reset_and_exec(&mut plan, config, None, [stdout.as_raw_fd(), stderr.as_raw_fd()]);
+    plan.keep_open(stdout).keep_open(stderr)
+}
+
+fn enter_workdir(plan: &mut SpawnPlan, config: &Config) {
+    let directory = config.container_workdir.as_ref().unwrap_or(&config.directory);
+    let path = plan.add_c_string(directory);
+    plan.require(format!("enter {directory}"), libc::SYS_chdir, [path]);
 }
 
 /// Spawns a process from a plan. Without root, maps the current user to root in a new user

@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use crate::config::Config;
+use crate::handle::GuestHandle;
 use crate::sandbox::{BatchResult, ExecSession, Sandbox};
 use crate::spawn::SpawnError;
 use crate::userns::is_real_root;
@@ -58,10 +59,11 @@ pub async fn run(config: Config, host: Host, shutdown: Shutdown) -> Result<(), E
 /// Like [`run`], with an optional exec session that starts immediately.
 pub(crate) async fn run_with(
     first: Option<ExecSession>,
-    config: Config,
+    mut config: Config,
     host: Host,
     shutdown: Shutdown,
 ) -> Result<(), Error> {
+    let mut commands = GuestHandle::attach(&mut config);
     let addresses = host.net.resolve(host.name()).await.unwrap_or_default();
     let mut sandbox = Sandbox::start(&config, &host, addresses.first().copied())?;
     let (door, mut visitors) = mpsc::channel(1);
@@ -73,6 +75,9 @@ pub(crate) async fn run_with(
     loop {
         if let Ok(visitor) = visitors.try_recv() {
             sandbox.start_exec_session(visitor);
+        }
+        if let Ok(command) = commands.try_recv() {
+            sandbox.start_command(&config, command);
         }
         let rest = poll_fn(|cx| Poll::Ready(sandbox.run_batch_with_consoles(cx))).await;
         let debt = sandbox.uncharged_cpu_time();
@@ -86,6 +91,7 @@ pub(crate) async fn run_with(
                 biased;
                 () = shutdown.requested(), if !is_asked => {} // handled below
                 Some(visitor) = visitors.recv() => sandbox.start_exec_session(visitor),
+                Some(command) = commands.recv() => sandbox.start_command(&config, command),
                 () = next_wakeup() => {}
                 () = sleep_or_pending(time) => {}
             },

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn upper_layer_follows_lower_symlinks_and_modes() {
+    fn upper_layer_respects_symlinks_and_directory_modes_of_the_lower_layer() {
         let all = tempfile::tempdir().unwrap();
         let (layer, below) = (all.path().join("layer"), all.path().join("below"));
         for directory in [&layer, &below.join("run"), &below.join("var/private")] {

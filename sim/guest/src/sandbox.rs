@@ -22,12 +22,15 @@
 //! | `ids` | deterministic file metadata |
 //! | `output` | stdout and stderr |
 //! | `exec` | additional processes, as with `docker exec` |
+//! | `command`, `messages` | workload commands and Antithesis SDK messages |
 
+mod command;
 mod exec;
 mod ids;
 mod lifecycle;
 mod limit;
 pub(crate) mod lock;
+pub(crate) mod messages;
 mod output;
 mod preempt;
 mod run_queue;
@@ -52,6 +55,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rustix::event::epoll;
 use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
+use squall_antithesis::{MESSAGE_DIRECTORY, MessageWatcher};
 use squall_fault::SeededRandom;
 use squall_host::Host;
 
@@ -202,6 +206,8 @@ pub(crate) struct GuestProcess {
     pub(crate) program: String,
     /// The emulated uid and gid, used when Squall is not root.
     pub(crate) user: GuestUser,
+    /// The id of the command that this process descends from, or 0.
+    command_id: u32,
     status: i32,
     /// Private and shared resident memory at the last check, in bytes.
     memory: (u64, u64),
@@ -243,6 +249,8 @@ pub(crate) struct Sandbox {
     pub(crate) output: GuestOutput,
     /// Active exec sessions, each with its first process.
     exec_sessions: Vec<(ProcessId, ExecSession)>,
+    commands: Vec<command::RunningCommand>,
+    messages: Option<MessageWatcher>,
     /// The signal that stops the guest gracefully, if it overrides the image's default.
     stop_signal: Option<i32>,
     pub(crate) limits: GuestLimits,
@@ -303,6 +311,8 @@ impl Sandbox {
             random_bytes: generate_random_bytes(&mut random),
             output: GuestOutput::new(output, host.out.clone()),
             exec_sessions: Vec::new(),
+            commands: Vec::new(),
+            messages: None,
             stop_signal: config.stop_signal,
             limits: config.limits,
             memory_max: memory_max(config.limits),
@@ -312,6 +322,10 @@ impl Sandbox {
         let first = sandbox.add_process(pid, None);
         sandbox.processes[first].user = config.user;
         sandbox.add_thread(pid, first);
+        if config.sdk_command_id.is_some() {
+            let directory = format!("/proc/{pid}/root{MESSAGE_DIRECTORY}");
+            sandbox.messages = Some(MessageWatcher::create(directory.as_ref())?);
+        }
         sandbox.watchdog.arm();
         sandbox.wait_for_stop(0); // wait for the exec stop
         sandbox.watchdog.disarm();
@@ -361,6 +375,7 @@ impl Sandbox {
         let _uncopied = spawn::block_forks();
         self.clock.sync_with_host();
         self.check_disk_fault();
+        self.kill_cancelled_commands(cx);
         self.fill_urandom();
         self.relay_sockets(cx);
         let begun_ns = self.clock.now_ns;
@@ -375,6 +390,7 @@ impl Sandbox {
                 break;
             };
             mode.get_or_insert_with(TscTrapGuard::new);
+            self.forward_messages();
             self.step(thread);
             self.wake_sleepers();
             if self.exit.is_some() || self.clock.now_ns - begun_ns > BATCH_MAX_NS {
@@ -386,9 +402,11 @@ impl Sandbox {
             }
         }
         drop(mode);
+        self.forward_messages();
         self.relay_sockets(cx);
         self.finish_jobs(cx); // this also registers the waker for new jobs
         self.output.forward();
+        self.forward_command_output();
         let has_woken = self.wake_sleepers(); // a full pipe may have been drained
         self.wake_polled();
         self.wake_spinners();

@@ -30,7 +30,7 @@ pub enum ShellError {
     #[error(transparent)]
     Start(#[from] Error),
     /// The host's guest exited, which killed all processes in its sandbox.
-    #[error("the shell was terminated because the host's program exited")]
+    #[error("the shell was terminated because the main program of its simulated host exited")]
     HostExited,
 }
 

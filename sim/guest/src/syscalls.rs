@@ -38,7 +38,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::sync::LazyLock;
 
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::sandbox::{Sandbox, SyscallResult, ThreadId, messages};
 use crate::sockets::interface;
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
@@ -185,6 +185,17 @@ pub(crate) fn is_disk_syscall(number: i64) -> bool {
     DISK_SYSCALLS.iter().any(|entry| entry.number == number)
 }
 
+/// Syscalls that are intercepted in a guest with the SDK, along with opens that have `O_TRUNC`.
+const TRUNCATIONS: &[i64] = numbers!(SYS_ftruncate SYS_truncate SYS_creat);
+
+pub(crate) fn is_truncation(call: &Syscall) -> bool {
+    match call.number {
+        libc::SYS_open => call.int(1) & libc::O_TRUNC != 0,
+        libc::SYS_openat => call.int(2) & libc::O_TRUNC != 0,
+        number => TRUNCATIONS.contains(&number),
+    }
+}
+
 /// Returns true if this syscall creates a process or a thread.
 pub(crate) fn is_clone_syscall(number: i64) -> bool {
     CLONE_SYSCALLS.iter().any(|entry| entry.number == number)
@@ -230,6 +241,13 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     if !IDLE.contains(&call.number) {
         sandbox.threads[thread].idle_calls = 0;
     }
+    if sandbox.is_sdk_truncation(call) {
+        let is_on_faulty_disk = sandbox.has_disk_fault && is_disk_syscall(call.number);
+        return match is_on_faulty_disk.then(|| files::modify(sandbox, thread, call)) {
+            Some(Ok(blocked)) => blocked,
+            _ => messages::observe_truncation(*call),
+        };
+    }
     match find(call.number) {
         Some(entry) => (entry.handler)(sandbox, thread, call),
         None => SyscallResult::PassThrough,
@@ -253,7 +271,7 @@ impl Display for Syscall {
 
 /// Builds the seccomp(2) BPF program that intercepts or denies syscalls. Each instruction is eight
 /// bytes.
-pub(crate) fn seccomp_filter() -> Vec<u8> {
+pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
     let instruction = |code: u32, value: u32, if_true: u8, if_false: u8| {
         let [low, high, ..] = code.to_ne_bytes();
         let [a, b, c, d] = value.to_ne_bytes();
@@ -311,11 +329,12 @@ pub(crate) fn seccomp_filter() -> Vec<u8> {
         answer(forbidden),
         answer(libc::SECCOMP_RET_ALLOW),
     ];
-    // Intercept `open` and `openat` only for read-only opens.
+    // Intercept `open` and `openat` only for read-only opens, and with the SDK for truncations.
     for (number, flags) in [(libc::SYS_openat, 2), (libc::SYS_open, 1)] {
         program.extend([
-            is(number as u32, 0, 4),
+            is(number as u32, 0, 5),
             argument(flags),
+            has(if has_sdk { libc::O_TRUNC } else { 0 }, 2, 0),
             has(UNINTERCEPTED_OPEN_FLAGS, 0, 1),
             answer(libc::SECCOMP_RET_ALLOW),
             answer(libc::SECCOMP_RET_TRACE),
@@ -324,6 +343,7 @@ pub(crate) fn seccomp_filter() -> Vec<u8> {
     let mut each =
         |number: i64, action: u32| program.extend([is(number as u32, 0, 1), answer(action)]);
     INTERCEPTED.iter().for_each(|entry| each(entry.number, libc::SECCOMP_RET_TRACE));
+    TRUNCATIONS.iter().filter(|_| has_sdk).for_each(|it| each(*it, libc::SECCOMP_RET_TRACE));
     let missing = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     UNSUPPORTED.iter().for_each(|(number, _)| each(*number, missing));
     FORBIDDEN.iter().for_each(|(number, _)| each(*number, forbidden));
@@ -336,7 +356,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn book_lists_every_intercepted_and_denied_syscall() {
+    fn docs_list_every_intercepted_and_denied_syscall() {
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/guests.md");
         let page = std::fs::read_to_string(page).unwrap();
         let names = by_number().into_values().map(|entry| entry.name);

@@ -136,7 +136,8 @@ impl Catalogue {
         config.digest = digest(&text);
         let (named, there) = (image.layers.len(), config.rootfs.diff_ids.len());
         if named != there {
-            let reason = format!("the config lists {there} layers, but the manifest lists {named}");
+            let reason =
+                format!("the image config lists {there} layers, but the manifest lists {named}");
             return Err(ArchiveError::at(place())(invalid_data(reason)));
         }
         Ok(config)

@@ -168,7 +168,7 @@ impl ImageStore {
                     lock.set_modified(SystemTime::now())?;
                 }
             } else if Instant::now() > end {
-                let reason = "another process has held its lock for too long";
+                let reason = "timed out waiting for another process to release the image's lock";
                 return Err(io::Error::new(io::ErrorKind::TimedOut, reason).into());
             } else {
                 #[allow(clippy::disallowed_methods)] // the simulation has not started yet

@@ -43,6 +43,8 @@ pub enum Event {
 
     ContainerStarted,
     ContainerExited(i32),
+    /// A process in the container was killed for exceeding the memory limit.
+    OomKilled,
     /// The kubelet restarts a container because its liveness or startup probe failed.
     Unhealthy,
     /// A process exited with this error.
@@ -90,6 +92,7 @@ impl Event {
             | Self::ImageSet(_)
             | Self::ContainerStarted
             | Self::ContainerExited(_)
+            | Self::OomKilled
             | Self::Unhealthy
             | Self::ProcessFailed(_)
             | Self::ServerChanged(_)
@@ -146,6 +149,7 @@ impl fmt::Display for Event {
             Self::PodFails(by) => write!(f, "{by}: pod failure"),
             Self::ContainerStarted => f.write_str("container started"),
             Self::ContainerExited(status) => write!(f, "container exited with status {status}"),
+            Self::OomKilled => f.write_str("a process was killed: out of memory"),
             Self::Unhealthy => f.write_str("Unhealthy: container will be restarted"),
             Self::ProcessFailed(error) => write!(f, "exited: {error}"),
             Self::Fault(words)

@@ -6,6 +6,8 @@
 //! | [`failed_check`] | the identity of a failure |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
+//! | [`operation`] | an operation in a Jepsen-style history |
+//! | [`property`] | the details of checks that are properties |
 //! | [`event`] | event types |
 //! | [`timed_event`] | an event with its timestamp and targets |
 //! | [`log`] | process output |
@@ -24,7 +26,9 @@ pub mod event;
 pub mod failed_check;
 pub mod log;
 pub mod name;
+pub mod operation;
 pub mod origin;
+pub mod property;
 pub mod request;
 pub mod request_trace;
 pub mod summary;
@@ -41,7 +45,9 @@ pub use event::{Cause, Event};
 pub use failed_check::FailedCheck;
 pub use log::{Line, Log};
 pub use name::Name;
+pub use operation::{Dependency, Operation};
 pub use origin::{BuildInfo, Origin, Replay};
+pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use summary::{
@@ -55,7 +61,7 @@ pub use view::PhaseView;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunRecord {
     pub summary: Summary,
-    /// All requests, in send order.
+    /// All requests and reported operations, in send order.
     pub requests: Vec<RequestRecord>,
     /// Traces of selected requests, keyed by index into `requests`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

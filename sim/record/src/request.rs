@@ -5,6 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::name::Name;
+use crate::operation::Operation;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestRecord {
@@ -31,6 +32,12 @@ pub struct RequestRecord {
     /// The response body, if the client retains bodies and it is at most 64 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<Name>,
+    /// The operation that this request is, or is the last attempt of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<Box<Operation>>,
+    /// The client's own classification, if its settings override [`HttpResult::classify`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<Outcome>,
 }
 
 impl RequestRecord {
@@ -41,12 +48,12 @@ impl RequestRecord {
 
     /// Returns true if the status is 200 to 399. Redirects count as success, as in browsers.
     pub fn is_ok(&self) -> bool {
-        matches!(self.outcome, HttpResult::Status(200..=399))
+        matches!(self.outcome, HttpResult::Status(200..=399) | HttpResult::Reported(Outcome::Ok))
     }
 
     /// Classifies the request as ok, failed or indeterminate.
     pub fn classify(&self) -> Outcome {
-        self.outcome.classify()
+        self.effect.unwrap_or_else(|| self.outcome.classify())
     }
 }
 
@@ -54,7 +61,8 @@ impl RequestRecord {
 ///
 /// A history checker must not assume more: an [`Indeterminate`](Self::Indeterminate) request may
 /// have taken effect, may do so later, or never.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Outcome {
     /// The request took effect: the server returned a 2xx status.
     Ok,
@@ -79,6 +87,8 @@ pub enum HttpResult {
     /// The server responded with this HTTP status.
     Status(u16),
     Failure(Failure),
+    /// A workload reported this outcome for an operation, over any protocol.
+    Reported(Outcome),
 }
 
 impl HttpResult {
@@ -95,6 +105,7 @@ impl HttpResult {
             Self::Status(_) => Outcome::Indeterminate,
             Self::Failure(failure) if failure.is_before_sending() => Outcome::Failed,
             Self::Failure(_) => Outcome::Indeterminate,
+            Self::Reported(outcome) => outcome,
         }
     }
 }
@@ -119,6 +130,10 @@ pub enum Failure {
     Overload,
     /// Not sent: the client's host ran out of ephemeral ports (EADDRNOTAVAIL).
     NoPort,
+    /// The response did not satisfy a check in the client's flow.
+    Unexpected,
+    /// The TLS handshake failed.
+    Tls,
     /// Any other socket error.
     Other,
 }
@@ -148,6 +163,8 @@ impl fmt::Display for Failure {
             Self::Malformed => "malformed",
             Self::Overload => "overload",
             Self::NoPort => "no free port",
+            Self::Unexpected => "unexpected response",
+            Self::Tls => "TLS error",
             Self::Other => "error",
         })
     }
@@ -159,6 +176,7 @@ impl fmt::Display for HttpResult {
         match self {
             Self::Status(status) => f.pad(&status.to_string()),
             Self::Failure(failure) => failure.fmt(f),
+            Self::Reported(outcome) => outcome.fmt(f),
         }
     }
 }

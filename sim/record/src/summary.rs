@@ -6,6 +6,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::operation::Dependency;
+use crate::property::{Property, PropertyKind, UnmetProperty};
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Summary {
     pub scenario: String,
@@ -26,6 +29,12 @@ pub struct Summary {
     pub phases: Vec<Phase>,
     /// Results of the invariants, which cover the whole run.
     pub invariants: Vec<Invariant>,
+    /// Properties that this run did not satisfy or did not reach. They do not affect its verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unmet: Vec<UnmetProperty>,
+    /// True if the run had faults and none of them affected anything.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub faults_had_no_effect: bool,
     /// Configuration settings that the run ignored. The real system may behave differently because
     /// of them.
     #[serde(default)]
@@ -177,7 +186,8 @@ pub struct Expectation {
     pub passed: Option<bool>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The result of an invariant or a property.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invariant {
     pub name: String,
     /// Whether the invariant held, or `None` if inconclusive.
@@ -190,6 +200,21 @@ pub struct Invariant {
     /// The requests involved in the first violation, as indices into the record's `requests`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blames: Vec<usize>,
+    /// The dependency cycle of the first violation, if it is one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cycle: Vec<Dependency>,
+    /// Set if the check is a property.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub property: Option<Property>,
+}
+
+impl Invariant {
+    /// Returns true for a default property that passed, which does not show that anything was
+    /// tested.
+    pub fn is_passed_default(&self) -> bool {
+        let kind = self.property.as_ref().map(|property| property.kind);
+        self.passed == Some(true) && kind == Some(PropertyKind::Default)
+    }
 }
 
 impl Summary {
@@ -200,7 +225,8 @@ impl Summary {
             .iter()
             .flat_map(|phase| &phase.expectations)
             .map(|expectation| expectation.passed);
-        let invariants = self.invariants.iter().map(|invariant| invariant.passed);
+        let invariants = self.invariants.iter().filter(|one| !one.is_passed_default());
+        let invariants = invariants.map(|invariant| invariant.passed);
         Verdict::from_results(expectations.chain(invariants))
     }
 }
@@ -210,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn verdict_combines_check_results() {
+    fn run_fails_if_any_check_fails_and_passes_only_if_all_pass() {
         assert_eq!(Verdict::from_results([Some(true), Some(true)]), Verdict::Passed);
         assert_eq!(Verdict::from_results([Some(true), None, Some(false)]), Verdict::Failed);
         assert_eq!(Verdict::from_results([Some(true), None]), Verdict::Inconclusive);
@@ -247,6 +273,8 @@ mod tests {
                 expectations: vec![],
             }],
             invariants: vec![],
+            unmet: Vec::new(),
+            faults_had_no_effect: false,
             ignored: vec![],
             notes: vec![],
         };

@@ -1,6 +1,12 @@
 //! A common representation of expectations and invariants for all reports.
 
-use squall_record::{Phase, Summary};
+use squall_record::{Invariant, Phase, Summary};
+
+use crate::untrusted::printable;
+
+/// The warning for a run that sets [`Summary::faults_had_no_effect`].
+pub(crate) const NO_EFFECT: &str =
+    "no fault had an effect, so the run does not test fault tolerance";
 
 pub(crate) struct CheckRow<'a> {
     pub(crate) what: &'a str,
@@ -9,6 +15,14 @@ pub(crate) struct CheckRow<'a> {
     /// Whether the check passed, or `None` if inconclusive.
     pub(crate) passed: Option<bool>,
     pub(crate) detail: String,
+    /// The invariant or property, or `None` for any other check.
+    pub(crate) invariant: Option<&'a Invariant>,
+}
+
+impl CheckRow<'_> {
+    pub(crate) fn is_property(&self) -> bool {
+        self.invariant.is_some_and(|one| one.property.is_some())
+    }
 }
 
 pub(crate) fn expectations(phase: &Phase) -> impl Iterator<Item = CheckRow<'_>> {
@@ -17,16 +31,18 @@ pub(crate) fn expectations(phase: &Phase) -> impl Iterator<Item = CheckRow<'_>> 
         phase: Some(&phase.name),
         passed: one.passed,
         detail: format!("expected {}, was {}", one.expected, one.actual),
+        invariant: None,
     })
 }
 
-/// Returns the results of the invariants.
+/// Returns the results of the invariants and properties.
 pub(crate) fn invariants(summary: &Summary) -> impl Iterator<Item = CheckRow<'_>> {
     summary.invariants.iter().map(|one| CheckRow {
         what: &one.name,
         phase: None,
         passed: one.passed,
-        detail: one.detail.clone(),
+        detail: printable(&one.detail),
+        invariant: Some(one),
     })
 }
 
@@ -37,6 +53,7 @@ fn ineffective_faults(phase: &Phase) -> impl Iterator<Item = CheckRow<'_>> {
         phase: Some(&phase.name),
         passed: None,
         detail: one.why.clone(),
+        invariant: None,
     })
 }
 

@@ -1,8 +1,15 @@
 //! The text that follows the verdict in the headline of every report.
 
-use squall_record::{RunRecord, Summary, Verdict};
+use squall_record::{Implementation, Invariant, PropertyKind, RunRecord, Summary, Verdict};
 
-use crate::impact;
+use crate::untrusted::one_line;
+use crate::{impact, operation};
+
+/// Maximum length of a check's name or detail in the headline, in characters.
+const TEXT_MAX: usize = 300;
+
+/// Maximum number of stubs that are named in the headline.
+const STUBS_MAX: usize = 3;
 
 /// Returns the failed check of a failed run, the reason for an inconclusive run, or the client
 /// impact of a run that passed.
@@ -12,8 +19,39 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
         Verdict::Passed => impact::summarize(record),
         Verdict::Failed => describe_checks(summary, Some(false)),
         Verdict::Inconclusive => describe_checks(summary, None).or_else(|| {
-            Some("the scenario has no checks; add `expect` or `invariants`".to_owned())
+            Some(if summary.unmet.is_empty() {
+                "the scenario has no checks; add `expect`, `invariants` or `properties`".to_owned()
+            } else {
+                "the run satisfied none of its properties".to_owned()
+            })
         }),
+    }
+}
+
+/// Returns `web ran as a stub` for a run with stubs and a workload or properties, whose verdict
+/// would otherwise appear to cover the replaced code.
+pub(crate) fn stubs(record: &RunRecord) -> Option<String> {
+    let summary = &record.summary;
+    // Any scenario can fail a default property.
+    let is_declared = |one: &Invariant| {
+        one.is_passed_default()
+            || one.property.as_ref().is_some_and(|one| one.kind != PropertyKind::Default)
+    };
+    let tests_code = summary.invariants.iter().any(is_declared)
+        || !summary.unmet.is_empty()
+        || record.requests.iter().any(operation::is_reported);
+    let stubs = record.origin.containers.iter();
+    let stubs = stubs.filter(|one| one.implementation == Implementation::Stub);
+    let names: Vec<&str> = stubs.map(|one| one.name.as_str()).collect();
+    match names.len() {
+        _ if !tests_code => None,
+        0 => None,
+        1 => Some(format!("{} ran as a stub", names[0])),
+        2..=STUBS_MAX => Some(format!("{} ran as stubs", names.join(", "))),
+        count => {
+            let (named, more) = (names[..STUBS_MAX].join(", "), count - STUBS_MAX);
+            Some(format!("{named} and {more} more ran as stubs"))
+        }
     }
 }
 
@@ -21,7 +59,7 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
 fn describe_checks(summary: &Summary, result: Option<bool>) -> Option<String> {
     let invariants = summary.invariants.iter().filter(|one| one.passed == result);
     let invariants = invariants.map(|one| match result {
-        Some(_) => format!("{} is violated", one.name),
+        Some(_) => describe_violation(one),
         None => unevaluated(&one.name, &one.detail),
     });
     let expectations = summary.phases.iter().flat_map(|phase| {
@@ -43,6 +81,17 @@ fn describe_checks(summary: &Summary, result: Option<bool>) -> Option<String> {
     })
 }
 
+fn describe_violation(check: &Invariant) -> String {
+    let name = one_line(&check.name, TEXT_MAX);
+    match check.property.as_ref().map(|property| property.kind) {
+        None | Some(PropertyKind::Default) => format!("{name} is violated"),
+        Some(PropertyKind::Command) => format!("{name}: {}", one_line(&check.detail, TEXT_MAX)),
+        Some(PropertyKind::Unreachable) => format!("\"{name}\" was reached"),
+        Some(_) => format!("\"{name}\" is violated"),
+    }
+}
+
 fn unevaluated(name: &str, reason: &str) -> String {
-    format!("cannot evaluate {name} ({})", reason.lines().next().unwrap_or_default())
+    let reason = one_line(reason.lines().next().unwrap_or_default(), TEXT_MAX);
+    format!("cannot evaluate {} ({reason})", one_line(name, TEXT_MAX))
 }

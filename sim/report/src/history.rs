@@ -7,7 +7,8 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | here | the operations, their order and their process numbers |
+//! | here | the operations and their order |
+//! | `processes` | process numbers |
 //! | [`edn`] | EDN output |
 //! | [`draw`] | a timeline diagram of part of a history |
 //!
@@ -15,13 +16,17 @@
 
 pub mod draw;
 pub mod edn;
+mod processes;
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use serde::{Serialize, Serializer};
 use serde_json::Value;
-use squall_record::{HttpResult, Name, Outcome, RequestRecord};
+use squall_record::{HttpResult, Name, Operation, Outcome, RequestRecord};
+
+use crate::operation;
+use processes::ProcessNumbers;
 
 /// One entry of a history. Serializes to a JSON object with the keys in this order.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -31,18 +36,28 @@ pub struct HistoryEntry<'a> {
     /// Whether this is an invocation, or which kind of completion.
     #[serde(rename = "type", serialize_with = "serialize_kind")]
     pub kind: EntryKind,
-    /// The name of the client that sent the request, used as Jepsen's `:f` (function) field.
+    /// The operation's function, or else the name of the client that sent the request.
     pub f: &'a str,
-    /// The request payload, parsed as JSON if possible. For `ok`, the response, if it was recorded.
+    /// The operation's value, or else the request payload, parsed as JSON if possible. For `ok`, the
+    /// response, if it was recorded.
     pub value: Value,
     /// Nanoseconds since the start of the run, with microsecond resolution.
     #[serde(rename = "time")]
     pub time_ns: u64,
     /// 0-based position in the history.
     pub index: usize,
-    /// For `fail` and `info`: the HTTP status or the transport error.
+    /// For `fail` and `info`: the reported error, the HTTP status or the transport error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The key that the operation acts on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<&'a Value>,
+    /// The replica that the operation was sent to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<&'a str>,
+    /// The operation's own process as `source/process`, if `process` differs from it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
 }
 
 /// The `type` of a history entry.
@@ -72,43 +87,51 @@ fn serialize_kind<S: Serializer>(kind: &EntryKind, serializer: S) -> Result<S::O
 
 /// Returns the history of the given requests in time order.
 ///
-/// Within one microsecond, invocations come before completions, so that such requests are
-/// concurrent. A checker treats a completion before an invocation as a happens-before edge. The
-/// record is too coarse to establish that, and a false edge could make a correct system fail the
-/// check.
+/// If a client has operations, its other requests are omitted: they are earlier attempts or other
+/// steps of its flow. A reported operation that never completed has only an invocation.
 pub fn operations<'a>(samples: &[&'a RequestRecord]) -> impl Iterator<Item = HistoryEntry<'a>> {
-    let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(samples.len() * 2);
+    let with_operations = samples.iter().filter(|one| one.operation.is_some());
+    let clients: BTreeSet<&Name> = with_operations.map(|one| &one.client).collect();
+    let mut samples = samples.to_vec();
+    samples.retain(|one| one.operation.is_some() || !clients.contains(&one.client));
+    let mut events = Vec::with_capacity(samples.len() * 2);
     for (at, sample) in samples.iter().enumerate() {
-        events.push((sample.sent_us, false, at));
-        events.push((sample.ended_us(), true, at));
+        events.push((event_order(sample, false), false, at));
+        let is_pending = sample.operation.as_ref().is_some_and(|one| one.complete_index.is_none());
+        if !(is_pending && operation::is_reported(sample)) {
+            events.push((event_order(sample, true), true, at));
+        }
     }
     events.sort_unstable();
-    let samples = samples.to_vec();
-    // Idle process numbers. There are never more processes than requests.
-    let mut free: BTreeSet<usize> = (0..samples.len()).collect();
+    let mut processes = ProcessNumbers::new(&samples);
     let mut doing = vec![0; samples.len()];
     let events = events.into_iter().enumerate();
-    events.map(move |(index, (time_us, is_over, at))| {
+    events.map(move |(index, ((time_us, ..), is_over, at))| {
         let sample = samples[at];
-        let kind = match (is_over, sample.classify()) {
+        let own = sample.operation.as_deref();
+        let kind = match (is_over, operation::outcome(sample)) {
             (false, _) => EntryKind::Invoke,
             (true, Outcome::Ok) => EntryKind::Ok,
             (true, Outcome::Failed) => EntryKind::Fail,
             (true, Outcome::Indeterminate) => EntryKind::Info,
         };
         match kind {
-            EntryKind::Invoke => doing[at] = free.pop_first().unwrap_or_default(),
-            EntryKind::Ok | EntryKind::Fail => drop(free.insert(doing[at])),
-            EntryKind::Info => {}
+            EntryKind::Invoke => doing[at] = processes.acquire(own),
+            EntryKind::Ok | EntryKind::Fail if own.is_none() => processes.release(doing[at]),
+            _ => {}
         }
+        let renumbered = own.filter(|one| one.process.as_str() != doing[at].to_string());
         HistoryEntry {
             process: doing[at],
             kind,
-            f: sample.client.as_str(),
-            value: value(sample, kind),
+            f: own.map_or(&sample.client, |one| &one.f).as_str(),
+            value: own.map_or_else(|| value(sample, kind), |one| operation_value(one, kind)),
             time_ns: time_us.saturating_mul(1000),
             index,
-            error: matches!(kind, EntryKind::Fail | EntryKind::Info).then(|| error(sample.outcome)),
+            error: error(sample).filter(|_| matches!(kind, EntryKind::Fail | EntryKind::Info)),
+            key: own.map(|one| &one.key).filter(|key| !key.is_null()),
+            node: own.and_then(|one| one.node.as_ref()).map(Name::as_str),
+            source: renumbered.map(|one| format!("{}/{}", one.source, one.process)),
         }
     })
 }
@@ -123,6 +146,27 @@ pub fn write_json_lines<'a>(
         out.write_all(b"\n")?;
     }
     Ok(())
+}
+
+/// Returns the sort key of a request's invocation or completion. It starts with the time.
+///
+/// Within one microsecond, operations keep their recorded order. Plain requests have none, so their
+/// invocations come first and their completions last, which makes them concurrent. A checker treats
+/// a completion before an invocation as a happens-before edge, and a false edge could make a
+/// correct system fail the check.
+fn event_order(sample: &RequestRecord, is_completion: bool) -> (u64, u8, u64) {
+    match (&sample.operation, is_completion) {
+        (None, false) => (sample.sent_us, 0, 0),
+        (Some(one), false) => (operation::invoked_us(sample), 1, one.invoke_index),
+        (Some(one), true) => (sample.ended_us(), 1, one.complete_index.unwrap_or(u64::MAX)),
+        (None, true) => (sample.ended_us(), 2, 0),
+    }
+}
+
+/// Returns an operation's `value`. As in Jepsen, a completion without a result repeats the input.
+fn operation_value(one: &Operation, kind: EntryKind) -> Value {
+    let has_output = !one.output.is_null() || operation::has_result(one);
+    if kind != EntryKind::Invoke && has_output { one.output.clone() } else { one.input.clone() }
 }
 
 /// Returns an entry's `value`: the response if known, otherwise the request payload.
@@ -141,9 +185,11 @@ fn json_or_text(text: &Name) -> Value {
     json.unwrap_or_else(|_| Value::from(text.as_str()))
 }
 
-fn error(outcome: HttpResult) -> String {
-    match outcome {
-        HttpResult::Status(status) => format!("status {status}"),
-        HttpResult::Failure(failure) => failure.to_string(),
-    }
+fn error(sample: &RequestRecord) -> Option<String> {
+    let reported = sample.operation.as_ref().and_then(|one| one.error.clone());
+    reported.or_else(|| match sample.outcome {
+        HttpResult::Status(status) => Some(format!("status {status}")),
+        HttpResult::Failure(failure) => Some(failure.to_string()),
+        HttpResult::Reported(_) => None,
+    })
 }

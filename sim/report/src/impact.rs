@@ -3,6 +3,7 @@
 
 use squall_record::{RequestRecord, RunRecord};
 
+use crate::operation;
 use crate::time::span;
 use crate::watch::{Downtime, Watch};
 
@@ -19,6 +20,7 @@ const LONG_US: u64 = 1_000_000;
 pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
     let absences = Watch::new(record).downtimes();
     let samples = &record.requests;
+    let noun = operation::noun(samples);
     let failed: Vec<&RequestRecord> = samples.iter().filter(|one| !one.is_ok()).collect();
     if failed.is_empty() {
         let (during, other): (Vec<&RequestRecord>, Vec<&RequestRecord>) =
@@ -27,10 +29,12 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
         let usual_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
         let is_long = slowest.latency_us >= LONG_US.max(2 * usual_us);
         let targets = while_down_clause(&absences, &[slowest]);
-        return is_long.then(|| format!("a request took {}{targets}", span(slowest.latency_us)));
+        let article = if noun == "operation" { "an" } else { "a" };
+        return is_long
+            .then(|| format!("{article} {noun} took {}{targets}", span(slowest.latency_us)));
     }
     let (count, all) = (failed.len(), samples.len());
-    let requests = if all == 1 { "request" } else { "requests" };
+    let plural = if all == 1 { "" } else { "s" };
     let during = failed.iter().copied();
     let during = during.filter(|one| absences.iter().any(|absence| is_during(one, absence)));
     let during: Vec<&RequestRecord> = during.collect();
@@ -39,7 +43,7 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
         part if part == 0 || part == count => String::new(),
         part => format!(", {part} of them"),
     };
-    Some(format!("{count} of {all} {requests} failed{part}{targets}"))
+    Some(format!("{count} of {all} {noun}{plural} failed{part}{targets}"))
 }
 
 /// Returns true if the request was in flight while the host was down or had only just recovered.
@@ -103,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_are_attributed_to_the_down_host() {
+    fn summary_counts_the_requests_that_failed_while_a_host_was_down() {
         assert_eq!(summary_for(&[0, 0, 0, 0, 0, 0]), None);
         assert_eq!(
             summary_for(&[0, 0, 0, -1, 0]).unwrap(),

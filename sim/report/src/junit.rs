@@ -1,15 +1,18 @@
-//! Writes a run's checks as JUnit XML for CI: one test suite per phase, and one for the invariants.
+//! Writes a run's checks as JUnit XML for CI: one test suite per phase, one for the invariants and
+//! one for the properties.
 //!
 //! An inconclusive check is an error rather than a skipped test, because skipped tests are easily
-//! overlooked and the run has not passed.
+//! overlooked and the run has not passed. An unmet property does not affect the verdict, and is
+//! a skipped test.
 
 use std::io::{self, Write};
 
 use squall_record::{RunRecord, Verdict};
 
 use crate::checks::{self, CheckRow};
-use crate::containers;
 use crate::escape::HtmlEscaped;
+use crate::untrusted::printable;
+use crate::{containers, evidence, headline};
 
 /// A marker near the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "<!-- Written by Squall -->";
@@ -17,58 +20,112 @@ pub const MARK: &str = "<!-- Written by Squall -->";
 /// Name of the test suite that holds the invariants.
 const WHOLE: &str = "the whole run";
 
-pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let summary = &record.summary;
-    let phases = summary.phases.iter().map(|phase| {
-        let length_ms = phase.to_ms.saturating_sub(phase.from_ms);
-        (phase.name.as_str(), length_ms, checks::expectations(phase).collect())
-    });
-    let whole = (WHOLE, summary.virtual_ms, checks::invariants(summary).collect());
-    let mut suites: Vec<(&str, u64, Vec<CheckRow<'_>>)> = phases.chain([whole]).collect();
-    suites.retain(|(.., cases)| !cases.is_empty());
-    if suites.is_empty() && summary.verdict != Verdict::Passed {
-        let nothing = CheckRow {
-            what: "verdict",
-            phase: None,
-            passed: None,
-            detail: "the scenario has no checks".to_owned(),
-        };
-        suites.push((WHOLE, summary.virtual_ms, vec![nothing]));
-    }
+/// Name of the test suite that holds the properties.
+const PROPERTIES: &str = "properties";
 
-    let name = HtmlEscaped(&summary.scenario);
-    writeln!(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{MARK}")?;
-    let all = counts(suites.iter().flat_map(|(.., cases)| cases));
-    writeln!(out, "<testsuites name=\"{name}\"{all}>")?;
+pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let replay = record.origin.replay.as_ref();
     let replay = replay.map(|it| format!("\nreplay: {}", it.command("run")));
     let replay = replay.unwrap_or_default();
-    let mut properties = properties(record);
-    for (suite, time_ms, cases) in &suites {
+    write_suites(out, &record.summary.scenario, &suites(record), &replay, properties(record))
+}
+
+/// Writes suites, each given as its name, duration in milliseconds and test cases. `replay` is
+/// appended to every case that did not pass, and `properties` is XML for the first suite.
+pub fn write_suites(
+    out: &mut impl Write,
+    name: &str,
+    suites: &[(&str, u64, Vec<JunitCase<'_>>)],
+    replay: &str,
+    mut properties: String,
+) -> io::Result<()> {
+    let name = HtmlEscaped(name);
+    writeln!(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{MARK}")?;
+    let all = counts(suites.iter().flat_map(|(.., cases)| cases));
+    writeln!(out, "<testsuites name=\"{name}\"{all}>")?;
+    for (suite, time_ms, cases) in suites {
         let (suite, time_s) = (HtmlEscaped(suite), *time_ms as f64 / 1e3);
         let counts = counts(cases);
         writeln!(out, "  <testsuite name=\"{suite}\" time=\"{time_s:.3}\"{counts}>")?;
         write!(out, "{}", std::mem::take(&mut properties))?;
         for case in cases {
-            let (what, detail) = (HtmlEscaped(case.what), HtmlEscaped(&case.detail));
+            let (what, detail) = (HtmlEscaped(case.name), HtmlEscaped(&case.message));
             write!(out, "    <testcase classname=\"{name}.{suite}\" name=\"{what}\"")?;
-            let problem = match case.passed {
-                Some(true) => {
-                    writeln!(out, "/>")?;
-                    continue;
-                }
-                Some(false) => "failure",
-                None => "error",
+            let Some(problem) = case.element else {
+                writeln!(out, "/>")?;
+                continue;
             };
-            let replay = HtmlEscaped(&replay);
+            let evidence: String = case.evidence.iter().map(|line| format!("\n{line}")).collect();
+            let (evidence, replay) = (HtmlEscaped(&evidence), HtmlEscaped(replay));
             writeln!(
                 out,
-                ">\n      <{problem} message=\"{detail}\">{detail}{replay}</{problem}>\n    </testcase>"
+                ">\n      <{problem} message=\"{detail}\">{detail}{evidence}{replay}</{problem}>\n    </testcase>"
             )?;
         }
         writeln!(out, "  </testsuite>")?;
     }
     writeln!(out, "</testsuites>")
+}
+
+/// A test case.
+pub struct JunitCase<'a> {
+    pub name: &'a str,
+    /// The child element: `failure`, `error` or `skipped`. `None` if the check passed.
+    pub element: Option<&'static str>,
+    pub message: String,
+    pub evidence: Vec<String>,
+}
+
+impl<'a> JunitCase<'a> {
+    fn new(record: &RunRecord, check: CheckRow<'a>) -> Self {
+        let element = match check.passed {
+            Some(true) => None,
+            Some(false) => Some("failure"),
+            None => Some("error"),
+        };
+        let evidence = check.invariant.map(|one| evidence::lines(record, one, evidence::LINES_MAX));
+        Self {
+            name: check.what,
+            element,
+            message: check.detail,
+            evidence: evidence.unwrap_or_default(),
+        }
+    }
+}
+
+/// Returns each suite's name, duration in milliseconds and test cases.
+fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
+    let summary = &record.summary;
+    let case = |check| JunitCase::new(record, check);
+    let phases = summary.phases.iter().map(|phase| {
+        let length_ms = phase.to_ms.saturating_sub(phase.from_ms);
+        (phase.name.as_str(), length_ms, checks::expectations(phase).map(case).collect())
+    });
+    let (properties, invariants): (Vec<_>, Vec<_>) =
+        checks::invariants(summary).partition(CheckRow::is_property);
+    let mut invariants: Vec<JunitCase<'_>> = invariants.into_iter().map(case).collect();
+    // Without this case, a run that checked nothing would look as if it had passed.
+    if summary.verdict != Verdict::Passed
+        && checks::all_checks(summary).all(|one| one.passed == Some(true))
+    {
+        let message = headline::detail(record).unwrap_or_default();
+        invariants.push(JunitCase {
+            name: "verdict",
+            element: Some("error"),
+            message,
+            evidence: Vec::new(),
+        });
+    }
+    let unmet = summary.unmet.iter().map(|one| JunitCase {
+        name: &one.name,
+        element: Some("skipped"),
+        message: printable(&one.detail),
+        evidence: one.location.iter().map(|at| format!("declared in {}", printable(at))).collect(),
+    });
+    let properties = properties.into_iter().map(case).chain(unmet).collect();
+    let whole =
+        [(WHOLE, summary.virtual_ms, invariants), (PROPERTIES, summary.virtual_ms, properties)];
+    phases.chain(whole).filter(|(.., cases)| !cases.is_empty()).collect()
 }
 
 /// Returns the run's date and container implementations as properties. They go in the first suite,
@@ -91,9 +148,11 @@ fn properties(record: &RunRecord) -> String {
     if lines.is_empty() { lines } else { format!("    <properties>\n{lines}    </properties>\n") }
 }
 
-fn counts<'a>(cases: impl IntoIterator<Item = &'a CheckRow<'a>>) -> String {
-    let all: Vec<Option<bool>> = cases.into_iter().map(|case| case.passed).collect();
-    let count = |holds| all.iter().filter(|one| **one == holds).count();
-    let (tests, failures, errors) = (all.len(), count(Some(false)), count(None));
-    format!(" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\"")
+fn counts<'a>(cases: impl IntoIterator<Item = &'a JunitCase<'a>>) -> String {
+    let all: Vec<Option<&str>> = cases.into_iter().map(|case| case.element).collect();
+    let count = |element| all.iter().filter(|one| **one == Some(element)).count();
+    let (tests, [failures, errors, skipped]) =
+        (all.len(), ["failure", "error", "skipped"].map(count));
+    let skipped = if skipped > 0 { format!(" skipped=\"{skipped}\"") } else { String::new() };
+    format!(" tests=\"{tests}\" failures=\"{failures}\" errors=\"{errors}\"{skipped}")
 }

@@ -12,6 +12,8 @@
 //! | [`markdown`] | a summary for a pull request |
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
 //! | [`history`] | Jepsen-style histories and their diagrams |
+//! | [`operation`] | labels of operations |
+//! | [`untrusted`] | makes program output safe to print |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
 //! | [`watch`] | the dashboard's view of a run at a given time |
 //!
@@ -23,6 +25,7 @@ mod checks;
 pub mod comparison;
 mod containers;
 mod escape;
+mod evidence;
 mod headline;
 pub mod history;
 mod impact;
@@ -30,11 +33,14 @@ pub mod json;
 pub mod junit;
 pub mod markdown;
 pub mod metrics;
+pub mod operation;
 mod outages;
 pub mod page;
 pub mod perfetto;
+mod reasons;
 pub mod request_trace;
 pub mod sparkline;
 pub mod text;
 mod time;
+pub mod untrusted;
 pub mod watch;

@@ -6,10 +6,20 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::{checks, containers, headline, outages};
+use crate::untrusted::one_line;
+use crate::{checks, containers, evidence, headline, operation, outages};
 
 /// A marker near the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "<!-- Written by Squall -->";
+
+/// Maximum number of checks whose evidence is shown.
+const EVIDENCE_MAX: usize = 5;
+
+/// Maximum number of lines of details per check.
+const DETAIL_LINES_MAX: usize = 20;
+
+/// Maximum number of names in a list of passed or unmet properties.
+const NAMES_MAX: usize = 10;
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let summary = &record.summary;
@@ -25,25 +35,39 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     }
     writeln!(out, "\n")?;
     write_not_passed(out, record)?;
-    writeln!(
-        out,
-        "| phase | requests | failed | p50 | p99 | max latency | checks passed |\n|---|--:|--:|--:|--:|--:|--:|"
-    )?;
-    for phase in &summary.phases {
-        row(out, phase)?;
+    if summary.phases.iter().any(|phase| phase.requests > 0 || !phase.expectations.is_empty()) {
+        writeln!(
+            out,
+            "| phase | {}s | failed | p50 | p99 | max latency | checks passed |\n|---|--:|--:|--:|--:|--:|--:|",
+            operation::noun(&record.requests)
+        )?;
+        for phase in &summary.phases {
+            row(out, phase)?;
+        }
     }
     let missed = outages::impacts(record);
     if !missed.is_empty() {
         writeln!(out)?;
     }
     for one in missed.iter().take(outages::MAX) {
-        writeln!(out, "- {}: {}", Plain(&one.label), Plain(&one.description))?;
+        let separator = if one.description.is_empty() { "" } else { ": " };
+        writeln!(out, "- {}{separator}{}", Plain(&one.label), Plain(&one.description))?;
     }
     let held = summary.invariants.iter();
-    let held = held.filter(|one| one.passed == Some(true));
+    let held = held.filter(|one| one.passed == Some(true) && one.property.is_none());
     let held: Vec<String> = held.map(|one| Plain(&one.name).to_string()).collect();
     if !held.is_empty() {
         writeln!(out, "\nInvariants passed: {}.", held.join(", "))?;
+    }
+    let passed = summary.invariants.iter();
+    let mut passed =
+        Vec::from_iter(passed.filter(|one| one.passed == Some(true) && one.property.is_some()));
+    passed.sort_by_key(|one| one.is_passed_default());
+    write_names(out, "Properties passed", passed.iter().map(|one| &one.name))?;
+    let unmet = summary.unmet.iter().map(|one| &one.name);
+    write_names(out, "Properties not satisfied in this run", unmet)?;
+    if summary.faults_had_no_effect {
+        writeln!(out, "\nNote: {}.", checks::NO_EFFECT)?;
     }
     for note in &summary.notes {
         writeln!(out, "\nNote: {}.", Plain(note))?;
@@ -57,6 +81,29 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         Some(replay) => writeln!(out, "\n```sh\n{}\n```", replay.command("run")),
         None => Ok(()),
     }
+}
+
+fn write_names<'a>(
+    out: &mut impl Write,
+    heading: &str,
+    names: impl ExactSizeIterator<Item = &'a String>,
+) -> io::Result<()> {
+    let count = names.len();
+    let names = names.take(NAMES_MAX).map(|name| one_line(name, evidence::LINE_CHARS_MAX));
+    let names = Plain(&names.collect::<Vec<_>>().join(", ")).to_string();
+    match count {
+        0 => Ok(()),
+        1..=NAMES_MAX => writeln!(out, "\n{heading}: {names}."),
+        _ => writeln!(out, "\n{heading}: {names} and {} more.", count - NAMES_MAX),
+    }
+}
+
+/// Writes a code block inside a list item. Its fence is longer than any in the text.
+fn write_code_block(out: &mut impl Write, lines: &[String]) -> io::Result<()> {
+    let backticks = lines.iter().flat_map(|line| line.split(|char| char != '`')).map(str::len);
+    let Some(longest) = backticks.max() else { return Ok(()) };
+    let fence = "`".repeat(longest.max(2) + 1);
+    writeln!(out, "  {fence}text\n  {}\n  {fence}", lines.join("\n  "))
 }
 
 fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
@@ -76,7 +123,9 @@ fn write_containers(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
 
 /// Lists the failed and inconclusive checks.
 fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let lines = checks::not_passed(&record.summary);
+    let mut lines = checks::not_passed(&record.summary);
+    lines.sort_by_key(|one| one.passed.is_none());
+    let mut evidence_left = EVIDENCE_MAX;
     for one in &lines {
         let word = match one.passed {
             Some(_) => "FAIL",
@@ -85,6 +134,11 @@ fn write_not_passed(out: &mut impl Write, record: &RunRecord) -> io::Result<()> 
         let phase = one.phase.map(|phase| format!(" in “{}”", Plain(phase)));
         let (phase, what, detail) = (phase.unwrap_or_default(), one.what, &one.detail);
         writeln!(out, "- **{}**{phase} {word}: {}", Plain(what), Plain(detail))?;
+        let evidence = one.invariant.map(|check| evidence::lines(record, check, DETAIL_LINES_MAX));
+        if let Some(evidence) = evidence.filter(|lines| !lines.is_empty() && evidence_left > 0) {
+            write_code_block(out, &evidence)?;
+            evidence_left -= 1;
+        }
     }
     if lines.is_empty() { Ok(()) } else { writeln!(out) }
 }

@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn tolerance_ignores_small_changes_but_not_new_failures() {
+    fn default_tolerance_allows_small_changes_but_not_new_failures() {
         let differ = |unit, from, to| !MetricTolerance::default().allows(unit, from, to);
         assert!(!differ(MetricUnit::Time, 5.0, 95.0));
         assert!(differ(MetricUnit::Time, 5.0, 106.0));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_are_aligned_by_phase() {
+    fn metrics_of_two_runs_share_a_row_if_phase_and_name_match() {
         let runs = [
             vec![
                 metric("one", "share of a", MetricUnit::Share, 100.0),

@@ -5,6 +5,7 @@
 
 use squall_record::{Event, IneffectiveFault, RequestRecord, RunRecord, TimedEvent};
 
+use crate::operation;
 use crate::time::span;
 
 /// Maximum number of outages listed.
@@ -22,7 +23,8 @@ pub(crate) struct FaultImpact {
     is_outage: bool,
     /// The row label: `without db`.
     pub(crate) label: String,
-    /// The impact: `35% of the requests fail, recovered 0.6 s after it was restored`.
+    /// The impact: `35% of the requests fail, recovered 0.6 s after it was restored`. In a run
+    /// without requests, the fault's duration if it ended.
     pub(crate) description: String,
     /// False if the fault affected nothing.
     pub(crate) is_conclusive: bool,
@@ -55,6 +57,11 @@ fn impact_of_fault(record: &RunRecord, index: usize, fault: &TimedEvent) -> Faul
     let ineffective = find_ineffective(record, fault);
     let (failed, description) = match ineffective {
         Some(one) => (0, format!("inconclusive: {}", one.why)),
+        None if record.requests.is_empty() => {
+            let duration =
+                back_us.map(|us| format!("for {}", span(us.saturating_sub(fault.at_us))));
+            (0, duration.unwrap_or_default())
+        }
         None => {
             let next = later.iter().find(|one| one.is_fault() && one.at_us > fault.at_us);
             effect(record, fault, back_us, next.map(|one| one.at_us))
@@ -108,13 +115,14 @@ fn effect(
         let earlier = between(0, Some(fault.at_us)).iter();
         meanwhile.extend(earlier.filter(|one| one.ended_us() > fault.at_us));
     }
+    let noun = operation::noun(&record.requests);
     let failed = meanwhile.iter().filter(|one| !one.is_ok()).count();
     let Some(slowest_us) = meanwhile.iter().map(|one| one.latency_us).max() else {
-        return (0, "no requests were sent during the fault".to_owned());
+        return (0, format!("no {noun}s were sent during the fault"));
     };
     let seen = match failed {
-        0 => format!("no request fails, the slowest takes {}", span(slowest_us)),
-        failed => format!("{} of the requests fail", percent(failed, meanwhile.len())),
+        0 => format!("no {noun} fails, the slowest takes {}", span(slowest_us)),
+        failed => format!("{} of the {noun}s fail", percent(failed, meanwhile.len())),
     };
     // Recovery cannot be measured if another fault has started by then.
     let Some(back_us) = back_us.filter(|back| next_us.is_none_or(|next| next > *back)) else {
@@ -130,6 +138,15 @@ fn effect(
             _ => (failed, format!("{seen}, none after it was restored")),
         };
     };
+    // Reported operations also fail without a fault, as in a conflict, so the last failure does not
+    // mark the recovery.
+    if after.iter().all(|one| operation::is_reported(one))
+        && let Some(first_us) =
+            after.iter().filter(|one| one.is_ok()).map(|one| one.ended_us()).min()
+    {
+        let delay = span(first_us.saturating_sub(back_us));
+        return (failed, format!("{seen}, first success {delay} after it was restored"));
+    }
     let description = match after.get(last + 1) {
         Some(well) => {
             let well = span(well.sent_us.saturating_sub(back_us));

@@ -8,8 +8,10 @@
 //! | `data` | chart data and logs |
 //! | `served` | responses per backend and database over time |
 //! | `sections` | the text and table sections |
+//! | `violations` | the evidence for checks that did not pass |
+//! | `cycle` | the graph of a dependency cycle |
 //! | [`comparison`] | two runs side by side |
-//! | [`sweep`] | the failures of a sweep |
+//! | [`sweep`] | the failures and properties of a sweep |
 //!
 //! Text and tables are static HTML and work without scripts; `assets/page.js` adds the charts, logs
 //! and request details. The charts use [Apache ECharts](https://echarts.apache.org), which provides
@@ -17,18 +19,20 @@
 //! have to implement points, lanes and their tooltips.
 
 pub mod comparison;
+mod cycle;
 mod data;
 mod sections;
 mod selection;
 mod served;
 pub mod sweep;
+mod violations;
 
 use std::io::{self, Write};
 
 use squall_record::RunRecord;
 
 use crate::escape::HtmlEscaped;
-use crate::request_trace;
+use crate::{operation, request_trace};
 use data::PageContent;
 
 /// A marker near the start of the file that identifies it as Squall's output.
@@ -51,11 +55,14 @@ pub struct NamedRun {
     pub record: RunRecord,
 }
 
-/// Returns the indices of the requests that the page highlights. The page shows their traces if the
-/// record has them.
+/// Returns the indices of the requests that the page highlights, except reported operations. The
+/// page shows their traces if the record has them.
 pub fn notable(record: &RunRecord) -> Vec<usize> {
     let notable = selection::notable(record).into_iter();
-    notable.map(|one| one.index).collect()
+    notable
+        .map(|one| one.index)
+        .filter(|at| !operation::is_reported(&record.requests[*at]))
+        .collect()
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
@@ -128,11 +135,13 @@ fn run(
     }
     sections::head(out, record, named.map(|(_, name)| name))?;
     writeln!(out, "<main>\n<div class=\"content\">")?;
+    violations::write(out, record, here)?;
+    sections::write_reasons(out, &record.summary)?;
     sections::write_outages(out, record)?;
     charts(out)?;
-    sections::write_sampling_note(out, record.requests.len(), data.points())?;
+    sections::write_sampling_note(out, &record.requests, data.points())?;
     sections::notable(out, record, &notable, here)?;
-    sections::phases(out, &record.summary)?;
+    sections::phases(out, record)?;
     sections::write_events(out, record, here)?;
     writeln!(out, "</div>\n<aside>")?;
     sections::write_checks(out, &record.summary)?;

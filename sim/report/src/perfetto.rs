@@ -67,7 +67,10 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
 
 fn request(trace: &mut Trace<impl Write>, sample: &RequestRecord) -> io::Result<()> {
     let (from_us, to_us) = (sample.sent_us, sample.ended_us());
-    let outcome = sample.outcome.to_string();
+    let outcome = match &sample.operation {
+        Some(one) => crate::operation::label(one, crate::operation::LABEL_MAX),
+        None => sample.outcome.to_string(),
+    };
     let cat = if sample.is_ok() { "ok" } else { "failed" };
     let name = |name: &Option<Name>| name.as_ref().map(|name| name.as_str().to_owned());
     let served = [&sample.backend, &sample.database].into_iter().flatten();

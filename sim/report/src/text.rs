@@ -1,5 +1,6 @@
 //! The terminal report: a one-screen summary, optionally preceded by the details of each phase.
 
+mod checks;
 mod phase;
 mod summary;
 mod table;
@@ -12,7 +13,8 @@ use anstyle::{AnsiColor, Style};
 use squall_record::{ContainerInfo, Log, Name, PhaseView, PlatformKind, RunRecord, Verdict};
 
 use crate::time::{clock, span};
-use crate::{checks, containers, headline};
+use crate::untrusted::printable;
+use crate::{containers, headline, operation};
 pub use table::TextTable;
 use wrap::WrappingWriter;
 pub use wrap::wrap;
@@ -121,20 +123,22 @@ impl<W: Write> TextReport<W> {
         let is_verbose = self.verbosity == Verbosity::Verbose;
         if is_verbose {
             writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
-            phase::write_overview(out, summary)?;
+            phase::write_overview(out, summary, operation::noun(&record.requests))?;
         }
         let width = out.width();
         summary::write_requests(out, record, width)?;
         summary::write_faults(out, record, is_verbose)?;
-        summary::write_checks(out, summary, is_verbose)?;
+        summary::write_checks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;
         writeln!(out, "\n{}", verdict_line(record))?;
-        let untested = checks::untested_faults(summary).join(", ");
+        let untested = crate::checks::untested_faults(summary).join(", ");
         if !untested.is_empty() {
             writeln!(
                 out,
                 "  {OPEN}faults without effect, not covered by the verdict: {untested}{OPEN:#}"
             )?;
+        } else if summary.faults_had_no_effect {
+            writeln!(out, "  {OPEN}{}{OPEN:#}", crate::checks::NO_EFFECT)?;
         }
         let length = span(summary.virtual_ms * 1000);
         self.dimmed_line(&match summary.platform {
@@ -187,7 +191,7 @@ pub fn title(scenario: &str, platform: PlatformKind) -> String {
 pub fn log(log: &Log) -> String {
     let mut text = String::new();
     for line in &log.lines {
-        text += &format!("{} {} | {}\n", clock(line.at_us), line.host, line.text);
+        text += &format!("{} {} | {}\n", clock(line.at_us), line.host, printable(&line.text));
     }
     if log.dropped > 0 {
         text += &format!("{} more lines were dropped\n", log.dropped);
@@ -203,7 +207,8 @@ fn verdict_line(record: &RunRecord) -> String {
         Verdict::Inconclusive => (OPEN.bold(), ": "),
     };
     let detail = headline::detail(record).map(|detail| format!("{separator}{detail}"));
-    format!("{style}{}{style:#}: {scenario}{}", verdict.as_str(), detail.unwrap_or_default())
+    let stubs = headline::stubs(record).map(|stubs| format!(" ({stubs})")).unwrap_or_default();
+    format!("{style}{}{style:#}: {scenario}{stubs}{}", verdict.as_str(), detail.unwrap_or_default())
 }
 
 fn mark(holds: Option<bool>) -> (Style, &'static str) {

@@ -2,32 +2,53 @@
 //!
 //! It is restarted for each part of the scenario with a complete schedule ([`ClientSchedule`]), so it
 //! needs no control channel. On SIGTERM it stops sending, and exits once every request has an
-//! outcome. `generate` builds the requests; `call` and `metric` read the responses.
+//! outcome. A failed request counts as failed even if a retry succeeds.
 //!
-//! Out of scope: redirects, cookies. A failed request counts as failed even if a retry succeeds.
+//! | module | purpose |
+//! |---|---|
+//! | `flow` | one iteration: login, steps, retries and operations |
+//! | `generate`, `template` | variables, and the requests that are built from them |
+//! | `call`, `redirect`, `cookies`, `tls` | sending a request |
+//! | `check`, `extract`, `metric` | reading a response |
+//! | `session` | state that lasts for the whole run |
+//! | `results` | check results for wrong responses and flows that never complete |
+//! | `mask` | removing secrets from the run record |
 
 mod call;
+mod check;
+mod cookies;
+mod extract;
+mod flow;
 mod generate;
+mod mask;
 mod metric;
+mod redirect;
+mod results;
+mod session;
+mod template;
+#[cfg(feature = "tls")]
+mod tls;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use squall_host::{Host, Program, ProgramInfo, Shutdown};
-use squall_record::{Failure, HttpResult, Name};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
-use crate::client::call::RequestSender;
-use crate::client::generate::RequestGenerator;
-use crate::recorder::{ExtractedValues, Recorder};
+use crate::client::flow::FlowRunner;
+use crate::client::session::Session;
+use crate::recorder::Recorder;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
 
-/// Maximum number of in-flight requests per client, so that an open loop cannot flood a stalled
-/// system. Further requests are recorded as [`Failure::Overload`].
+pub(crate) use mask::mask_record;
+pub use session::ClientSessions;
+
+/// Maximum number of in-flight iterations per client, so that an open loop cannot flood a stalled
+/// system. Further iterations are recorded as [`squall_record::Failure::Overload`].
 const IN_FLIGHT_MAX: usize = 4096;
 
 /// Returns a client's program for the timeline segment that started at `began`. The program exits
@@ -37,25 +58,24 @@ pub fn program(
     turn: &ClientSchedule,
     began: Instant,
     recorder: &Recorder,
+    sessions: &ClientSessions,
 ) -> Program {
     let (client, recorder) = (Arc::new(client.clone()), recorder.clone());
-    let turn = Arc::new(turn.clone());
+    let (turn, sessions) = (Arc::new(turn.clone()), sessions.clone());
     Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
         let (client, turn, recorder) = (client.clone(), turn.clone(), recorder.clone());
+        let sessions = sessions.clone();
         async move {
             let user = User {
-                name: Name::from(client.name.value.as_str()),
-                drafts: Arc::new(RequestGenerator::new(client.clone())),
-                caller: Arc::new(RequestSender::new(host, client.clone())),
-                recorder,
+                number: 1,
+                flow: Arc::new(FlowRunner::new(client.clone(), host, shutdown, recorder, sessions)),
                 in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
                 sent: Arc::default(),
                 began,
-                shutdown,
             };
             let mut users = JoinSet::new();
-            for number in 0..client.users {
-                users.spawn(user.clone().run(turn.clone(), number == 0));
+            for number in 1..=client.users {
+                users.spawn(User { number, ..user.clone() }.run(turn.clone()));
             }
             while users.join_next().await.is_some() {}
             Ok::<(), std::convert::Infallible>(())
@@ -66,45 +86,51 @@ pub fn program(
 /// One virtual user of a client. An open-loop client has exactly one.
 #[derive(Clone)]
 struct User {
-    name: Name,
-    drafts: Arc<RequestGenerator>,
-    caller: Arc<RequestSender>,
-    recorder: Recorder,
+    /// The value of `${user}`, starting at 1.
+    number: u32,
+    flow: Arc<FlowRunner>,
     in_flight: Arc<Semaphore>,
-    /// The number of requests that all users together have started, if the schedule has a fixed
+    /// The number of iterations that all users together have started, if the schedule has a fixed
     /// count.
     sent: Arc<AtomicU32>,
     began: Instant,
-    shutdown: Shutdown,
 }
 
 impl User {
-    async fn run(self, turn: Arc<ClientSchedule>, is_first: bool) {
+    async fn run(self, turn: Arc<ClientSchedule>) {
+        let FlowRunner { name, sessions, .. } = &*self.flow;
+        let mut session = sessions.resume(name, self.number);
         match &*turn {
-            ClientSchedule::Stretches(stretches) => self.keep_pace(stretches, is_first).await,
-            ClientSchedule::Requests { count, pause } => self.send_all(*count, *pause).await,
+            ClientSchedule::Stretches(stretches) => self.keep_pace(stretches, &mut session).await,
+            ClientSchedule::Requests { count, pause } => {
+                self.send_all(*count, *pause, &mut session).await;
+            }
         }
+        sessions.suspend(name, self.number, session);
     }
 
-    /// Sends requests until all users together have sent `count`.
-    async fn send_all(&self, count: u32, pause: Duration) {
+    /// Runs iterations until all users together have started `count`.
+    async fn send_all(&self, count: u32, pause: Duration, session: &mut Session) {
         while self.sent.fetch_add(1, Ordering::Relaxed) < count {
-            self.request().await;
-            if !self.sleep_until(Instant::now() + pause).await {
+            self.flow.iterate(self.number, session, None).await;
+            if !self.flow.sleep_until(Instant::now() + pause).await {
                 break;
             }
         }
     }
 
-    async fn keep_pace(&self, stretches: &[PaceStretch], is_first: bool) {
+    async fn keep_pace(&self, stretches: &[PaceStretch], session: &mut Session) {
         let mut sent = JoinSet::new();
         let began = self.began;
-        'turn: for stretch in stretches {
+        'turn: for (index, stretch) in stretches.iter().enumerate() {
+            // An iteration continues across a change of pace, but not while the client is off.
+            let extend = |to, next: &PaceStretch| if next.from == to { next.to } else { to };
+            let end = began + stretches[index + 1..].iter().fold(stretch.to, extend);
             match stretch.pace {
-                RequestPace::Open { period } if is_first => {
+                RequestPace::Open { period } if self.number == 1 => {
                     let mut at = stretch.from;
                     while at < stretch.to {
-                        if !self.sleep_until(began + at).await {
+                        if !self.flow.sleep_until(began + at).await {
                             break 'turn;
                         }
                         // A timer fires up to 1 ms late, which may be after the end of the
@@ -112,21 +138,21 @@ impl User {
                         if began.elapsed() >= stretch.to {
                             break;
                         }
-                        self.send(&mut sent);
+                        self.send(&mut sent, end);
                         at += period;
                     }
                 }
                 RequestPace::Open { .. } => {}
                 RequestPace::Closed { pause } => {
-                    if !self.sleep_until(began + stretch.from).await {
+                    if !self.flow.sleep_until(began + stretch.from).await {
                         break 'turn;
                     }
                     while began.elapsed() < stretch.to {
-                        self.request().await;
+                        self.flow.iterate(self.number, session, Some(end)).await;
                         if began.elapsed() + pause >= stretch.to {
                             break;
                         }
-                        if !self.sleep_until(Instant::now() + pause).await {
+                        if !self.flow.sleep_until(Instant::now() + pause).await {
                             break 'turn;
                         }
                     }
@@ -136,42 +162,17 @@ impl User {
         while sent.join_next().await.is_some() {}
     }
 
-    /// Sleeps until `at`. Returns false if shutdown is requested first.
-    async fn sleep_until(&self, at: Instant) -> bool {
-        tokio::select! {
-            biased;
-            () = self.shutdown.requested() => false,
-            () = sleep_until(at) => true,
-        }
-    }
-
-    /// Sends one request without waiting for its response.
-    fn send(&self, sent: &mut JoinSet<()>) {
+    /// Starts an iteration without waiting for it. As in Artillery, each one has a new session.
+    fn send(&self, sent: &mut JoinSet<()>, end: Instant) {
         while sent.try_join_next().is_some() {}
         let Ok(permit) = self.in_flight.clone().try_acquire_owned() else {
-            let ticket = self.recorder.record_sent(&self.name, self.drafts.next().kept);
-            let outcome = HttpResult::Failure(Failure::Overload);
-            self.recorder.record_outcome(ticket, outcome, &ExtractedValues::default());
+            self.flow.record_overload(self.number);
             return;
         };
-        let user = self.clone();
+        let (flow, number) = (self.flow.clone(), self.number);
         sent.spawn(async move {
-            user.request().await;
+            flow.iterate(number, &mut Session::default(), Some(end)).await;
             drop(permit);
         });
-    }
-
-    async fn request(&self) {
-        let mut draft = self.drafts.next();
-        let kept = draft.kept.take();
-        for _ in 0..=self.caller.client.retries {
-            let ticket = self.recorder.record_sent(&self.name, kept.clone());
-            let (outcome, servers) = self.caller.call(draft.clone()).await;
-            self.recorder.record_outcome(ticket, outcome, &servers);
-            let is_served = matches!(outcome, HttpResult::Status(status) if status < 500);
-            if is_served || self.shutdown.is_requested() {
-                break;
-            }
-        }
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use squall_record::HttpResult;
+
 /// Maximum number of distinct example response bodies stored per HTTP status.
 const TEXTS_MAX: usize = 50;
 const SHOWN_MAX: usize = 3;
@@ -10,15 +12,16 @@ const SHOWN_MAX: usize = 3;
 #[derive(Debug, Default)]
 pub(crate) struct ResponseExamples {
     /// The 1-based index in `texts` of each body, by status.
-    indices: BTreeMap<u16, BTreeMap<Vec<u8>, u16>>,
-    texts: Vec<(u16, String)>,
+    indices: BTreeMap<HttpResult, BTreeMap<Vec<u8>, u16>>,
+    texts: Vec<(HttpResult, String)>,
     /// The 1-based index in `texts` of each request's body, or 0 for none.
     by_request: Vec<u16>,
 }
 
 impl ResponseExamples {
-    /// Records the status and the start of the body for the request with this index.
-    pub(crate) fn add(&mut self, request: usize, status: u16, start: &[u8]) {
+    /// Records the status and the start of the body for the request with this index. For a
+    /// failure, `start` is its description.
+    pub(crate) fn add(&mut self, request: usize, status: HttpResult, start: &[u8]) {
         if start.is_empty() {
             return;
         }
@@ -67,14 +70,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn response_examples_are_first_distinct_bodies_in_request_range() {
+    fn first_distinct_response_bodies_of_each_status_are_kept_as_examples() {
         let mut examples = ResponseExamples::default();
         for request in 0..100 {
             let text = format!("{{\n  \"no\": {}\n}}", request % 10);
-            examples.add(request, 422, text.as_bytes());
-            examples.add(request + 100, 200, b"fine");
+            examples.add(request, HttpResult::Status(422), text.as_bytes());
+            examples.add(request + 100, HttpResult::Status(200), b"fine");
         }
-        examples.add(300, 200, b"");
+        examples.add(300, HttpResult::Status(200), b"");
         let wanted = ["{ \"no\": 5 }", "{ \"no\": 6 }", "{ \"no\": 7 }"];
         assert_eq!(
             examples.for_requests(5..50),
@@ -85,10 +88,10 @@ mod tests {
     }
 
     #[test]
-    fn stored_examples_are_bounded() {
+    fn number_of_stored_example_responses_is_limited() {
         let mut examples = ResponseExamples::default();
         for request in 0..1000 {
-            examples.add(request, 200, request.to_string().as_bytes());
+            examples.add(request, HttpResult::Status(200), request.to_string().as_bytes());
         }
         assert_eq!(examples.texts.len(), TEXTS_MAX);
     }

@@ -63,7 +63,7 @@ fn metrics(
     let mut ok = 0;
     for sample in samples {
         *by_outcome.entry(sample.outcome).or_default() += 1;
-        if matches!(sample.outcome, HttpResult::Status(_)) {
+        if squall_check::requests::is_answered(sample) {
             latencies_us.push(sample.latency_us);
         }
         if sample.is_ok() {
@@ -348,6 +348,8 @@ mod tests {
     fn sample(sent_ms: u64, latency_ms: u64, outcome: HttpResult, backend: &str) -> RequestRecord {
         RequestRecord {
             request: None,
+            operation: None,
+            effect: None,
             client: "load".into(),
             sent_us: sent_ms * 1000,
             latency_us: latency_ms * 1000,
@@ -405,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn value_expectation_checks_every_successful_response() {
+    fn expected_values_are_checked_against_every_successful_response() {
         let check = |values: &[Option<i64>]| {
             let samples: Vec<RequestRecord> = values
                 .iter()
@@ -459,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn each_expectation_kind_passes_and_fails() {
+    fn each_kind_of_expectation_passes_when_met_and_fails_otherwise() {
         let cases = [
             ("success: 60%", true),
             ("success: 100%", false),
@@ -502,7 +504,7 @@ mod tests {
     }
 
     #[test]
-    fn workload_name_matches_its_pods() {
+    fn expectation_that_names_a_deployment_matches_all_its_pods() {
         let pod = |name: &str| (Name::from(name), Name::from("backend"));
         let workloads = PodWorkloads([pod("backend-7d-x"), pod("backend-7d-y")].into());
         let samples = [
@@ -530,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn sequence_failure_names_the_mismatching_request() {
+    fn failed_sequence_expectation_names_the_first_request_that_does_not_match() {
         let samples = [
             sample(0, 10, HttpResult::Status(200), "a"),
             sample(300, 64_000, HttpResult::Status(502), "b"),

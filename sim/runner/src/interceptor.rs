@@ -69,7 +69,7 @@ pub struct Interceptor {
 /// A reason to close an intercepted connection.
 #[derive(Debug, thiserror::Error)]
 enum ProxyError {
-    #[error("aborted by a fault rule")]
+    #[error("the request was aborted by a fault rule")]
     Abort,
     #[error("the service did not respond in time")]
     Timeout,

@@ -3,13 +3,17 @@
 //! The platform writes control plane events and process output, the runner writes faults, and the
 //! run record is built from the result. Lines and events are bounded; overflow is counted.
 
+mod messages;
+
 use std::collections::BTreeMap;
+use std::sync::MutexGuard;
 use std::time::Duration;
 
 use squall_host::Mutex;
 use squall_record::{Event, Line, Log, Name, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
+pub(crate) use messages::Reports;
 
 const LINES_MAX: usize = 200_000;
 
@@ -29,7 +33,7 @@ const EVENTS_MAX: usize = 100_000;
 const NOTES_MAX: usize = 30;
 
 #[derive(Debug, Default)]
-pub struct Journal(Mutex<JournalContents>);
+pub struct Journal(Mutex<JournalContents>, Mutex<Reports>);
 
 #[derive(Debug, Default)]
 pub struct JournalContents {
@@ -71,10 +75,10 @@ impl Journal {
         push_bounded(changes, EVENTS_MAX, log, StateChange { at_us, state });
     }
 
-    /// Records a log line. A proxy's line about a server going up or down is also recorded as an
+    /// Appends to the log. A proxy's line about a server going up or down is also recorded as an
     /// event.
-    pub fn record_line(&self, at: Duration, host: &str, text: &str) {
-        if is_server_state_line(text) {
+    fn append_line(&self, at: Duration, host: &str, text: &str) {
+        if squall_container::images::haproxy::server_state_change(text).is_some() {
             self.record_event(at, host, Event::ServerChanged(text.to_owned()));
         }
         let log = &mut self.0.lock().log;
@@ -87,6 +91,21 @@ impl Journal {
         } else {
             log.dropped += 1;
         }
+    }
+
+    /// Returns what programs have reported: properties, operations and requests to the runner.
+    pub(crate) fn reports(&self) -> MutexGuard<'_, Reports> {
+        self.1.lock()
+    }
+
+    /// Returns false if the last known state of a pod is not ready.
+    pub(crate) fn is_ready(&self, pod: &str) -> bool {
+        let inner = self.0.lock();
+        let ready = inner.changes.iter().rev().find_map(|change| match &change.state {
+            State::Pod(known) if known.name.as_str() == pod => Some(known.ready),
+            _ => None,
+        });
+        ready.unwrap_or(true)
     }
 
     /// Records a panic in a user program.
@@ -159,16 +178,6 @@ impl Journal {
 /// Appends to a bounded list, or counts the item as dropped.
 fn push_bounded<T>(list: &mut Vec<T>, max: usize, log: &mut Log, item: T) {
     if list.len() < max { list.push(item) } else { log.dropped += 1 }
-}
-
-/// Returns true for HAProxy's state messages: `Server pg/slave2 is DOWN, reason: …`, `backend pg
-/// has no server …`. HAProxy logs each twice; the stderr copy starts with a bracket and is ignored.
-fn is_server_state_line(line: &str) -> bool {
-    if line.starts_with('[') {
-        return false;
-    }
-    let server = line.contains("Server ") && (line.contains(" is DOWN") || line.contains(" is UP"));
-    server || line.contains(" has no server available!")
 }
 
 pub(crate) fn micros(time: Duration) -> u64 {

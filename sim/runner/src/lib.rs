@@ -10,6 +10,8 @@
 //! | [`journal`] | the events and log lines of a run |
 //! | [`expectations`] | the metrics and expectations of a phase |
 //! | [`interceptor`] | the proxy that injects HTTP faults |
+//! | `message` | parses SDK messages and operations |
+//! | `properties` | the results of properties |
 //! | `calls` | HTTP response counts of workloads |
 //! | `examples` | example response bodies |
 //! | `proxy_log` | attributes requests to databases from a proxy's log |
@@ -23,7 +25,9 @@ mod examples;
 pub mod expectations;
 pub mod interceptor;
 pub mod journal;
+mod message;
 pub mod platform;
+mod properties;
 mod proxy_log;
 pub mod recorder;
 mod run;

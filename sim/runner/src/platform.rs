@@ -36,6 +36,19 @@ pub trait Platform: Send + Sync + 'static {
     /// Waits for a client's program to exit. Returns immediately if it has already exited.
     fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit>;
 
+    /// Runs a command in the container on `node`, like `docker exec`, with no time limit. A
+    /// non-zero exit status is not an error. Dropping the future kills the command and its children.
+    ///
+    /// Each line of output goes to [`Journal::record_output`](crate::journal::Journal::record_output)
+    /// when it is written. The result holds at most the last MiB each of stdout and stderr.
+    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture;
+
+    /// Returns true if the platform collects SDK messages from the main processes of containers, and
+    /// not only from commands.
+    fn collects_all_messages(&self) -> bool {
+        true
+    }
+
     /// Returns a future that completes when a host is added, or immediately if one was added since
     /// the previous such future completed.
     fn machines_changed(&self) -> BoxFuture<'static, ()>;
@@ -76,6 +89,30 @@ pub trait Platform: Send + Sync + 'static {
     /// Replaces a host's faults of one kind. An empty fault clears them. Open connections are not
     /// affected.
     fn set_fault(&self, node: NodeId, fault: MachineFault);
+}
+
+/// A command to run in a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ContainerCommand {
+    /// Identifies this execution within the run. Starts at 1.
+    pub id: u32,
+    /// The program and its arguments.
+    pub args: Vec<String>,
+}
+
+/// A running command.
+pub type CommandFuture = BoxFuture<'static, Result<CommandOutput, CommandError>>;
+
+/// The reason why a command has no exit status.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CommandError {
+    #[error("the container is not running")]
+    NotRunning,
+    #[error("the container stopped while the command was running")]
+    ContainerStopped,
+    /// The command could not be started, for example because its program does not exist.
+    #[error("{0}")]
+    CannotStart(String),
 }
 
 /// When a host last received traffic, as time since the start of the run; `None` for never.
@@ -180,10 +217,6 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// Kills a target's process and prevents its restart until [`ProcessAction::Start`]. Its names
     /// and address remain, and connections are refused.
     fn stop_without_restart(&self, target: &str) -> SystemFuture;
-
-    /// Runs a command in a target's first running container, like `docker exec`. A non-zero exit
-    /// status is not an error.
-    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput>;
 
     /// Scales a service to `replicas` containers.
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture;

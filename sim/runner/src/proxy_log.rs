@@ -1,10 +1,10 @@
 //! Determines which database served a request, from the log of the proxy in front of it (`database:
 //! {log: haproxy, …}`).
 //!
-//! Each line describes one connection: when it ended and, if HAProxy's timers are present, its
-//! duration (`Tw/Tc/Tt`; configuration.txt 8.2.2). It belongs to a request that was in flight when
-//! the connection was opened. If several were, certain matches are assigned first: a line with only
-//! one candidate request, and a successful request with only one candidate line.
+//! Each line describes one connection: when it ended and, if the line has timers, its duration. It
+//! belongs to a request that was in flight when the connection was opened. If several were, certain
+//! matches are assigned first: a line with only one candidate request, and a successful request
+//! with only one candidate line.
 //!
 //! Out of scope: the date in the line, which comes from the proxy's own clock.
 
@@ -13,6 +13,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use regex::Regex;
+use squall_container::images::haproxy::connection_duration_ms;
 use squall_record::{Line, Name, RequestRecord};
 
 use crate::expectations::PodWorkloads;
@@ -20,7 +21,7 @@ use crate::expectations::PodWorkloads;
 /// How long a connection may stay open after its request has completed.
 pub(crate) const SLACK: Duration = Duration::from_millis(500);
 
-/// The resolution of HAProxy's timers, which is 1 ms.
+/// The resolution of the timers in a log line, which is 1 ms.
 const GRAIN_US: u64 = 1000;
 
 /// A connection, as described by one log line.
@@ -48,7 +49,7 @@ pub(crate) fn sessions(
         .filter_map(|line| {
             let found = pattern.captures(&line.text)?;
             let database = found.get(1).or(found.get(0))?;
-            let lived_us = duration_ms(&line.text[database.end()..]).unwrap_or(0) * 1000;
+            let lived_us = connection_duration_ms(&line.text[database.end()..]).unwrap_or(0) * 1000;
             Some(Session {
                 from_us: line.at_us.saturating_sub(lived_us),
                 to_us: line.at_us,
@@ -68,15 +69,6 @@ fn belongs_to(of: &str, host: &str, workloads: &PodWorkloads) -> bool {
         Some(_) => workloads.matches(of, pod),
         None => pod.strip_prefix(of).is_some_and(|rest| rest.is_empty() || rest.starts_with('-')),
     }
-}
-
-/// Parses the last timer after the server name, as in ` 1/0/4 1021 --`.
-fn duration_ms(rest: &str) -> Option<u64> {
-    let timers = rest.split_ascii_whitespace().next()?;
-    if timers.matches('/').count() < 2 || !rest.starts_with(' ') {
-        return None;
-    }
-    timers.rsplit('/').next()?.trim_start_matches('+').parse().ok()
 }
 
 /// Sets the database of each request in `range` that satisfies `asks`, from the connections that
@@ -207,6 +199,8 @@ mod tests {
     fn sample(sent_ms: u64, latency_ms: u64, status: u16) -> RequestRecord {
         RequestRecord {
             request: None,
+            operation: None,
+            effect: None,
             client: "load".into(),
             sent_us: sent_ms * 1000,
             latency_us: latency_ms * 1000,
@@ -265,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn ambiguous_requests_are_counted_not_attributed() {
+    fn request_that_matches_log_lines_of_two_databases_is_counted_as_ambiguous() {
         let samples = [sample(0, 50, 200), sample(1, 50, 200)];
         let two = |a, b| [line(30, "haproxy", a, 20), line(31, "haproxy", b, 20)];
         let unknown = vec!["?".to_owned(); 2];
@@ -276,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn host_matches_by_workload_or_name_prefix() {
+    fn host_belongs_to_a_service_if_its_deployment_or_name_prefix_matches() {
         let pod = |name: &str, workload: &str| (Name::from(name), Name::from(workload));
         let workloads = PodWorkloads([pod("haproxy-stats-7d-x", "haproxy-stats")].into());
         for (host, is) in [

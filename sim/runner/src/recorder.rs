@@ -1,6 +1,8 @@
 //! Records the outcome of each client request. The cost per request is one lock, and an allocation
 //! only for a new name.
 
+mod reported;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -15,6 +17,7 @@ use tokio::time::Instant;
 
 use crate::examples::ResponseExamples;
 use crate::journal::micros;
+pub(crate) use reported::ReportedEvent;
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
 const NAMES_MAX: usize = 10_000;
@@ -37,14 +40,17 @@ struct Inner {
     /// placeholders.
     samples: Vec<RequestRecord>,
     pending: BTreeSet<usize>,
+    /// The index of each reported operation that has no completion yet, by source and process.
+    in_flight: BTreeMap<(Name, Name), usize>,
     /// Maps the backend and database values extracted from responses to their resolved names.
     names: BTreeMap<String, Name>,
     examples: ResponseExamples,
+    next_index: u64,
 }
 
 /// A handle to a request that has been sent and has no outcome yet.
-#[derive(Debug)]
-pub struct Ticket(usize);
+#[derive(Clone, Copy, Debug)]
+pub struct Ticket(pub(crate) usize);
 
 /// The values that a client extracts from a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -86,6 +92,8 @@ impl Recorder {
             value: None,
             request,
             body: None,
+            operation: None,
+            effect: None,
         });
         inner.pending.insert(index);
         Ticket(index)
@@ -97,9 +105,7 @@ impl Recorder {
         let backend = servers.backend.as_deref().map(|raw| self.name(inner, raw));
         let database = servers.database.as_deref().map(|raw| self.name(inner, raw));
         inner.pending.remove(&ticket.0);
-        if let HttpResult::Status(status) = outcome {
-            inner.examples.add(ticket.0, status, &servers.start);
-        }
+        inner.examples.add(ticket.0, outcome, &servers.start);
         let sample = &mut inner.samples[ticket.0];
         sample.latency_us = now_us.saturating_sub(sample.sent_us);
         sample.outcome = outcome;
@@ -107,6 +113,20 @@ impl Recorder {
         sample.database = database;
         sample.value = servers.value;
         sample.body = servers.body.as_deref().map(Name::from);
+    }
+
+    /// Modifies the record of a request, unless the run has ended.
+    pub fn update(&self, ticket: Ticket, change: impl FnOnce(&mut RequestRecord)) {
+        if let Some(record) = self.inner.lock().samples.get_mut(ticket.0) {
+            change(record);
+        }
+    }
+
+    /// Returns the next position in the run's sequence of invocations and completions.
+    pub fn next_index(&self) -> u64 {
+        let inner = &mut *self.inner.lock();
+        inner.next_index += 1;
+        inner.next_index - 1
     }
 
     /// Returns true if every request sent before this scenario time has an outcome.
@@ -153,6 +173,10 @@ impl Recorder {
     pub fn take(&self) -> Vec<RequestRecord> {
         let inner = &mut *self.inner.lock();
         inner.pending.clear();
+        for index in std::mem::take(&mut inner.in_flight).into_values() {
+            let sample = &mut inner.samples[index];
+            sample.latency_us = self.now_us().saturating_sub(sample.sent_us);
+        }
         std::mem::take(&mut inner.samples)
     }
 

@@ -6,6 +6,8 @@
 //! | `run` | runs the parts of the scenario in order |
 //! | `phases` | checks each phase, concurrently with the run |
 //! | `faults`, `active_faults`, `choose` | executes steps |
+//! | `commands` | runs workloads and other commands in containers |
+//! | `declared` | evaluates the properties of the scenario |
 //! | `roles` | resolves the roles that steps target |
 //! | `fault_coverage` | detects faults that had no effect |
 //! | `notes` | unsolicited diagnostics about the run |
@@ -14,6 +16,8 @@
 
 mod active_faults;
 mod choose;
+mod commands;
+mod declared;
 mod fault_coverage;
 mod faults;
 mod notes;
@@ -32,13 +36,14 @@ use squall_record::{
     Summary, Verdict,
 };
 use tokio::sync::mpsc::unbounded_channel;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::calls::ResponseTally;
 use crate::expectations::millis;
-use crate::journal::Journal;
+use crate::journal::{Journal, micros};
 use crate::platform::{Platform, SystemUnderTest};
 use crate::recorder::Recorder;
+use crate::runner::commands::CommandRunner;
 use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
@@ -66,6 +71,8 @@ impl ProgressListener for () {}
 /// How long a workload may keep running after the scenario ends before it counts as hung.
 const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
+const SETUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 pub struct Runner {
     pub scenario: Arc<Scenario>,
     /// The workloads that run in addition to the scenario's clients.
@@ -86,10 +93,14 @@ pub struct RunnerOutcome {
     scenario: Arc<Scenario>,
     phases: Vec<squall_record::Phase>,
     requests: Vec<squall_record::RequestRecord>,
+    sessions: crate::client::ClientSessions,
     /// Checks of the run itself: run errors, and whether the workloads finished.
     run_checks: Vec<Invariant>,
     /// The first fault, if none of the faults had any effect.
     ineffective_fault: Option<IneffectiveFault>,
+    faults_had_no_effect: bool,
+    /// When the run ended, or `None` if the system did not start.
+    end: Option<Duration>,
 }
 
 /// Measurements of a run that only the platform can provide.
@@ -113,9 +124,13 @@ impl Runner {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
             requests: Vec::new(),
+            sessions: Default::default(),
             run_checks: Vec::new(),
             ineffective_fault: None,
+            faults_had_no_effect: false,
+            end: None,
         };
+        declared::register(&self.scenario, &mut self.journal.reports());
         let timeline = Timeline::new(&self.scenario);
         let clients = self.clients().map(|name| self.platform.add_client(name));
         let clients: Vec<NodeId> = clients.collect();
@@ -126,11 +141,17 @@ impl Runner {
             reported.run_checks = vec![run_check(THE_SYSTEM_STARTS, Some(false), why)];
             return reported;
         }
+        if let Err(reason) = self.wait_for_setup().await {
+            reported.run_checks = vec![run_check("setup-completes", None, reason)];
+            reported.end = Some(self.platform.now());
+            return reported;
+        }
         let began = self.platform.now();
         self.progress.system_is_up(began);
         self.progress.pods_scheduled(&self.journal.nodes());
         let system = self.system.clone();
         let recorder = Recorder::new(began, Arc::new(move |address| system.service_at(address)));
+        self.journal.reports().attach(&recorder);
         let (of_scenario, workloads) = clients.split_at(self.scenario.clients.len());
         let calls: Vec<ResponseTally> =
             workloads.iter().map(|_| ResponseTally::default()).collect();
@@ -139,18 +160,30 @@ impl Runner {
             self.platform.start_client(*node, &program);
         }
         let (known, bounds) = unbounded_channel();
-        let scenario_run = ScenarioRun::new(&self, &recorder, faults, of_scenario);
+        let commands = CommandRunner::new(&self, &trials);
+        let scenario_run = ScenarioRun::new(&self, &recorder, faults, &commands, of_scenario);
+        reported.sessions = scenario_run.sessions.clone();
         (reported.phases, reported.run_checks) = futures::join!(
             self.check_phases(bounds, &recorder, &trials),
             scenario_run.run(&timeline, known),
         );
         let ends = self.await_workloads(workloads, &calls).await;
         reported.run_checks.extend(ends);
+        if self.scenario.antithesis.sdk == Some(true) && !self.platform.collects_all_messages() {
+            let detail = "this platform collects SDK assertions only from commands, not from the main processes of containers";
+            reported.run_checks.push(run_check(
+                "assertions-are-collected",
+                None,
+                detail.to_owned(),
+            ));
+        }
         let (unnoticed, is_all) = {
             let end = self.platform.now();
             trials.lock().ineffective_faults(Duration::ZERO, end, &*self.platform)
         };
         reported.ineffective_fault = unnoticed.into_iter().next().filter(|_| is_all);
+        reported.faults_had_no_effect = trials.lock().had_no_effect(&*self.platform);
+        reported.end = Some(self.platform.now());
         reported.requests = recorder.take();
         reported
     }
@@ -182,6 +215,22 @@ impl Runner {
                 () = self.platform.machines_changed() => faults.machines_changed(),
             }
         }
+    }
+
+    /// Waits for the SDK's `setup_complete` message, if the scenario requires it.
+    async fn wait_for_setup(&self) -> Result<(), String> {
+        let (start, limit) = (Instant::now(), self.scenario.system.startup_timeout);
+        let must_wait = self.scenario.antithesis.wait_for_setup == Some(true)
+            && self.platform.collects_all_messages();
+        while must_wait && !self.journal.reports().is_setup_complete {
+            if start.elapsed() >= limit {
+                return Err(format!(
+                    r#"no container reported within {limit:?} that its setup is complete; call the SDK's `setup_complete`, or append {{"antithesis_setup":{{"status":"complete"}}}} to $ANTITHESIS_OUTPUT_DIR/sdk.jsonl; `antithesis: {{wait_for_setup: false}}` in a scenario skips the wait"#
+                ));
+            }
+            sleep(SETUP_POLL_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Waits for every workload to exit, and returns a check result for each.
@@ -219,13 +268,7 @@ impl Runner {
 const FAULTS_ARE_NOTICED: &str = "faults-are-noticed";
 
 pub fn run_check(name: &str, holds: Option<bool>, detail: String) -> Invariant {
-    Invariant {
-        metrics: BTreeMap::new(),
-        blames: Vec::new(),
-        name: name.to_owned(),
-        passed: holds,
-        detail,
-    }
+    Invariant { name: name.to_owned(), passed: holds, detail, ..Invariant::default() }
 }
 
 impl RunnerOutcome {
@@ -244,6 +287,8 @@ impl RunnerOutcome {
                 trace_hash: measured.trace_hash,
                 phases: self.phases,
                 invariants: self.run_checks,
+                unmet: Vec::new(),
+                faults_had_no_effect: self.faults_had_no_effect,
                 ignored: Vec::new(),
                 notes: kept.notes,
             },
@@ -261,16 +306,24 @@ impl RunnerOutcome {
         let extra_notes: Vec<String> = extra_notes.collect();
         record.summary.notes.extend(extra_notes);
         let mut results = squall_check::check_invariants(&self.scenario.invariants, &record);
+        if let Some(end) = self.end {
+            let reports = std::mem::take(&mut *journal.reports());
+            results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));
+        }
         if let Some(why) = self.ineffective_fault {
-            for one in results.iter_mut().filter(|one| one.passed == Some(true)) {
+            for one in
+                results.iter_mut().filter(|one| one.passed == Some(true) && one.property.is_none())
+            {
                 one.passed = None;
                 one.detail += &format!(", but {why}");
             }
             results.push(run_check(FAULTS_ARE_NOTICED, None, why.to_string()));
         }
+        results.extend(self.sessions.results(&self.scenario));
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
         record.summary.verdict = record.summary.compute_verdict();
+        crate::client::mask_record(&self.scenario, &mut record);
         record
     }
 }

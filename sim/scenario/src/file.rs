@@ -14,11 +14,13 @@
 //! | `network`, `links` | [`link`] |
 //! | `cpu`, `tolerance` | `settings` |
 //! | `invariants` | `squall_check` |
+//! | `properties`, `default_properties` | [`property`] |
+//! | `commands`, `antithesis` | [`test_template`] |
 //! | `clients` | [`client`] |
 //! | a client's `generate` and `distinct` | [`generate`], [`template`] |
 //! | `roles` | [`role`] |
 //! | `phases` | [`phase`] |
-//! | a phase's `for`, `requests` and `wait` | [`length`] |
+//! | a phase's `for`, `requests`, `wait` and `workload` | [`length`] |
 //! | `load` in a phase or step | [`load`] |
 //! | a phase's `steps` | [`step`] |
 //! | a phase's `expect` | [`expect`] |
@@ -41,6 +43,7 @@ pub mod load;
 pub mod manifests;
 pub mod phase;
 pub mod program;
+pub mod property;
 mod raw;
 pub mod role;
 mod settings;
@@ -48,6 +51,7 @@ mod starter;
 pub mod step;
 pub mod system;
 pub mod template;
+pub mod test_template;
 mod values;
 mod variant;
 pub mod write;
@@ -73,17 +77,19 @@ pub use load::LoadChange;
 pub use manifests::{KubernetesManifests, PortForward, SystemManifests};
 pub use phase::ScenarioPhase;
 pub use program::ScenarioProgram;
+pub use property::{DefaultProperties, PropertyCondition, PropertySchedule, ScenarioProperty};
 pub use raw::schema;
 pub use role::{RoleRule, ScenarioRole};
 pub use settings::{CpuSettings, ToleranceSettings};
 pub use squall_yaml::Located;
 pub use starter::HostPortLookup;
 pub use step::{
-    AppliedDocuments, DocumentSource, ExecStep, HealScope, KubectlCommand, KubectlVerb, LinkEnd,
-    Links, ProcessAction, ScenarioStep, StepAction,
+    AppliedDocuments, DocumentSource, DriverMode, ExecStep, HealScope, KubectlCommand, KubectlVerb,
+    LinkEnd, Links, ProcessAction, ScenarioStep, StepAction, WORKLOAD_TIMEOUT,
 };
 pub use system::{DEFAULT_STARTUP_TIMEOUT, StartMode, SystemSpec};
-pub use values::texts;
+pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};
+pub use values::{parse_command, texts};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
@@ -115,6 +121,11 @@ pub struct Scenario {
     pub phases: Vec<ScenarioPhase>,
     /// Invariants that are checked over the whole run.
     pub invariants: Vec<Invariant>,
+    pub properties: Vec<ScenarioProperty>,
+    pub default_properties: DefaultProperties,
+    /// A test template that is declared in the file.
+    pub commands: Vec<TestCommand>,
+    pub antithesis: AntithesisSettings,
 }
 
 /// The first key of every scenario file. `squall list` uses it to recognize scenarios.
@@ -154,6 +165,36 @@ impl Scenario {
     /// that every request times out.
     pub fn max_phase_durations(&self) -> Vec<Duration> {
         length::max_durations(&self.clients, &self.phases)
+    }
+
+    /// Returns the workloads of the phases and the commands of the `exec` steps, in file order.
+    pub fn exec_commands(&self) -> impl Iterator<Item = &ExecStep> {
+        self.phases.iter().flat_map(|phase| {
+            let steps = phase.steps.iter().filter_map(|step| match &step.action {
+                StepAction::Exec(exec) => Some(exec),
+                _ => None,
+            });
+            phase.length.workload().into_iter().chain(steps)
+        })
+    }
+
+    /// Returns true if containers get the library, files and variables of the Antithesis SDKs.
+    pub fn provides_sdk(&self) -> bool {
+        // A top-level workload is an `exec` step with `within`.
+        let is_workload = |exec: &ExecStep| exec.driver.is_some() || exec.within.is_some();
+        self.antithesis.sdk.unwrap_or_else(|| {
+            self.phases.iter().any(|phase| phase.length.workload().is_some())
+                || self.exec_commands().any(is_workload)
+                || !self.properties.is_empty()
+                || !self.commands.is_empty()
+                || self.clients.is_empty() && self.invariants.iter().any(Invariant::checks_history)
+                || self.antithesis.wait_for_setup == Some(true)
+        })
+    }
+
+    /// Replaces the values of the clients' environment variables in `text` with their placeholders.
+    pub fn mask_secrets(&self, text: &mut String) {
+        self.clients.iter().for_each(|client| client.environment.mask(text));
     }
 
     /// Returns true if this is the default scenario generated from a Compose file.

@@ -7,6 +7,7 @@
 //! | [`timeline`] | the schedule of phases, steps and client load |
 //! | [`members`] | pods and containers as seen by chaos selectors |
 //! | `expected` | compares a run's result with the `expected` key |
+//! | `servers` | distinguishes servers from services that only run commands |
 //! | [`units`] | durations, percentages, rates, comparisons |
 //!
 //! Out of scope: running scenarios. This crate does not depend on the engine, the guest runtime or
@@ -16,6 +17,7 @@ mod expected;
 pub mod file;
 pub mod members;
 pub mod plan;
+mod servers;
 pub mod timeline;
 
 pub use squall_units as units;
@@ -23,7 +25,7 @@ pub use squall_units as units;
 pub use file::Scenario;
 pub use plan::{
     ImageLookup, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry, ScenarioPlan,
-    SystemOutline, WorkloadClient,
+    SystemOutline, TestHarness, TestTemplate, WorkloadClient,
 };
 
 /// Name of the check that fails if the system does not start. It can appear in `expected.failures`.

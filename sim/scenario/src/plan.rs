@@ -5,10 +5,14 @@
 //! contains everything that a run needs.
 
 mod cluster;
+mod environment;
+mod harness;
 mod names;
 mod outline;
+mod stubs;
+mod test_workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -22,12 +26,14 @@ use squall_container::{
 };
 use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
+use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty, Verdict};
 
 use crate::file::{Located, Scenario, StepAction};
 use crate::timeline::Timeline;
 use squall_yaml::{FileProblems, suggestion};
 
 pub use cluster::PlannedSystem;
+pub use harness::{TestHarness, TestTemplate};
 pub use outline::{ManifestTerms, OutlineUnit, SystemOutline};
 
 /// The available programs by name, and the commands that can be executed in their containers.
@@ -191,11 +197,17 @@ pub struct ScenarioPlan {
     pub timeline: Arc<Timeline>,
     /// Clients implemented as user-defined programs.
     pub workloads: Vec<WorkloadClient>,
-    /// Warnings from chaos documents.
+    /// Warnings from chaos documents and about workloads.
     pub warnings: Vec<Diagnostic>,
     /// Whether the run can pass even if its faults are ineffective. True if the faults were
     /// generated, or if user code checks the run.
     pub allow_ineffective_faults: bool,
+    /// The property names of all test commands, including those that this run does not start.
+    pub expected_commands: BTreeSet<String>,
+    /// Services that may be tests, but that the stub replaces by default.
+    pub stubbed_tests: Vec<String>,
+    /// See [`ProgramRegistry::check_command`].
+    pub check_command: fn(&[String]) -> Result<(), String>,
 }
 
 /// A client implemented as a program. It runs on a host outside the system from the start of the
@@ -260,10 +272,18 @@ impl ScenarioPlan {
             ManifestSource::In(directory, _) => directory,
             ManifestSource::Read(_) => Path::new(""),
         };
-        let warnings = documents(&mut scenario, directory, &mut problems);
+        let mut warnings = documents(&mut scenario, directory, &mut problems);
+        if let ManifestSource::In(directory, source) = manifest {
+            warnings.extend(scenario.prepare_workloads(directory, source));
+        }
+        environment::resolve(&mut scenario, directory, &mut problems);
         let timeline = Timeline::new(&scenario);
         check_size(&scenario, &timeline, &mut problems);
         let cluster = cluster::plan(&scenario, manifest, programs, &mut problems);
+        let replaced = cluster.and_then(|system| {
+            problems.take(stubs::replace(system, &mut scenario, manifest, programs))
+        });
+        let (cluster, stubbed_tests) = replaced.unzip();
         let outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
         if cluster.is_some() {
             let knows = &programs.check_command;
@@ -278,7 +298,58 @@ impl ScenarioPlan {
             workloads,
             warnings,
             allow_ineffective_faults: false,
+            expected_commands: BTreeSet::new(),
+            stubbed_tests: stubbed_tests.unwrap_or_default(),
+            check_command: programs.check_command,
         })
+    }
+
+    /// Validates another scenario against the same planned system. It must have the same `system`,
+    /// chaos documents and `set_image` steps.
+    pub fn with_scenario(&self, scenario: Scenario) -> Result<Self, Diagnostics> {
+        let mut problems = FileProblems::new(scenario.file.clone());
+        let timeline = Timeline::new(&scenario);
+        check_size(&scenario, &timeline, &mut problems);
+        names::check(&scenario, &self.workloads, &self.outline, &self.check_command, &mut problems);
+        let (scenario, timeline) = (Arc::new(scenario), Arc::new(timeline));
+        problems.finish(Some(Self { scenario, timeline, ..self.clone() }))
+    }
+
+    /// Adds the tests that a run did not complete to its summary. A test command is an unmet
+    /// property, and a test service that the stub replaced is an inconclusive check.
+    pub fn add_unmet_commands(&self, summary: &mut Summary) {
+        if !self.stubbed_tests.is_empty() {
+            let names = self.stubbed_tests.join(", ");
+            summary.invariants.push(Invariant {
+                name: "test-services-run".to_owned(),
+                passed: None,
+                detail: format!(
+                    "the stub replaced {names}, which may be a test; provide the image, or set \
+                     `real: [{names}]` or `stub: [{names}]` under `system`"
+                ),
+                ..Invariant::default()
+            });
+            if summary.verdict == Verdict::Passed {
+                summary.verdict = Verdict::Inconclusive;
+            }
+        }
+        for name in &self.expected_commands {
+            let mut checks = summary.invariants.iter();
+            let has_result = checks.any(|check| check.name == *name && check.passed.is_some());
+            if !has_result && summary.unmet.iter().all(|unmet| unmet.name != *name) {
+                summary.unmet.push(UnmetProperty {
+                    name: name.clone(),
+                    kind: PropertyKind::Command,
+                    location: None,
+                    detail: "never completed".to_owned(),
+                });
+            }
+        }
+    }
+
+    /// Returns true if containers get the library, files and variables of the Antithesis SDKs.
+    pub fn provides_sdk(&self) -> bool {
+        self.scenario.provides_sdk()
     }
 
     /// Returns an error unless `name` is a host of the system or a client.
@@ -323,8 +394,9 @@ fn documents(
                 warnings.extend(document.warnings.iter().cloned());
                 if let Err(many) = squall_chaos::expand(document, at, deleted, end) {
                     let message = format!(
-                        "`{}` expands to more than {} faults in this scenario",
-                        many.name, many.max
+                        "the Chaos Mesh resource `{resource}` expands to more than {limit} faults in this scenario",
+                        resource = many.name,
+                        limit = many.max
                     );
                     let help = "increase the schedule interval, or shorten the phases";
                     let origin = Origin::new(document.file.clone(), document.line);

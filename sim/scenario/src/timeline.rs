@@ -10,10 +10,12 @@ use std::time::Duration;
 use squall_chaos::Injection;
 
 use crate::file::load::ClientPaces;
+use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
-    AppliedDocuments, LoadChange, Located, PhaseLength, RequestPace, Scenario, ScenarioClient,
-    ScenarioPhase, ScenarioStep, StepAction,
+    AppliedDocuments, ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, RequestPace,
+    Scenario, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
 };
+use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timeline {
@@ -21,6 +23,8 @@ pub struct Timeline {
     pub parts: Vec<TimelinePart>,
     /// Latest possible end of the last timeline segment, from the start of the scenario.
     pub end: Duration,
+    /// Maximum time that commands and properties may need after `end`.
+    pub overtime: Duration,
 }
 
 /// A timeline segment: consecutive fixed-duration phases, or one phase with an end condition. Its
@@ -49,6 +53,8 @@ pub enum PartEnd {
         of: Located<String>,
         within: Duration,
     },
+    /// The segment ends when this command exits. Its `within` is set.
+    Workload(ExecStep),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +88,16 @@ pub enum TimelineAction {
     Act(StepAction),
     /// One fault injection defined by the Chaos Mesh or Istio documents of a `chaos` step.
     Inject(Injection),
+}
+
+impl TimelineAction {
+    /// Returns true if the action injects a fault.
+    pub fn is_fault(&self) -> bool {
+        match self {
+            Self::Act(action) => action.is_fault(),
+            Self::Inject(_) => true,
+        }
+    }
 }
 
 /// An interval during which a client sends at a constant pace.
@@ -118,6 +134,9 @@ impl Timeline {
             let ends = match &part_phases[0].length {
                 PhaseLength::For(_) => PartEnd::On(bounds),
                 PhaseLength::Requests(_) => PartEnd::Sent(start),
+                PhaseLength::Workload(exec) => {
+                    PartEnd::Workload(ExecStep { within: Some(Time(start)), ..exec.clone() })
+                }
                 PhaseLength::Rollout { of, within } => {
                     PartEnd::RolledOut { of: of.clone(), within: *within }
                 }
@@ -125,14 +144,17 @@ impl Timeline {
             left -= start;
             parts.push(TimelinePart { phases, ends, events, schedules: turns });
         }
-        Self { parts, end }
+        Self { parts, end, overtime: overtime(scenario) }
     }
 
     /// Returns an upper bound on the number of requests from all clients.
     pub fn requests_max(&self, scenario: &Scenario) -> u128 {
         let turns = self.parts.iter().flat_map(|part| scenario.clients.iter().zip(&part.schedules));
         turns
-            .map(|(client, turn)| turn.requests_max(client.users) * u128::from(1 + client.retries))
+            .map(|(client, turn)| {
+                let attempts = client.requests().count() as u128 * u128::from(1 + client.retries);
+                turn.requests_max(client.users) * attempts
+            })
             .sum()
     }
 }
@@ -159,6 +181,16 @@ impl ClientSchedule {
             })
             .sum()
     }
+}
+
+fn overtime(scenario: &Scenario) -> Duration {
+    let commands = scenario.exec_commands().filter_map(|exec| exec.within).map(|time| time.0);
+    let properties = scenario.properties.iter().map(|property| match property.schedule() {
+        Some(PropertySchedule::Within(time)) => time,
+        Some(PropertySchedule::Once) => PROPERTY_TIMEOUT,
+        Some(PropertySchedule::Every(_)) | None => Duration::ZERO,
+    });
+    properties.chain(commands.max()).fold(Duration::ZERO, Duration::saturating_add)
 }
 
 /// Splits the phases into timeline segments. Consecutive fixed-duration phases share a segment;

@@ -1,11 +1,14 @@
 //! Configures a test's HTTP load clients: requests, rate and timeout.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method};
 use squall_host::Diagnostic;
-use squall_scenario::file::client::{PAUSE_MIN, TIMEOUT};
-use squall_scenario::file::{self, HttpUrl, RequestPace, RequestVariables, ResponseExtractor};
+use squall_scenario::file::client::{
+    BodyTemplate, FlowRequest, OperationTemplate, OperationValue, PAUSE_MIN, StatusRange,
+};
+use squall_scenario::file::{self, HttpUrl, RequestPace, ResponseExtractor};
 
 use crate::test::{located, report_error};
 
@@ -49,8 +52,10 @@ impl Client<'_> {
 
     /// Sets the request method and body. Default: `GET` without a body.
     pub fn method(self, method: Method, body: &str) -> Self {
-        self.client.method = method;
-        self.client.body = body.to_owned();
+        for request in self.client.requests_mut() {
+            request.method = method.clone();
+            request.body = BodyTemplate::Text(body.to_owned());
+        }
         self
     }
 
@@ -58,7 +63,11 @@ impl Client<'_> {
     #[track_caller]
     pub fn header(mut self, name: &str, value: &str) -> Self {
         match (HeaderName::try_from(name), HeaderValue::try_from(value)) {
-            (Ok(name), Ok(value)) => self.client.headers.push((name, value)),
+            (Ok(name), Ok(value)) => {
+                for request in self.client.requests_mut() {
+                    request.headers.push((name.clone(), value.clone()));
+                }
+            }
             _ => self.problem(
                 &format!("`{name}: {value}` is not a valid header"),
                 "use letters, digits and `-` for its name, visible characters for its value",
@@ -78,6 +87,33 @@ impl Client<'_> {
     /// Default: 0.
     pub fn retries(self, retries: u32) -> Self {
         self.client.retries = retries;
+        self
+    }
+
+    /// Declares that these error statuses, in addition to 400 to 499, guarantee that a request had
+    /// no effect. The outcome of any other error status is indeterminate.
+    pub fn no_effect(self, statuses: RangeInclusive<u16>) -> Self {
+        self.client.no_effect.push(StatusRange(*statuses.start(), *statuses.end()));
+        self
+    }
+
+    /// Records each request and its retries as one operation for the history checkers. `value` is a
+    /// JSON path into the response, as in `operation("read", "$.orders[*].id")`, or the value that
+    /// is written, as in `operation("add", "${id}")` or `operation("add", "1")`.
+    #[track_caller]
+    pub fn operation(mut self, f: &str, value: &str) -> Self {
+        let value = if value.starts_with('$') && !value.starts_with("${") {
+            self.parse_json_path(value).map(OperationValue::Output)
+        } else {
+            Some(OperationValue::Input(value.into()))
+        };
+        let operation = value.map(|value| OperationTemplate {
+            f: f.to_owned(),
+            value,
+            key: Default::default(),
+            node: None,
+        });
+        self.client.requests_mut().for_each(|request| request.operation.clone_from(&operation));
         self
     }
 
@@ -128,7 +164,8 @@ pub(crate) fn client(
 ) -> file::ScenarioClient {
     // A placeholder from RFC 5737's documentation range. It is used only if the URL is invalid, so
     // no run sees it.
-    let nowhere = HttpUrl { host: "192.0.2.1".to_owned(), port: 80, path: "/".to_owned() };
+    let nowhere =
+        HttpUrl { is_https: false, host: "192.0.2.1".to_owned(), port: 80, path: "/".to_owned() };
     let target = match HttpUrl::parse(url) {
         Ok(target) => target,
         Err(why) => {
@@ -137,21 +174,7 @@ pub(crate) fn client(
             nowhere
         }
     };
-    file::ScenarioClient {
-        name: located(name.to_owned()),
-        method: Method::GET,
-        url: located(target),
-        headers: Vec::new(),
-        body: String::new(),
-        generated: RequestVariables::default(),
-        pace: RequestPace::Open { period: Duration::from_millis(100) },
-        users: 1,
-        timeout: TIMEOUT,
-        keep_alive: false,
-        retries: 0,
-        keep_body: false,
-        backend: None,
-        database: None,
-        value: None,
-    }
+    let request = FlowRequest::new(Method::GET, located(target));
+    let pace = RequestPace::Open { period: Duration::from_millis(100) };
+    file::ScenarioClient::new(located(name.to_owned()), request, pace)
 }

@@ -271,7 +271,7 @@ mod tests {
     use crate::{millis, secs};
 
     #[test]
-    fn fault_displays_as_its_constructor_code() {
+    fn fault_is_displayed_as_the_rust_code_that_creates_it() {
         for (fault, code) in [
             (kill("a"), r#"kill("a")"#),
             (

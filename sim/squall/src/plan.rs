@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use squall_compose::ComposeProject;
 use squall_container::FileSource;
-use squall_explore::SystemLayout;
+use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_scenario::file::Scenario;
-use squall_scenario::{ManifestSource, ScenarioPlan};
+use squall_scenario::{ManifestSource, ScenarioPlan, TestHarness};
 
 use crate::failure::Failure;
 use crate::fault::Fault;
@@ -20,7 +20,7 @@ const QUIET: Duration = Duration::from_secs(10);
 
 impl Test {
     /// Validates the test and builds its plan with these faults.
-    pub(crate) fn plan(&self, faults: &[(Origin, Fault)]) -> Result<ScenarioPlan, Failure> {
+    pub(crate) fn plan(&self, faults: &[(Origin, Fault)]) -> Result<RunGenerator, Failure> {
         let mut programs = squall_platform_simulated::programs(
             squall_service::programs(),
             squall_service::validate_command,
@@ -49,19 +49,25 @@ impl Test {
             }
         }
         Diagnostics::check(problems)?;
-        plan.ok_or_else(|| {
+        let plan = plan.ok_or_else(|| {
             let origin =
                 Origin::new(self.scenario.file.clone(), self.scenario.system.manifests.line());
             let problem = Diagnostic::at(origin, "this test has no service");
             let help = "add one: `test.service(\"api\", run)`";
             Failure::Input(problem.help(help).into())
-        })
+        })?;
+        let harness = TestHarness::discover(&plan)?;
+        Ok(RunGenerator::new(plan, harness)?)
     }
 
     /// Returns the faults that `seed` generates within the `explore` budgets of a scenario file.
-    pub(crate) fn generated_faults(&self, plan: &ScenarioPlan, seed: u64) -> Vec<(Origin, Fault)> {
-        let scenario = &plan.scenario;
-        let steps = squall_explore::generate::steps(scenario, &SystemLayout::from_plan(plan), seed);
+    pub(crate) fn generated_faults(
+        &self,
+        generator: &RunGenerator,
+        seed: u64,
+    ) -> Vec<(Origin, Fault)> {
+        let scenario = &generator.base().scenario;
+        let steps = squall_explore::generate::steps(scenario, generator.layout(), seed);
         let mut start = Duration::ZERO;
         let mut drawn = Vec::new();
         for (steps, lasts) in steps.into_iter().zip(scenario.max_phase_durations()) {
@@ -162,7 +168,9 @@ impl Test {
         for (name, (origin, _)) in &self.programs {
             if !units.clone().any(|unit| unit.programs.contains(name)) {
                 let names = outline.unit_names();
-                let message = format!("the program `{name}` matches nothing in the system");
+                let message = format!(
+                    "a program is assigned to `{name}`, but no service, workload or image in the system has that name"
+                );
                 let help = format!(
                     "name a {} ({}), or an image of {}",
                     outline.terms.unit,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use squall_explore::isolated::{self, ChildLimits, ChildOutcome};
+use squall_explore::{BASELINE_SEED, RunGenerator};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::{FailedCheck, Invariant, RunRecord, Summary, Verdict};
@@ -78,7 +79,11 @@ impl Test {
     /// - [`Failure::Simulator`] if the engine's self-test fails.
     /// - [`Failure::Seed`] with the details of the first failed run.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        let plan = self.plan(&self.faults)?;
+        let mut plan = self.plan(&self.faults)?;
+        if plan.needs_baseline() {
+            let baseline = self.run_seed(&plan, &self.faults, BASELINE_SEED)?;
+            plan.set_baseline(&baseline.summary);
+        }
         let env = |key: &str| std::env::var(key).ok();
         let seeds = seeds::select(self.seeds.clone(), env).map_err(Diagnostics::from)?;
         let mut last = None;
@@ -97,16 +102,19 @@ impl Test {
     /// Runs one seed in a child process.
     fn run_seed(
         &self,
-        plan: &ScenarioPlan,
+        generator: &RunGenerator,
         faults: &[(Origin, Fault)],
         seed: u64,
     ) -> Result<RunRecord, Failure> {
         squall_engine::prepare()?;
+        let plan = &generator.plan(seed, false)?;
         let limits = ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() };
         let result = isolated::run_in_test(&limits, || self.run_in_process(plan, seed));
         let cause = match result.map(ChildOutcome::value) {
             Ok(Ok(result)) => result,
-            Ok(Err((what, message))) => Err(format!("{what}\n{message}").trim_end().to_owned()),
+            Ok(Err((failure_summary, details))) => {
+                Err(format!("{failure_summary}\n{details}").trim_end().to_owned())
+            }
             Err(error) => Err(chain(&error)),
         };
         if let Ok(record) = &cause
@@ -203,6 +211,8 @@ fn evaluate_check((name, check): &(String, RunCheck), run: &Run) -> Invariant {
     Invariant {
         metrics: BTreeMap::new(),
         blames: Vec::new(),
+        cycle: Vec::new(),
+        property: None,
         name: name.clone(),
         passed: Some(result.is_ok()),
         detail: result.map_or_else(|why| why, |()| "passed".to_owned()),

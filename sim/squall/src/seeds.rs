@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn environment_overrides_the_test_seeds() {
+    fn environment_variables_override_the_seeds_set_in_the_test() {
         assert_eq!(with("", "").unwrap(), 3..5);
         assert_eq!(with(ONE, "17").unwrap(), 17..18);
         assert_eq!(with(MANY, "0..1000").unwrap(), 0..1000);

@@ -86,6 +86,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
         environment: BTreeMap::new(),
         labels: BTreeMap::new(),
         ports: Vec::new(),
+        post_start: Vec::new(),
         depends_on: Vec::new(),
         healthcheck: HealthcheckSetting::Disabled,
         restart: ComposeRestartPolicy::No,

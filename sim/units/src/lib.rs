@@ -256,8 +256,9 @@ impl Comparison {
         } else {
             let value = kind.read(text.strip_prefix('=').unwrap_or(text))?;
             if text == text.trim_start_matches('=') && matches!(kind, QuantityKind::Time) {
-                let message =
-                    format!("`{text}` would require an exact duration; use a bound or a range");
+                let message = format!(
+                    "a measured duration is never exactly `{text}`; use a bound or a range"
+                );
                 return Err(BadQuantity::new(message, format!("write `<= {text}`")));
             }
             (Included(value), Included(value))
@@ -335,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_parse_as_request_intervals() {
+    fn request_rate_is_parsed_into_the_interval_between_requests() {
         assert_eq!(rate("50/s").unwrap(), Duration::from_millis(20));
         assert_eq!(rate("600/m").unwrap(), Duration::from_millis(100));
         assert_eq!(rate("0.5 / s").unwrap(), Duration::from_secs(2));

@@ -116,19 +116,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn duration_round_trips(ns in 0_u64..9_000_000_000_000_000) {
+        fn duration_is_unchanged_after_printing_and_parsing(ns in 0_u64..9_000_000_000_000_000) {
             let time = Duration::from_nanos(ns);
             prop_assert_eq!(crate::duration(&duration(time)), Ok(time));
         }
 
         #[test]
-        fn percentage_round_trips(number in 0_u32..=1_000_000) {
+        fn percentage_is_unchanged_after_printing_and_parsing(number in 0_u32..=1_000_000) {
             let fraction = crate::percent(&format!("{}%", f64::from(number) / 1e4)).unwrap();
             prop_assert_eq!(crate::percent(&percent(fraction)), Ok(fraction));
         }
 
         #[test]
-        fn rate_round_trips(ns in 1_000_u64..500_000_000_000_000) {
+        fn rate_is_unchanged_after_printing_and_parsing(ns in 1_000_u64..500_000_000_000_000) {
             let period = Duration::from_nanos(ns);
             prop_assert_eq!(crate::rate(&rate(period)), Ok(period));
         }

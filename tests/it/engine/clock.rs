@@ -175,7 +175,7 @@ impl Drop for ReadClockOnDrop {
 }
 
 #[test]
-fn destructors_see_their_own_host_clock() {
+fn destructors_read_the_clock_of_their_own_host() {
     let ahead = run(Config::default(), async |control: Control| {
         let (host, _) = ticker(&control, 1);
         control.set_clock(host, skew(60, 0.0));

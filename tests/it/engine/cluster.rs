@@ -185,7 +185,7 @@ async fn write(host: &Host, path: &str) {
 }
 
 #[test]
-fn only_volume_directories_move_to_new_host() {
+fn only_files_in_volumes_survive_a_move_to_a_new_host() {
     let found = simulate(1, 0, async |control| {
         let old = control.add_host(client_spec());
         process(&control, old, async |host| {
@@ -215,7 +215,7 @@ fn only_volume_directories_move_to_new_host() {
 }
 
 #[test]
-fn host_sharing_a_network_loses_unsynced_data_on_power_loss() {
+fn host_in_shared_network_namespace_loses_unsynced_data_on_power_loss() {
     let lost = (0..40).any(|seed| {
         simulate(seed, 0, async |control| {
             let host = control.add_host(client_spec());
@@ -231,7 +231,7 @@ fn host_sharing_a_network_loses_unsynced_data_on_power_loss() {
 }
 
 #[test]
-fn host_sharing_a_network_has_own_disk_and_bind_mounts() {
+fn host_in_shared_network_namespace_has_own_disk_and_bind_mounts() {
     let (shared, own) = simulate(1, 0, async |control| {
         let speed = Some(squall_fault::disk::DiskSpeed {
             operation: Duration::from_millis(1),

@@ -128,7 +128,7 @@ fn cpu_limit_throttles_burst_until_next_period() {
 }
 
 #[test]
-fn stress_reduces_cpu_share_of_process() {
+fn cpu_stress_slows_down_a_process_on_the_same_core() {
     let answers = run_client(one_core(), async |host, control, server| {
         let streams = connections(&host, 3).await;
         let busy = CpuLoad { workers: 2, load: 0.5 };
@@ -201,7 +201,7 @@ fn spinning_task_does_not_stall_virtual_time() {
 }
 
 #[test]
-fn pause_delays_and_kill_cancels_poll_in_progress() {
+fn running_task_is_delayed_by_pause_and_cancelled_by_kill() {
     let slow = CpuModel { poll: 10 * MS, ..one_core() };
     let (paused_ms, killed) = run_client(slow, async |host, control, server| {
         let mut streams = connections(&host, 2).await;
@@ -270,7 +270,7 @@ fn curve(cores: u32, stress: f64, load: f64) -> Measured {
 const TOLERANCE: f64 = 0.1;
 
 #[test]
-fn queueing_delay_matches_theory() {
+fn cpu_queueing_delay_is_close_to_the_value_from_queueing_theory() {
     for (cores, stress, load) in [(1, 0.0, 0.5), (1, 0.0, 0.8), (2, 0.0, 0.8), (1, 1.0, 0.7)] {
         let service = SERVICE.mul_f64(1.0 + stress);
         let wait = curve(cores, stress, load).wait - SERVICE.mul_f64(stress);
@@ -284,7 +284,7 @@ fn queueing_delay_matches_theory() {
 }
 
 #[test]
-fn goodput_collapses_beyond_saturation() {
+fn goodput_collapses_when_load_exceeds_cpu_capacity() {
     let full = 1.0 / SERVICE.as_secs_f64();
     let below = curve(1, 0.0, 0.9).goodput;
     assert!((below / (0.9 * full) - 1.0).abs() < 0.05, "{below}/s");

@@ -166,7 +166,7 @@ fn delayed_operation_does_not_block_others() {
 }
 
 #[test]
-fn batched_syncs_have_latency_and_faults_of_individual_syncs() {
+fn batch_of_syncs_has_the_same_latency_and_faults_as_separate_syncs() {
     let (healthy, slow, failed) = simulate(1, Some(SSD), async |control, host| {
         let ten = async || {
             process(&control, host, async |disk: Disk| {
@@ -320,7 +320,7 @@ fn append_interrupted_by_kill_ends_at_page_boundary() {
 }
 
 #[test]
-fn retried_sync_succeeds_without_persisting_failed_data() {
+fn sync_after_a_failed_sync_succeeds_but_the_earlier_data_may_be_lost() {
     let mut lost = 0;
     for seed in 0..20 {
         let read = simulate(seed, None, async move |control, host| {
@@ -573,7 +573,7 @@ fn correct_log_writer_makes_progress_despite_kill() {
 }
 
 #[test]
-fn incorrect_writers_lose_acknowledged_records() {
+fn log_writers_with_durability_bugs_lose_acknowledged_records() {
     let power = vec![(20_000, Event::Power)];
     let eio = vec![(10_000, Event::Sync(libc::EIO, 0.5)), (10_000, Event::Power)];
     for (mode, events) in [(WriterMode::AckBeforeSync, power), (WriterMode::RetrySync, eio)] {

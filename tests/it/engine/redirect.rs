@@ -138,7 +138,7 @@ fn loopback_is_not_redirected() {
 }
 
 #[test]
-fn redirect_propagates_refusal_fin_and_rst() {
+fn refused_connection_fin_and_rst_pass_through_a_port_redirect() {
     simulate(async |control, client| {
         control.redirect(SERVER, 80, Some(82));
         assert_eq!(greet(&client, 80).await.map(drop), Err(libc::ECONNREFUSED));

@@ -130,7 +130,7 @@ fn exceeding_virtual_time_limit_is_reported() {
 }
 
 #[test]
-fn power_off_without_may_lose_power_is_reported() {
+fn power_off_is_an_error_unless_host_is_configured_for_power_loss() {
     let config = Config { may_lose_power: false, ..Config::default() };
     let result = run(config, async |control: Control| {
         let host = control.add_host(HostSpec { name: "dark".to_owned(), ..HostSpec::default() });

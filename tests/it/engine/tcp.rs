@@ -117,7 +117,7 @@ fn sack_recovers_multiple_losses_in_one_round_trip() {
 }
 
 #[test]
-fn flows_saturate_and_share_bottleneck() {
+fn tcp_flows_fill_a_rate_limited_link_and_share_it_fairly() {
     // 1 MB/s, 40 ms RTT, 64 KB queue.
     let (alone, shares) = run_client(3, async |host, control| {
         let rate =

@@ -87,7 +87,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "nginx/repeats-sent-posts",
         "a POST that was already sent is retried on the next server",
         "backends",
-        Some((0, "`no-repeated-write`", "6 → 1 step, 26 s → 2.8 s")),
+        Some((0, "`counter`", "6 → 1 step, 26 s → 2.8 s")),
     ),
     bug(
         "nginx/pool-returns-broken",
@@ -111,7 +111,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "postgres/answers-before-commit",
         "COMMIT is acknowledged 20 ms before it is applied",
         "writes",
-        Some((0, "`no-lost-write`", "5 → 0 steps, 14 s → 0.1 s")),
+        Some((0, "`counter`", "5 → 0 steps, 14 s → 0.1 s")),
     ),
     bug(
         "postgres/rollback-keeps-lock",
@@ -147,7 +147,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "users-api/repeats-inserts",
         "a transaction with an indeterminate outcome is retried",
         "writes",
-        Some((0, "`no-repeated-write`", "5 → 2 steps, 14 s → 1.9 s")),
+        Some((0, "`counter`", "5 → 2 steps, 14 s → 1.9 s")),
     ),
     bug(
         "users-api/cuts-off-at-stop",

@@ -48,6 +48,7 @@ pub(crate) fn shrunk(scenario: &Scenario, bug: &str, found: &Detection) -> Shrun
     let breaches = FailedCheck::from_summary(&record.summary);
     let goal = ShrinkGoal {
         failed_check: breaches.first().expect("the detecting run has a failed check"),
+        signature: None,
         layout: &SystemLayout::from_plan(&plan),
         runs_max: RUNS_MAX,
     };

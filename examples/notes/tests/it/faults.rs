@@ -36,7 +36,7 @@ fn notes(acknowledge: Acknowledge) -> Test {
 }
 
 #[test]
-fn early_acknowledgement_is_detected() {
+fn acknowledging_before_replication_is_reported_as_a_lost_note() {
     let failure = notes(Acknowledge::Early)
         .fault(kill("primary").at(secs(2)).lasting(secs(1)))
         .fault(partition(between("primary", "backup")).at(secs(5)).lasting(secs(2)))
@@ -49,7 +49,7 @@ fn early_acknowledgement_is_detected() {
         "FAIL   every acknowledged note is on the backup   note-",
         "was acknowledged and is gone",
         r#"test.fault(partition(between("primary", "backup")).at(secs(5)).lasting(secs(2)));"#,
-        "replay: SQUALL_SEED=0 cargo test -p notes-example -- --exact faults::early_acknowledgement_is_detected",
+        "replay: SQUALL_SEED=0 cargo test -p notes-example -- --exact faults::acknowledging_before_replication_is_reported_as_a_lost_note",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");
     }
@@ -71,7 +71,7 @@ fn no_acknowledged_note_is_lost_under_random_faults() {
 }
 
 #[test]
-fn early_acknowledgement_failure_shrinks_to_one_fault() {
+fn fault_schedule_that_loses_a_note_shrinks_to_one_fault() {
     let found = try_for_all(config(12, 1), faults(fault_budget()), |faults| {
         let mut test = notes(Acknowledge::Early);
         test.faults(faults).seeds(0..2);
@@ -94,7 +94,7 @@ fn early_acknowledgement_failure_shrinks_to_one_fault() {
 }
 
 #[test]
-fn scenario_file_with_compose_file_passes() {
+fn notes_service_passes_a_scenario_file_that_kills_the_primary() {
     Test::from_file("tests/kill-primary.yaml")
         .program("example/notes", notes_example::load)
         .seeds(0..5)

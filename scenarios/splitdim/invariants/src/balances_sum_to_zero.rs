@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn inconclusive_when_fault_and_transfers_follow_the_last_read() {
+    fn inconclusive_when_balances_are_not_read_after_fault_and_transfers() {
         let samples = vec![
             transfer(0, "a", "b", 5),
             balances(1, &[("a", 5), ("b", -5)]),

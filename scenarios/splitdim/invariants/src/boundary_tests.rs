@@ -4,7 +4,7 @@ use crate::BankAcknowledgedExactlyOnce;
 use crate::fixtures::*;
 
 #[test]
-fn bank_invariants_at_their_boundaries() {
+fn transfer_that_ends_as_a_read_starts_or_starts_as_it_ends_is_not_concurrent() {
     let held = [("a", 5), ("b", -5)];
     let once = |samples| evaluate(&BankAcknowledgedExactlyOnce::default(), &record(samples)).passed;
     let sent = transfer(0, "a", "b", 5);

@@ -106,7 +106,7 @@ fn settles(answer: &RequestRecord, held: &[HolderBalance<'_>]) -> Option<Result<
     let sum = ledger::sum(held);
     if answer.outcome == HttpResult::Status(500) {
         return Some(match sum {
-            0 => Err("status 500, although the balances sum to 0".to_owned()),
+            0 => Err("/api/clear returned status 500, although the balances sum to 0".to_owned()),
             _ => Ok(0),
         });
     }
@@ -116,7 +116,9 @@ fn settles(answer: &RequestRecord, held: &[HolderBalance<'_>]) -> Option<Result<
     let payments: Vec<Payment<'_>> = ledger::body(answer)?;
     Some(match sum {
         0 => check(&payments, held).map(|()| payments.len()),
-        _ => Err(format!("the balances sum to {sum}, but no error was returned")),
+        _ => {
+            Err(format!("the balances sum to {sum} instead of 0, but /api/clear returned no error"))
+        }
     })
 }
 
@@ -128,17 +130,24 @@ fn check(payments: &[Payment<'_>], held: &[HolderBalance<'_>]) -> Result<(), Str
     for payment in payments {
         if payment.amount <= 0 {
             let (from, to) = (&payment.sender, &payment.receiver);
-            return Err(format!("{from} pays {to} {}", payment.amount));
+            return Err(format!(
+                "the payment from {from} to {to} has the non-positive amount {}",
+                payment.amount
+            ));
         }
         *balances.entry(&payment.sender).or_default() += i128::from(payment.amount);
         *balances.entry(&payment.receiver).or_default() -= i128::from(payment.amount);
     }
     if let Some((name, left)) = balances.iter().find(|(_, left)| **left != 0) {
-        return Err(format!("{left} is left on {name}"));
+        return Err(format!(
+            "after the payments that /api/clear returned, account {name} has balance {left}, not 0"
+        ));
     }
     let many = payments.len();
     if many > accounts.saturating_sub(1) {
-        return Err(format!("{many} payments for {accounts} accounts"));
+        return Err(format!(
+            "/api/clear returned {many} payments, which is more than needed to settle {accounts} accounts"
+        ));
     }
     Ok(())
 }
@@ -179,11 +188,17 @@ mod tests {
         assert_eq!((good.passed, good.metrics["payments"]), (Some(true), 2));
         assert_eq!(with([0, 0, 0], clear(1, &[])).passed, Some(true));
         for (payments, why) in [
-            (&[("b", "a", 1)][..], "1.000 s: 2 is left on a"),
-            (&[("b", "a", 1), ("c", "a", 3)], "-1 is left on a"),
-            (&[("a", "b", -1), ("c", "a", 2)], "a pays b -1"),
-            (&[("a", "b", 0), ("c", "a", 2)], "a pays b 0"),
-            (&[("b", "a", 1), ("c", "a", 1), ("c", "a", 1)], "3 payments for 3 accounts"),
+            (
+                &[("b", "a", 1)][..],
+                "1.000 s: after the payments that /api/clear returned, account a has balance 2, not 0",
+            ),
+            (&[("b", "a", 1), ("c", "a", 3)], "account a has balance -1, not 0"),
+            (&[("a", "b", -1), ("c", "a", 2)], "from a to b has the non-positive amount -1"),
+            (&[("a", "b", 0), ("c", "a", 2)], "from a to b has the non-positive amount 0"),
+            (
+                &[("b", "a", 1), ("c", "a", 1), ("c", "a", 1)],
+                "/api/clear returned 3 payments, which is more than needed to settle 3 accounts",
+            ),
         ] {
             let result = with([3, -1, -2], clear(1, payments));
             assert_eq!(result.passed, Some(false));
@@ -192,17 +207,17 @@ mod tests {
     }
 
     #[test]
-    fn clear_must_report_a_nonzero_sum() {
+    fn clear_endpoint_must_return_an_error_if_balances_do_not_sum_to_zero() {
         assert_eq!(with([3, -1, 0], refuses()).passed, Some(true));
         assert_eq!(with([3, -1, -2], refuses()).passed, Some(false));
         let silent = with([3, -1, 0], clear(1, &[("b", "a", 1)]));
         assert_eq!(silent.passed, Some(false));
-        let why = "the balances sum to 2, but no error was returned";
+        let why = "the balances sum to 2 instead of 0, but /api/clear returned no error";
         assert!(silent.detail.ends_with(why), "{}", silent.detail);
     }
 
     #[test]
-    fn balances_from_another_interval_are_not_used() {
+    fn payments_are_not_compared_with_balances_read_before_a_transfer() {
         let samples = vec![
             transfer(0, "a", "b", 1),
             balances(1, &[("a", 1), ("b", -1)]),

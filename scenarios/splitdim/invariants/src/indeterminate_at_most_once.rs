@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_when_applied_once_or_not_at_all() {
+    fn passes_when_indeterminate_transfer_is_applied_once_or_not_at_all() {
         for held in [
             [("a", 50), ("b", -50), ("c", 0)],
             [("a", 50), ("b", -47), ("c", -3)],
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn fails_when_half_applied_or_applied_twice() {
+    fn fails_when_indeterminate_transfer_is_half_applied_or_applied_twice() {
         let half = with(&[("a", 50), ("b", -47)]);
         assert_eq!((half.passed, half.metrics["unknown"]), (Some(false), 2));
         assert!(half.detail.ends_with("(b → c, 3), half applied"), "{}", half.detail);
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn many_misapplied_transfers_are_reported_by_outcome() {
+    fn fails_with_a_summary_when_many_indeterminate_transfers_are_misapplied() {
         let pairs = [("a", "b"), ("c", "d"), ("e", "f"), ("g", "h")];
         let sent = pairs.map(|(sender, receiver)| unknown(0, sender, receiver, 5));
         let mut samples = sent.to_vec();
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn applied_failed_transfer_is_ignored() {
+    fn at_most_once_check_ignores_failed_transfer_that_was_applied() {
         assert_eq!(with(&[("a", 150), ("b", -50), ("c", -100)]).passed, Some(true));
     }
 }

@@ -1,6 +1,6 @@
 //! Checks that no failed transfer was applied, even to one account.
 //!
-//! A request has failed if the client can safely retry it: status 400 to 499 or 503, or an error
+//! A request has failed if the client can safely retry it: a status in its `no_effect`, or an error
 //! before anything was sent. The check uses only the last quiescent read of the accounts; see
 //! `ledger::explain`.
 //!
@@ -12,7 +12,7 @@ use squall_check::prelude::*;
 
 use crate::Accounts;
 
-/// No failed transfer (status 400 to 499 or 503, or never sent) was applied, even partially.
+/// No failed transfer (a status in `no_effect`, or never sent) was applied, even partially.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct BankNoFailedApplied(pub Accounts);
 
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn applied_failed_transfer_is_reported() {
+    fn fails_when_a_failed_transfer_changed_the_balances() {
         let sender = with(&[("a", 50), ("b", -47)]);
         assert_eq!((sender.passed, sender.metrics["refused"]), (Some(false), 2));
         assert!(
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn misapplied_transfers_with_other_outcomes_are_ignored() {
+    fn passes_when_only_acknowledged_or_indeterminate_transfers_are_misapplied() {
         assert_eq!(with(&[("a", 100), ("b", -100)]).passed, Some(true));
         assert_eq!(with(&[("a", 150), ("b", -50)]).passed, Some(true));
     }

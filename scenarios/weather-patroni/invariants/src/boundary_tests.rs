@@ -8,7 +8,7 @@ use crate::fixtures::PostgresLogBuilder;
 use crate::{PostgresAvailable, PostgresBoundedLoss, PostgresOnePrimary};
 
 #[test]
-fn postgres_invariants_at_their_boundaries() {
+fn postgres_checks_give_the_right_result_for_events_at_boundary_times() {
     let mut silent = PostgresLogBuilder::new();
     silent.start().write(1, "pg0", 1, 0x10, 1, 2);
     silent.write(2, "pg0", 1, 0x20, 3, 4).unknown(3, "pg0", 10, 49);

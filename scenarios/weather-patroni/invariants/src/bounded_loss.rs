@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_bound_is_lag_plus_one_ttl() {
+    fn failover_may_lose_at_most_maximum_lag_plus_one_ttl_of_writes() {
         // Row 7, at 70 s and LSN 0x380, is the last before the TTL. Minus 0x100 that is row 5, at
         // 0x280.
         let good = run_check(4);
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn fails_on_gap_in_surviving_writes() {
+    fn fails_when_a_write_is_lost_but_a_later_one_survives() {
         let mut log = failover_log();
         log.kept(&[(1, 8), (10, 11)]).last("pg1", 2, 10);
         let result = evaluate(&BOUND, &log.record());
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn timeline_shorter_than_ttl_may_be_lost_entirely() {
+    fn losing_all_writes_of_a_primary_passes_if_it_was_leader_for_under_one_ttl() {
         let mut log = PostgresLogBuilder::new();
         log.start().write(1, "pg0", 1, 0x10, 1, 2).write(2, "pg0", 1, 0x9990, 20, 21);
         log.write(3, "pg1", 2, 0x20, 40, 41).kept(&[(3, 3)]).last("pg1", 2, 1);

@@ -4,9 +4,13 @@
 //! Source: Patroni, docs/replication_modes.rst, "Synchronous mode": a standby is promoted only if
 //! it has all acknowledged writes.
 
+use serde_json::Value;
 use squall_check::prelude::*;
+use squall_history::set::{self, SetOptions};
+use squall_history::{Finding, History, Limits};
+use squall_record::Operation;
 
-use crate::workload::{self, acknowledged, describe_write};
+use crate::workload::{self, AcknowledgedWrite, FinalRead, acknowledged, describe_write};
 
 /// Every write that the PostgreSQL cluster acknowledged is present at the end (synchronous mode).
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
@@ -17,22 +21,23 @@ impl InvariantCheck for PostgresDurable {
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let workloads = workload::read(run)?;
-        let (mut count, mut lost) = (0, Vec::new());
+        let (mut count, mut lost, mut first) = (0, 0, None);
         for workload in &workloads {
             let all = acknowledged([workload]);
             count += all.len();
-            if let Some(last) = &workload.last {
-                let gone = all.into_iter().filter(|(write, _)| !last.has(write.n));
-                lost.extend(gone.map(|one| (one, last)));
+            if let Some(last) = &workload.last
+                && let Some((more, write)) = find_lost(&all, last)?
+            {
+                lost += more;
+                first.get_or_insert((write, last));
             }
         }
         let is_unread = workloads.iter().any(|workload| workload.last.is_none());
-        let result = match lost.first() {
+        let result = match first {
             Some((first, last)) => InvariantResult::fail(format!(
-                "{} of {count} acknowledged writes are lost; the first: {}; the final read, at {} on timeline {}, has \
+                "{lost} of {count} acknowledged writes are lost; the first: {}; the final read, at {} on timeline {}, has \
                  {} rows",
-                lost.len(),
-                describe_write(*first),
+                describe_write(first),
                 last.member,
                 last.timeline,
                 last.rows
@@ -45,7 +50,42 @@ impl InvariantCheck for PostgresDurable {
                 InvariantResult::pass(format!("{count} of {count} acknowledged writes are present"))
             }
         };
-        Ok(result.metric("acknowledged_writes", count).metric("writes_lost", lost.len()))
+        Ok(result.metric("acknowledged_writes", count).metric("writes_lost", lost))
+    }
+}
+
+/// Runs the set checker on one process. Returns the number of lost writes and the first, if any.
+fn find_lost<'a>(
+    writes: &[AcknowledgedWrite<'a>],
+    last: &FinalRead,
+) -> Result<Option<(usize, AcknowledgedWrite<'a>)>, String> {
+    let adds = writes.iter().map(|(write, _)| ("add", Value::from(write.n)));
+    let calls = adds.chain([("read", last.row_numbers().collect())]).zip(0..);
+    let operations: Vec<Operation> = calls
+        .map(|((f, output), index)| Operation {
+            source: "workload".into(),
+            process: "0".into(),
+            f: f.into(),
+            input: Value::Null,
+            output,
+            key: Value::Null,
+            node: None,
+            outcome: Outcome::Ok,
+            error: None,
+            invoked_us: 0,
+            invoke_index: 2 * index,
+            complete_index: Some(2 * index + 1),
+        })
+        .collect();
+    // Rows of indeterminate writes may be present.
+    let options = SetOptions { allow_preexisting: true, ..SetOptions::default() };
+    match set::check(&History::from_operations(&operations), options, Limits::default()) {
+        Finding::Invalid(anomalies) => {
+            let lost = anomalies.iter().find(|anomaly| anomaly.class == "lost");
+            Ok(lost.map(|lost| (lost.count, writes[lost.operations[0]])))
+        }
+        Finding::Inconclusive(reason) if !writes.is_empty() => Err(reason),
+        Finding::Inconclusive(_) | Finding::Valid(_) => Ok(None),
     }
 }
 

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_when_a_step_affected_the_leader() {
+    fn leader_change_passes_if_a_fault_affected_the_old_leader() {
         for cause in [
             step(40, Event::Killed, &["pg0"], &[]),
             step(100, Event::Killed, &["pg0"], &[]),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn fails_on_leader_change_without_cause() {
+    fn fails_on_leader_change_without_preceding_fault() {
         for other in [
             step(70, Event::Killed, &["pg1"], &[]),
             step(95, Event::Started, &["pg1"], &[]),
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn cause_of_failover_does_not_justify_failback() {
+    fn fails_when_leadership_returns_to_old_leader_without_new_fault() {
         // pg0 is killed, pg1 takes over, and pg0 returns and takes the lead back although no fault
         // affected pg1.
         let mut record = failover_record(vec![

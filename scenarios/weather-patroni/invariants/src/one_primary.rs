@@ -126,7 +126,7 @@ mod tests {
     use crate::fixtures::PostgresLogBuilder;
 
     #[test]
-    fn passes_on_successive_timelines() {
+    fn passes_when_each_timeline_has_one_primary_and_none_overlap() {
         let mut log = PostgresLogBuilder::new();
         log.start().write(1, "pg0", 1, 0x10, 1, 2);
         // This write is concurrent with the new primary's first write, so it is allowed.
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn fails_on_two_members_on_one_timeline() {
+    fn fails_when_two_members_accept_writes_on_one_timeline() {
         let mut log = PostgresLogBuilder::new();
         log.start().write(1, "pg0", 1, 0x10, 1, 2).write(2, "pg1", 1, 0x20, 3, 4);
         let result = evaluate(&PostgresOnePrimary, &log.record());

@@ -55,6 +55,10 @@ pub(crate) struct FinalRead {
 }
 
 impl FinalRead {
+    pub(crate) fn row_numbers(&self) -> impl Iterator<Item = u64> {
+        self.ranges.iter().flat_map(|(from, to)| *from..=*to)
+    }
+
     pub(crate) fn has(&self, n: u64) -> bool {
         let after = self.ranges.partition_point(|(from, _)| *from <= n);
         after > 0 && n <= self.ranges[after - 1].1
@@ -150,10 +154,12 @@ impl PostgresWorkloadProcess {
                 let ranges = self.kept.remove(&read).unwrap_or_default();
                 let found: u64 = ranges.iter().map(|(from, to)| to - from + 1).sum();
                 if found != rows {
-                    return Err(format!("{rows} rows, but the ranges contain {found}"));
+                    return Err(format!(
+                        "the final read reports {rows} rows, but the id ranges logged for that read contain {found}"
+                    ));
                 }
                 self.last = Some(FinalRead {
-                    member: member.ok_or("the final read names no member")?,
+                    member: member.ok_or("the log line of the final read has no `member` field")?,
                     timeline: timeline.unwrap_or(0),
                     ranges,
                     rows,
@@ -170,7 +176,7 @@ mod tests {
     use crate::fixtures::PostgresLogBuilder;
 
     #[test]
-    fn times_are_relative_to_the_start_of_the_run() {
+    fn workload_log_times_are_relative_to_the_start_of_the_run() {
         let mut log = PostgresLogBuilder::new();
         log.start().write(1, "pg0", 1, 0x10, 1, 2);
         log.restart(100).start().write(1, "pg0", 1, 0x20, 3, 4);
@@ -189,14 +195,14 @@ mod tests {
         assert!(read(&log.record()).unwrap_err().starts_with("no workload"));
         log.start().kept(&[(1, 3), (5, 9)]).last("pg0", 1, 9);
         let why = read(&log.record()).unwrap_err();
-        assert!(why.contains("9 rows, but the ranges contain 8"), "{why}");
+        assert!(why.contains("9 rows, but the id ranges logged for that read contain 8"), "{why}");
         let mut record = PostgresLogBuilder::new().start().record();
         record.log.dropped = 1;
         assert!(read(&record).unwrap_err().starts_with("1 lines"));
     }
 
     #[test]
-    fn lsn_uses_postgres_text_format() {
+    fn lsn_is_parsed_and_printed_in_postgres_text_format() {
         assert_eq!(read_lsn("1/6B000000"), Some(0x1_6B00_0000));
         assert_eq!(lsn(0x1_6B00_0000), "1/6B000000");
         assert_eq!(read_lsn("6B000000"), None);

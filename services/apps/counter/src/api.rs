@@ -141,7 +141,7 @@ impl CounterService {
         match self.shed.try_enter() {
             Ok(permit) => Ok((permit, Deadline::after(self.config.request_timeout))),
             Err(_) => {
-                let why = "too many requests in progress; this one was not looked at";
+                let why = "too many requests are in progress; this request was not processed";
                 Err(text(StatusCode::SERVICE_UNAVAILABLE, why))
             }
         }

@@ -45,7 +45,7 @@ pub(crate) async fn increment(
         sleep(delay).await;
         known = store.known(deadline).await.map_err(not_applied)?;
     }
-    let why = "other increments were faster until there was no time left";
+    let why = "compare-and-swap kept conflicting with other increments until the deadline";
     Err(IncrementError::NotApplied(why.to_owned()))
 }
 

@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn last_flag_overrides_variable_and_default() {
+    fn last_mode_flag_overrides_earlier_flags_and_the_environment() {
         let mode = |args: &[&str], env: &[(&str, &str)]| read(args, env).unwrap().mode.name();
         let env = [("INCREMENT_MODE", "cas")];
         assert_eq!(mode(&[], &[]), "coalesced");

@@ -4,13 +4,13 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum IncrementError {
     /// The increment was not applied and never will be.
-    #[error("not applied: {0}")]
+    #[error("the increment was not applied: {0}")]
     NotApplied(String),
     /// The increment may have been applied, or may still be applied.
-    #[error("unknown whether it was applied: {0}")]
+    #[error("the increment may or may not have been applied: {0}")]
     Unknown(String),
     /// The increment was not applied because the value would overflow an `i64`.
-    #[error("not applied: the counter's value would not fit into 64 bits")]
+    #[error("the increment was not applied: the counter's value would overflow 64 bits")]
     Overflow,
 }
 

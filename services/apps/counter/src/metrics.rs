@@ -31,11 +31,8 @@ impl CounterMetrics {
 
     pub(crate) fn page(&self, etcd_calls: u64, in_flight: usize) -> MetricsPage {
         let mut page = MetricsPage::default();
-        let mut increments = page.family(
-            "counter_increments_total",
-            "counter",
-            "Increments asked for, by what became of them.",
-        );
+        let mut increments =
+            page.family("counter_increments_total", "counter", "Increment requests, by outcome.");
         for (outcome, count) in [
             ("applied", &self.applied),
             ("not_applied", &self.not_applied),
@@ -52,10 +49,10 @@ impl CounterMetrics {
         );
         page.counter(
             "counter_conflicts_total",
-            "Those that were refused because the value had changed or the lock was lost.",
+            "Transactions that failed because the value had changed or the lock was lost.",
             self.conflicts.get(),
         );
-        page.counter("counter_etcd_calls_total", "Requests to etcd that were begun.", etcd_calls);
+        page.counter("counter_etcd_calls_total", "Requests sent to etcd.", etcd_calls);
         page.gauge("counter_in_flight", "Requests in progress.", in_flight);
         page
     }

@@ -61,11 +61,11 @@ impl IncrementQueue {
             Ok(Ok(answer)) => answer,
             Ok(Err(_)) => Err(IncrementError::Unknown("this instance is stopping".to_owned())),
             Err(DeadlinePassed) if self.withdraw(number) => {
-                let why = "it was not its turn before there was no time left";
+                let why = "the deadline expired while the increment was queued";
                 Err(IncrementError::NotApplied(why.to_owned()))
             }
             Err(DeadlinePassed) => {
-                Err(IncrementError::Unknown("etcd did not answer in time".to_owned()))
+                Err(IncrementError::Unknown("the request to etcd timed out".to_owned()))
             }
         }
     }
@@ -122,7 +122,7 @@ impl IncrementQueue {
         let mut waiting = self.lock();
         for pending in taken.into_iter().rev() {
             if pending.deadline.is_over() {
-                let why = "there was no time left to try again";
+                let why = "the deadline expired before the increment could be retried";
                 pending.answer(Err(IncrementError::NotApplied(why.to_owned())));
             } else if !pending.reply.is_closed() {
                 waiting.pending.push_front(pending);

@@ -186,7 +186,7 @@ impl CounterStore {
             if deadline.is_over() {
                 return Err(match unknown {
                     Some(why) => IncrementError::Unknown(why),
-                    None => IncrementError::NotApplied("there was no time left".to_owned()),
+                    None => IncrementError::NotApplied("the deadline expired".to_owned()),
                 });
             }
         }

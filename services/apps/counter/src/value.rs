@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parse_ignores_non_digits() {
+    fn non_digit_characters_are_ignored_when_parsing_the_counter() {
         assert_eq!(parse(b""), Some(0));
         assert_eq!(parse(b" 4 2\n"), Some(42));
         assert_eq!(parse(b"-7"), Some(7));
@@ -29,7 +29,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn value_round_trips(value in 0..=i64::MAX) {
+        fn any_non_negative_value_is_parsed_back_from_its_decimal_text(value in 0..=i64::MAX) {
             prop_assert_eq!(parse(value.to_string().as_bytes()), Some(value));
         }
     }

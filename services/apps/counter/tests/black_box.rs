@@ -133,7 +133,7 @@ fn counting(mut fault: impl FnMut(usize) -> Fault + Send + 'static) -> impl FnMu
 }
 
 #[tokio::test]
-async fn routes_match_original_service() {
+async fn http_endpoints_respond_like_the_service_this_one_reimplements() {
     let etcd = healthy();
     let service = Service::start(&etcd, "coalesced", &[]).await;
     let tail = r#""message":"Status OK","node":"node-1","pod":"pod-1"}"#;
@@ -163,7 +163,7 @@ async fn routes_match_original_service() {
 }
 
 #[tokio::test]
-async fn stored_value_is_parsed_like_original_service() {
+async fn non_digit_characters_in_the_stored_counter_are_ignored() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"key", b" 4x1\n", 0, 1));
     let service = Service::start(&etcd, "cas", &[]).await;
@@ -196,7 +196,7 @@ async fn increments_apply_exactly_once_when_responses_are_lost() {
 }
 
 #[tokio::test]
-async fn outcome_is_resolved_after_connection_loss() {
+async fn increment_outcome_is_determined_after_etcd_connection_loss() {
     for mode in ["cas", "coalesced", "lock"] {
         let held = Arc::new(Semaphore::new(0));
         let gate = held.clone();
@@ -238,7 +238,7 @@ async fn waiting_increments_share_a_transaction_in_order_of_arrival() {
 }
 
 #[tokio::test]
-async fn releasing_lock_early_loses_increments() {
+async fn concurrent_increments_are_lost_if_the_lock_is_released_before_the_write() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(counting(move |_| Fault::Gate(held.clone())));
@@ -269,7 +269,7 @@ async fn former_lock_owner_cannot_write() {
 }
 
 #[tokio::test]
-async fn lock_mode_waits_for_lock_and_releases_it() {
+async fn increment_in_lock_mode_waits_for_the_lock_and_releases_it_afterwards() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"/distributed-lock//7", b"", 0, 1));
     let service = Service::start(&etcd, "lock", &[]).await;
@@ -288,7 +288,7 @@ async fn lock_mode_waits_for_lock_and_releases_it() {
 }
 
 #[tokio::test]
-async fn lock_waiter_timeout_deletes_its_key() {
+async fn request_that_times_out_waiting_for_the_lock_deletes_its_lock_key() {
     let etcd = healthy();
     etcd.data(|data| data.put(b"/distributed-lock//7", b"", 0, 1));
     let env = [("REQUEST_TIMEOUT_MS", "300"), ("ETCD_TIMEOUT_MS", "200")];
@@ -298,7 +298,7 @@ async fn lock_waiter_timeout_deletes_its_key() {
 }
 
 #[tokio::test]
-async fn status_distinguishes_failed_from_indeterminate() {
+async fn failed_increment_returns_503_and_indeterminate_increment_returns_504() {
     let env = [("REQUEST_TIMEOUT_MS", "400"), ("ETCD_TIMEOUT_MS", "200")];
     for mode in ["cas", "coalesced", "lock"] {
         let etcd = Scripted::new(counting(|_| Fault::Silent));
@@ -437,7 +437,7 @@ async fn permanent_etcd_error_is_included_in_response() {
 }
 
 #[tokio::test]
-async fn coalesced_read_starts_after_all_its_requests_arrived() {
+async fn requests_share_an_etcd_read_only_if_it_starts_after_they_arrive() {
     let gate = Arc::new(Semaphore::new(0));
     let held = gate.clone();
     let etcd = Scripted::new(move |call| match call.what {

@@ -28,7 +28,7 @@ pub(crate) fn router(app: &Arc<EtcdWorkload>, stop: Trigger) -> Router {
 fn metrics(app: &EtcdWorkload) -> MetricsPage {
     let counts = &app.counts;
     let mut page = MetricsPage::default();
-    let help = "Operations, by what became of them.";
+    let help = "Operations, by outcome.";
     let mut operations = page.family("witness_operations_total", "counter", help);
     for (end, count) in [
         ("done", &counts.done),
@@ -38,9 +38,9 @@ fn metrics(app: &EtcdWorkload) -> MetricsPage {
     ] {
         operations.sample(&[("end", end)], count.get());
     }
-    let help = "The last revision that the watch has told.";
+    let help = "The last revision that the watch delivered.";
     page.gauge("witness_watch_revision", help, app.seen());
     let finished = u8::from(counts.finished.load(Ordering::Relaxed));
-    page.gauge("witness_finished", "1 when all is done.", finished);
+    page.gauge("witness_finished", "1 when the workload has finished.", finished);
     page
 }

@@ -127,7 +127,7 @@ impl EtcdWorkload {
         };
         match serde_json::to_string(&full) {
             Ok(text) => self.out.line(&text),
-            Err(error) => panic!("a line is not JSON: {error}"),
+            Err(error) => panic!("cannot serialize a log line: {error}"),
         }
     }
 

@@ -94,7 +94,7 @@ async fn read_all_keys(app: &EtcdWorkload, line: OperationRecord) -> Option<i64>
         let answer = match answer {
             Ok(answer) => answer,
             Err(failure) => {
-                app.log_message(&format!("{} does not answer: {failure}", member.name));
+                app.log_message(&format!("{} does not respond: {failure}", member.name));
                 continue;
             }
         };

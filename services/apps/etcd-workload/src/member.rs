@@ -30,9 +30,9 @@ pub(crate) struct EtcdMember {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallFailure {
     /// The operation was definitely not applied.
-    #[error("not done: {0}")]
+    #[error("the etcd request was not applied: {0}")]
     NotDone(String),
-    #[error("unknown: {0}")]
+    #[error("the etcd request may or may not have been applied: {0}")]
     Unknown(String),
 }
 
@@ -75,7 +75,7 @@ impl EtcdMember {
     ) -> Result<T, CallFailure> {
         match timeout(self.timeout, call).await {
             Ok(answer) => answer.map_err(|error| classify_error(&error)),
-            Err(_) => Err(CallFailure::Unknown("no answer in time".to_owned())),
+            Err(_) => Err(CallFailure::Unknown("the request timed out".to_owned())),
         }
     }
 }
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn timeout_is_indeterminate() {
+    async fn put_that_times_out_has_an_indeterminate_outcome() {
         let failure = put(true).await;
         assert_eq!(failure.ok(), None, "{failure}");
     }

@@ -107,7 +107,8 @@ async fn read(State(app): State<Arc<App>>, request: Request) -> Answer {
         Method::POST => {
             let body = app.body(request, deadline).await?;
             let key: Option<String> = decode(&body).map_err(bad_request)?;
-            key.filter(|key| !key.is_empty()).ok_or_else(|| bad_request("no key in the body"))?
+            key.filter(|key| !key.is_empty())
+                .ok_or_else(|| bad_request("the request body has no key"))?
         }
         _ => return Err(error_response(StatusCode::METHOD_NOT_ALLOWED, "")),
     };
@@ -176,7 +177,7 @@ async fn transaction(State(app): State<Arc<App>>, request: Request) -> Answer {
     let puts = puts.map_or_else(Vec::new, |TransactionBody(puts)| puts);
     if puts.len() > app.limits.puts_max {
         let most = app.limits.puts_max;
-        let text = format!("{} puts in a transaction, at most {most} may be", puts.len());
+        let text = format!("the transaction has {} puts; the limit is {most}", puts.len());
         return Err(error_response(StatusCode::PAYLOAD_TOO_LARGE, text));
     }
     puts.iter().try_for_each(|put| app.check_key(&put.key))?;
@@ -189,7 +190,7 @@ async fn transaction(State(app): State<Arc<App>>, request: Request) -> Answer {
             Ok(StatusCode::OK.into_response())
         }
         Some(TransactionSkipReason::Reused) => {
-            let text = "the idempotency key is that of another transaction, which was applied";
+            let text = "the idempotency key was already used by a different transaction";
             Err(error_response(StatusCode::UNPROCESSABLE_ENTITY, text))
         }
         Some(TransactionSkipReason::Mismatch(current)) => {
@@ -245,7 +246,7 @@ impl App {
             }
             Err(BatchFull) => {
                 self.counters.shed.add();
-                let text = "too much waits for the log; nothing was changed";
+                let text = "the log's write queue is full; nothing was changed";
                 Err(error_response(StatusCode::SERVICE_UNAVAILABLE, text))
             }
         }
@@ -254,7 +255,7 @@ impl App {
     async fn durable(&self, wait: SyncWait, deadline: Instant) -> Result<(), ErrorResponse> {
         timeout_at(deadline, wait.durable()).await.map_err(|_| {
             self.counters.late.add();
-            let text = "the log took too long; whether this is durable is unknown";
+            let text = "syncing the log timed out; the write may or may not be durable";
             error_response(StatusCode::GATEWAY_TIMEOUT, text)
         })
     }
@@ -264,7 +265,7 @@ impl App {
         if key.len() <= most {
             Ok(())
         } else {
-            Err(bad_request(format!("a key of {} bytes, at most {most} may be", key.len())))
+            Err(bad_request(format!("the key has {} bytes; the limit is {most}", key.len())))
         }
     }
 }
@@ -273,7 +274,7 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, &'static str> 
     let mut all = headers.get_all("idempotency-key").iter();
     let (Some(first), None) = (all.next(), all.next()) else {
         return if headers.contains_key("idempotency-key") {
-            Err("more than one idempotency key")
+            Err("the request has more than one idempotency key")
         } else {
             Ok(None)
         };
@@ -284,7 +285,7 @@ fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, &'static str> 
     if is_good {
         Ok(Some(key.to_owned()))
     } else {
-        Err("an idempotency key is 1 to 64 visible ASCII characters")
+        Err("an idempotency key must have 1 to 64 visible ASCII characters")
     }
 }
 

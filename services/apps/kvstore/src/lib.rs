@@ -100,7 +100,7 @@ async fn rewrite_snapshot(
     }
     if let Some(torn) = &recovered.torn {
         host.out.line(&format!(
-            "kvstore: {}: cut off {} bytes at byte {}, a batch that was never acknowledged",
+            "kvstore: {}: truncated {} bytes of an unacknowledged batch at offset {}",
             torn.path, torn.bytes, torn.at
         ));
     }

@@ -36,11 +36,11 @@ impl KvstoreMetrics {
             ("requests_total", "Requests to /api", &self.requests),
             ("changes_total", "Changes made", &self.changes),
             ("conflicts_total", "Answers 428", &self.conflicts),
-            ("repeats_total", "Transactions answered again", &self.repeats),
+            ("repeats_total", "Repeated transactions that got the stored response", &self.repeats),
             ("shed_total", "Answers 503", &self.shed),
             ("late_total", "Answers 504", &self.late),
             ("syncs_total", "Batches of the log that were synced", &self.batches),
-            ("log_bytes_total", "Bytes of these batches", &self.log_bytes),
+            ("log_bytes_total", "Bytes of synced log batches", &self.log_bytes),
             ("snapshots_total", "Snapshots that replaced a part of the log", &self.snapshots),
         ] {
             page.counter(&format!("kvstore_{name}"), help, counter.get());

@@ -37,7 +37,7 @@ impl LogToolCommand {
             }
             ["replay", from, into, "--until", seq] | ["replay", "--until", seq, from, into] => {
                 let until = seq.parse().map_err(|error| {
-                    Diagnostic::new(format!("--until `{seq}`: {error}"))
+                    Diagnostic::new(format!("invalid value `{seq}` for --until: {error}"))
                         .help("expected a sequence number, as printed by `log dump`")
                 })?;
                 Ok(Self::Replay { from: path(from), into: path(into), until: Some(until) })
@@ -88,8 +88,7 @@ fn describe(directory: &str, found: &RecoveredStore) -> String {
     );
     if let Some(torn) = &found.torn {
         text += &format!(
-            "; {} ends at byte {} in {} bytes of a batch that was never acknowledged, which the next \
-             start cuts off",
+            "; {} has an unacknowledged batch at offset {} ({} bytes), which the next start truncates",
             torn.path, torn.at, torn.bytes
         );
     }

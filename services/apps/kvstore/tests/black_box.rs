@@ -15,7 +15,7 @@ fn ok(body: &str) -> (u16, String) {
 }
 
 #[tokio::test]
-async fn put_get_and_list_match_original_api() {
+async fn put_get_and_list_respond_like_the_service_this_one_reimplements() {
     let service = start(&TestDisk::default(), &[]).await;
     let mut client = service.client().await;
     assert_eq!(client.request("GET /api/list", "").await, ok("[]"));
@@ -129,7 +129,7 @@ async fn transaction_is_atomic_and_idempotent() {
 }
 
 #[tokio::test]
-async fn equal_value_put_is_accepted_only_when_configured() {
+async fn put_of_same_value_with_wrong_version_succeeds_only_when_configured() {
     let put = r#"{"key":"a","value":"1","version":9}"#;
     for (set, status) in [("refuse", 428), ("accept", 200)] {
         let service = start(&TestDisk::default(), &[("KVSTORE_EQUAL_VALUE", set)]).await;
@@ -143,7 +143,7 @@ async fn equal_value_put_is_accepted_only_when_configured() {
 }
 
 #[tokio::test]
-async fn responses_wait_for_sync() {
+async fn responses_are_sent_only_after_fsync() {
     let disk = TestDisk::default();
     let service = start(&disk, &[]).await;
     assert_eq!(service.request("POST /api/put", r#"{"key":"old","value":"1"}"#).await, OK);
@@ -283,7 +283,7 @@ async fn special_characters_and_long_values_survive_kill_and_compaction() {
 }
 
 #[tokio::test]
-async fn corrupt_log_fails_startup_and_replays_up_to_damage() {
+async fn corrupt_log_prevents_startup_but_its_intact_prefix_can_be_recovered() {
     let disk = TestDisk::default();
     let service = start(&disk, &[]).await;
     let mut client = service.client().await;
@@ -343,9 +343,12 @@ async fn torn_log_tail_is_truncated_and_logged() {
     bytes.extend(b"0123abcd {\"seq\":2,\"op");
     disk.put(log, &bytes);
     let output = command(&disk, &["log", "verify", "/data"]).await;
-    assert!(output.0.is_ok() && output.1.contains("21 bytes of a batch"), "{output:?}");
+    assert!(
+        output.0.is_ok() && output.1.contains("(21 bytes), which the next start truncates"),
+        "{output:?}"
+    );
     let service = start(&disk, &[]).await;
-    let line = format!("{log}: cut off 21 bytes at byte {length}");
+    let line = format!("{log}: truncated 21 bytes of an unacknowledged batch at offset {length}");
     assert!(service.lines.text().contains(&line), "{}", service.lines.text());
     assert_eq!(
         service.request("POST /api/put", r#"{"key":"a","value":"2","version":1}"#).await,

@@ -27,7 +27,7 @@ pub(crate) fn router(app: &Arc<PostgresWorkload>, stop: Trigger) -> Router {
 
 fn metrics(app: &PostgresWorkload) -> MetricsPage {
     let mut page = MetricsPage::default();
-    let help = "Writes, by member and by what became of them.";
+    let help = "Writes, by member and outcome.";
     let mut writes = page.family("pg_witness_writes_total", "counter", help);
     for (member, counts) in app.config.members.iter().zip(&app.counts) {
         for (end, count) in [
@@ -40,6 +40,6 @@ fn metrics(app: &PostgresWorkload) -> MetricsPage {
         }
     }
     let finished = u8::from(app.finished.load(Ordering::Relaxed));
-    page.gauge("pg_witness_finished", "1 when all is done.", finished);
+    page.gauge("pg_witness_finished", "1 when the workload has finished.", finished);
     page
 }

@@ -60,7 +60,7 @@ impl PostgresWorkload {
         let line = WorkloadLogLine { pg_witness: 1, what, began_us, ended_us: self.now_us() };
         match serde_json::to_string(&line) {
             Ok(text) => self.host.out.line(&text),
-            Err(error) => panic!("a line is not JSON: {error}"),
+            Err(error) => panic!("cannot serialize a log line: {error}"),
         }
     }
 

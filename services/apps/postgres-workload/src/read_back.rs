@@ -34,7 +34,7 @@ pub(crate) async fn run(app: &PostgresWorkload, writers: &mut [MemberWriter<'_>]
             {
                 match log_rows(app, session, read).await {
                     Ok(rows) => return (writer.member(), timeline, rows),
-                    Err(why) => app.log_message(&format!("the last read must be repeated: {why}")),
+                    Err(why) => app.log_message(&format!("retrying the final read: {why}")),
                 }
             }
             sleep(RETRY_INTERVAL).await;

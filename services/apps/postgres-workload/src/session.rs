@@ -46,11 +46,11 @@ pub(crate) enum WriteOutcome {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectError {
-    #[error("no connection: {0}")]
+    #[error("cannot connect to PostgreSQL: {0}")]
     Connect(#[source] io::Error),
-    #[error("no session: {}", postgres::format_error(.0))]
+    #[error("cannot start a PostgreSQL session: {}", postgres::format_error(.0))]
     Login(#[source] tokio_postgres::Error),
-    #[error("no session in time")]
+    #[error("timed out connecting to PostgreSQL")]
     Timeout,
 }
 
@@ -108,7 +108,7 @@ impl MemberSession {
         self.warned.store(false, Ordering::Relaxed);
         let asked = self.open.query_text(&statement);
         let answer = match timeout(app.config.write_timeout, asked).await {
-            Err(_) => return WriteOutcome::Unknown("no answer in time".to_owned()),
+            Err(_) => return WriteOutcome::Unknown("the query timed out".to_owned()),
             Ok(Err(error)) => return self.handle_insert_error(app, &error).await,
             Ok(Ok(answer)) => answer,
         };
@@ -120,7 +120,7 @@ impl MemberSession {
         }
         match parse_wal_position(&answer) {
             Some(place) => WriteOutcome::Acknowledged(place),
-            None => WriteOutcome::Unknown("no row with its place in the log came back".to_owned()),
+            None => WriteOutcome::Unknown("the query returned no row with an LSN".to_owned()),
         }
     }
 
@@ -137,9 +137,7 @@ impl MemberSession {
                     Ok(Ok(())) => WriteOutcome::NoTable,
                     Ok(Err(error)) if sqlstate(&error) == Some(READ_ONLY) => WriteOutcome::ReadOnly,
                     Ok(Err(error)) => WriteOutcome::Refused(error_message(&error)),
-                    Err(_) => {
-                        WriteOutcome::Refused("the table could not be made in time".to_owned())
-                    }
+                    Err(_) => WriteOutcome::Refused("timed out creating the table".to_owned()),
                 }
             }
             // These errors apply to the session, not the statement, so they may arrive after the
@@ -165,11 +163,11 @@ impl MemberSession {
         );
         let asked = self.open.query_text(&statement);
         let answer = timeout(app.config.write_timeout, asked).await;
-        let answer = answer.map_err(|_| "no answer in time".to_owned())?;
+        let answer = answer.map_err(|_| "the query timed out".to_owned())?;
         let answer = answer.map_err(|error| error_message(&error))?;
         let number = |row: &Row| row.first()?.as_deref()?.parse().ok();
         let numbers: Option<Vec<u64>> = answer.iter().flatten().map(number).collect();
-        numbers.ok_or_else(|| "a row without a number".to_owned())
+        numbers.ok_or_else(|| "the query returned a row without an integer id".to_owned())
     }
 }
 

@@ -219,7 +219,7 @@ async fn workload_logs_which_server_committed_and_which_rows_remain() {
 }
 
 #[tokio::test]
-async fn blocked_commit_does_not_delay_other_members() {
+async fn commit_blocked_on_one_server_does_not_delay_writes_to_other_servers() {
     let stuck = server(&["synchronous_standby_names=missing"], None).await;
     let table = "SET synchronous_commit = local; CREATE TABLE witness (run text NOT NULL, \
                  n bigint NOT NULL, member text NOT NULL, PRIMARY KEY (run, n))";
@@ -306,7 +306,7 @@ async fn final_read_combines_paginated_results() {
 /// ```
 #[tokio::test]
 #[ignore = "needs the PostgreSQL that SQUALL_PG names"]
-async fn real_postgres_produces_same_events() {
+async fn workload_logs_same_events_against_real_postgres() {
     let address: SocketAddr = std::env::var("SQUALL_PG").unwrap().parse().unwrap();
     query_value(address, "DROP TABLE IF EXISTS witness").await;
     let witness = start_workload(&[("pg0", address)], &[]).await;

@@ -69,9 +69,9 @@ impl OverflowPolicy {
 pub(crate) fn parse_balance(holder: &str, value: &str) -> Result<i64, String> {
     match value {
         "" => Ok(0),
-        value => value
-            .parse()
-            .map_err(|_| format!("the store has {value:?} for {holder:?}, which is not a balance")),
+        value => value.parse().map_err(|_| {
+            format!("the stored balance of account {holder:?} is not an integer: {value:?}")
+        }),
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn balance_overflow_is_rejected_or_wraps() {
+    fn overflowing_balance_is_rejected_or_wraps_around_depending_on_the_policy() {
         let of = |amount| Transfer { sender: "a".into(), receiver: "b".into(), amount };
         let refused = |over, s, r| OverflowPolicy::Refuse.apply(&of(over), s, r).is_err();
         assert_eq!(OverflowPolicy::Refuse.apply(&of(2), 1, 1), Ok((3, -1)));

@@ -78,7 +78,7 @@ async fn transfer(State(app): State<Arc<TransferService>>, request: Request) -> 
         Ok(Ok(body)) => body,
         Ok(Err(rejection)) => return rejection.into_response(),
         Err(_) => {
-            return text_response(StatusCode::REQUEST_TIMEOUT, "the request did not come in time");
+            return text_response(StatusCode::REQUEST_TIMEOUT, "timed out reading the request");
         }
     };
     let transferred = match Transfer::parse(&body)
@@ -132,7 +132,7 @@ async fn ready(State(app): State<Arc<TransferService>>) -> Response {
     let why = if app.ledger.is_broken() {
         "the store is inconsistent; an operator must restore it and restart this instance"
     } else if app.shutdown.is_requested() {
-        "it is about to stop"
+        "the service is shutting down"
     } else {
         return "ok".into_response();
     };
@@ -152,7 +152,7 @@ impl TransferService {
             Ok(permit) => Ok((permit, Deadline::after(self.config.request_timeout))),
             Err(_) => {
                 self.metrics.shed.add();
-                let why = "too many requests in progress; this one was not looked at";
+                let why = "too many requests are in progress; this request was not processed";
                 Err(text_response(StatusCode::SERVICE_UNAVAILABLE, why))
             }
         }

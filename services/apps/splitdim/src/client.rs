@@ -112,7 +112,7 @@ impl StoreClient {
         let why = match timeout(self.timeout, self.pooled_or_connect()).await {
             Ok(Ok(connection)) => return Ok(connection),
             Ok(Err(error)) => chain(&error),
-            Err(_) => format!("no connection within {:?}", self.timeout),
+            Err(_) => format!("connecting timed out after {:?}", self.timeout),
         };
         self.metrics.store_calls.add();
         Err(CallError::NotSent(format!("{}: {why}", self.server)))

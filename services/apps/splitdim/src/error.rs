@@ -10,7 +10,7 @@ pub(crate) enum TransferError {
     #[error("{0}")]
     Invalid(String),
     /// The transfer would overflow this holder's 64-bit balance.
-    #[error("the balance of {0:?} would not fit into 64 bits")]
+    #[error("the balance of {0:?} would overflow 64 bits")]
     Overflow(String),
     /// The transfer was not applied. A retry may succeed.
     #[error("{0}")]
@@ -35,6 +35,6 @@ pub(crate) enum ReadError {
     #[error("{0}")]
     Timeout(String),
     /// The balances do not add up to zero.
-    #[error("balances sum to {0}, not to 0: a transfer was applied by half, or lost")]
+    #[error("the account balances sum to {0}, not to 0: a transfer was half applied or lost")]
     Inconsistent(i128),
 }

@@ -31,7 +31,7 @@ impl BoundedLog {
         let mut period = self.period.lock();
         if period.began.elapsed() >= PERIOD {
             if let left_out @ 1.. = period.lines.saturating_sub(LINES_MAX) {
-                self.out.line(&format!("... and {left_out} lines like these"));
+                self.out.line(&format!("... {left_out} similar lines omitted"));
             }
             *period = Period { began: Instant::now(), lines: 0 };
         }

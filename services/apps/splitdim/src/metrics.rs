@@ -23,7 +23,7 @@ impl TransferMetrics {
     pub(crate) fn page(&self, in_flight: usize) -> MetricsPage {
         let mut page = MetricsPage::default();
         for (name, help, counter) in [
-            ("transfers", "Transfers asked for.", &self.transfers),
+            ("transfers", "Transfer requests.", &self.transfers),
             ("transfers_applied", "Transfers acknowledged.", &self.transfers_applied),
             (
                 "transfers_unknown",
@@ -31,13 +31,13 @@ impl TransferMetrics {
                 &self.transfers_unknown,
             ),
             ("shed", "Requests refused because too many were in progress.", &self.shed),
-            ("store_calls", "Requests to the store that were begun.", &self.store_calls),
+            ("store_calls", "Requests sent to the store.", &self.store_calls),
             (
                 "store_calls_unknown",
-                "Requests to the store without an answer that tells what it did.",
+                "Requests to the store with an indeterminate outcome.",
                 &self.store_calls_unknown,
             ),
-            ("stale", "Transactions refused because versions were old.", &self.stale),
+            ("stale", "Transactions rejected because of a version conflict.", &self.stale),
         ] {
             page.counter(&format!("splitdim_{name}_total"), help, counter.get());
         }

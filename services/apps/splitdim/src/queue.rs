@@ -75,10 +75,10 @@ impl TransferQueue {
         let mut waiting = self.push(transfer)?;
         let answer = match deadline.bound(&mut waiting.answer).await {
             Ok(Ok(answer)) => return answer,
-            Ok(Err(_)) => Err("the process ends"),
+            Ok(Err(_)) => Err("the service is shutting down"),
             Err(_) => match waiting.answer.try_recv() {
                 Ok(answer) => return answer, // arrived just at the deadline
-                Err(_) => Err("the store did not answer in time"),
+                Err(_) => Err("the request to the store timed out"),
             },
         };
         let was_taken = waiting.withdraw();
@@ -97,7 +97,7 @@ impl TransferQueue {
             queue.pending.retain(PendingTransfer::is_awaited);
         }
         if queue.pending.len() >= self.max {
-            let why = "too many transfers wait for the store; this one was not applied";
+            let why = "the transfer queue is full; the transfer was not applied";
             return Err(TransferError::NotApplied(why.to_owned()));
         }
         let must_wait = queue.must_wait(&transfer);
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn locked_account_blocks_transfers_in_fifo_order() {
+    fn transfers_wait_for_a_locked_account_in_fifo_order() {
         let queue = TransferQueue::new(9);
         let _waiting = ["ab", "ba"].map(|pair| push(&queue, &pair[..1], &pair[1..]));
         let (first, held) = queue.take(9, 9);

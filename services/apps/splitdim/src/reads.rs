@@ -66,7 +66,7 @@ impl BalanceReads {
         match deadline.bound(asked).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(failed)) => Err(to_read_error(&failed.last)),
-            Err(late) => Err(ReadError::Timeout(format!("the store: {late}"))),
+            Err(late) => Err(ReadError::Timeout(format!("cannot read from the store: {late}"))),
         }
     }
 }

@@ -77,7 +77,7 @@ impl ResilientTransfers {
         deadline: Deadline,
     ) -> Result<(), TransferError> {
         if self.is_broken() {
-            let why = "THE STORE IS INCONSISTENT: an earlier transfer was applied by half and could not \
+            let why = "THE STORE IS INCONSISTENT: an earlier transfer was half applied and could not \
                        be undone; an operator must restore the store, then restart this instance";
             return Err(TransferError::NotApplied(why.to_owned()));
         }

@@ -35,7 +35,7 @@ pub(crate) enum StoreError {
     #[error("HTTP status {0}")]
     Status(StatusCode),
     /// The status was 200 but the body is invalid.
-    #[error("cannot read the answer: {0}")]
+    #[error("cannot read the store's response: {0}")]
     BadResponse(String),
 }
 

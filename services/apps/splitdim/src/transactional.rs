@@ -213,7 +213,10 @@ impl TransferWorker {
                 self.cache.update(&current);
                 self.conflicts += 1;
                 let result = if self.conflicts.is_multiple_of(CONSECUTIVE_CONFLICTS_MAX) {
-                    Err(format!("refused {} times in a row", self.conflicts))
+                    Err(format!(
+                        "the store rejected the transaction {} times in a row",
+                        self.conflicts
+                    ))
                 } else {
                     Ok(())
                 };
@@ -294,7 +297,7 @@ impl TransactionSender {
             };
             doubt.get_or_insert_with(|| InDoubtGuard::new(&self.doubts));
             tries += 1;
-            self.log.line(&format!("transfer: transaction: {why}; the same again"));
+            self.log.line(&format!("transfer: transaction: {why}; retrying"));
             if let Some(delay) = RETRY_BACKOFF.delay(tries, &mut self.random) {
                 sleep(delay).await;
             }
@@ -313,7 +316,8 @@ impl TransactionSender {
             let now = match self.store.get(&entry.key).await {
                 Ok(now) => now,
                 Err(error) => {
-                    let why = format!("could not read {:?}: {error}", entry.key);
+                    let why =
+                        format!("could not read the balance of account {:?}: {error}", entry.key);
                     return Outcome::NotSent(why);
                 }
             };
@@ -364,7 +368,7 @@ fn classify_response(
         }
         status if status.is_client_error() => {
             let text = String::from_utf8_lossy(&answer.body);
-            let why = format!("the store refuses the transaction: {status} {}", text.trim());
+            let why = format!("the store rejected the transaction: {status} {}", text.trim());
             Ok(Outcome::Refused(if is_unknown {
                 TransferError::Unknown(why)
             } else {

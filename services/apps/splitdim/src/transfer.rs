@@ -31,10 +31,10 @@ impl Transfer {
     /// Checks that the sender and receiver differ and, unless `empty_names` is set, are not empty.
     pub fn check(&self, empty_names: bool) -> Result<(), String> {
         if !empty_names && (self.sender.is_empty() || self.receiver.is_empty()) {
-            return Err("sender and receiver must have a name".to_owned());
+            return Err("sender and receiver must not be empty".to_owned());
         }
         if self.sender == self.receiver {
-            return Err(format!("sender and receiver are both {:?}", self.sender));
+            return Err(format!("sender and receiver must differ, but both are {:?}", self.sender));
         }
         Ok(())
     }
@@ -120,7 +120,7 @@ impl<'de> de::Deserialize<'de> for JsonInteger {
         impl Visitor<'_> for WholeVisitor {
             type Value = JsonInteger;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a whole number that fits into 64 bits")
+                f.write_str("a 64-bit integer")
             }
             fn visit_i64<E: de::Error>(self, number: i64) -> Result<JsonInteger, E> {
                 Ok(JsonInteger(number))
@@ -218,7 +218,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn transfer_round_trips_through_json(sender in ".*", receiver in ".*", amount: i64) {
+        fn transfer_is_unchanged_after_encoding_to_json_and_parsing(sender in ".*", receiver in ".*", amount: i64) {
             let text = serde_json::json!({"sender": sender, "receiver": receiver, "amount": amount});
             prop_assert_eq!(parse(&text.to_string()), some(&sender, &receiver, amount));
         }

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_hostname_and_write_host() {
+    fn backend_id_and_database_hosts_are_read_from_the_environment() {
         let config = read(&[
             ("HOSTNAME", "backend-5d-x"),
             ("DB_HOST", "haproxy"),

@@ -11,15 +11,15 @@ use crate::config::UsersDatabase;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("no connection to the database: {0}")]
+    #[error("cannot connect to the database: {0}")]
     Connect(#[source] io::Error),
-    #[error("no connection to the database within {0:?}")]
+    #[error("connecting to the database timed out after {0:?}")]
     ConnectTimeout(Duration),
-    #[error("the database: {}", format_error(.0))]
+    #[error("database error: {}", format_error(.0))]
     Database(#[from] tokio_postgres::Error),
-    #[error("no answer from the database within {0:?}")]
+    #[error("the database query timed out after {0:?}")]
     QueryTimeout(Duration),
-    #[error("the database gave no row of the kind that was asked for")]
+    #[error("the query returned no row with the expected columns")]
     NoRow,
 }
 

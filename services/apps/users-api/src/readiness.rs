@@ -40,7 +40,7 @@ impl DatabaseReadiness {
     pub(crate) async fn check(&self) -> Result<(), String> {
         let looked = self.check_database().await;
         if self.shutdown.is_requested() {
-            return Err("it is about to stop".to_owned());
+            return Err("the service is shutting down".to_owned());
         }
         looked
     }
@@ -59,7 +59,7 @@ impl DatabaseReadiness {
         let answer = match timeout(self.timeout, asking).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("no database answered within {:?}", self.timeout)),
+            Err(_) => Err(format!("no database responded within {:?}", self.timeout)),
         };
         *last = Some((Instant::now(), answer.clone()));
         answer

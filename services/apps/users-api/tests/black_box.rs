@@ -76,7 +76,7 @@ async fn send_request(host: &Host, address: SocketAddr, request: &str) -> (u16, 
 }
 
 #[tokio::test]
-async fn data_response_matches_original_format() {
+async fn data_endpoint_returns_same_json_as_original_service() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
@@ -104,13 +104,13 @@ async fn unreachable_database_returns_configured_status() {
     let better = service(&host, &[("DB_PORT", &closed_port)]).await;
     let (status, body) = send_request(&host, better.address, "GET /data").await;
     assert_eq!(status, 503);
-    assert!(body.starts_with(r#"{"error":"#) && body.contains("no connection"), "{body}");
+    assert!(body.starts_with(r#"{"error":"#) && body.contains("cannot connect"), "{body}");
     let original = service(&host, &[("DB_PORT", &closed_port), ("DB_ERROR_STATUS", "500")]).await;
     assert_eq!(send_request(&host, original.address, "GET /data").await.0, 500);
 }
 
 #[tokio::test]
-async fn unresponsive_database_hits_connect_timeout() {
+async fn request_returns_503_when_connecting_to_the_database_times_out() {
     let host = Host::real();
     let mut silent = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
     let port = silent.local_addr().unwrap().port().to_string();
@@ -123,7 +123,7 @@ async fn unresponsive_database_hits_connect_timeout() {
     let service = service(&host, &[("DB_PORT", &port), ("DB_CONNECT_TIMEOUT_MS", "50")]).await;
     let (status, body) = send_request(&host, service.address, "GET /data").await;
     assert_eq!(status, 503);
-    assert!(body.contains("within 50ms"), "{body}");
+    assert!(body.contains("timed out after 50ms"), "{body}");
     holding.abort();
 }
 
@@ -157,7 +157,7 @@ async fn users_are_added_and_counted() {
 }
 
 #[tokio::test]
-async fn kubernetes_settings_report_pod_name_and_errors_as_200() {
+async fn database_error_returns_200_with_the_pod_name_if_so_configured() {
     let host = Host::real();
     let closed_port = free_port().to_string();
     let env =
@@ -168,7 +168,7 @@ async fn kubernetes_settings_report_pod_name_and_errors_as_200() {
     let (status, body) = send_request(&host, service.address, "GET /users").await;
     assert_eq!(status, 200);
     assert!(
-        body.starts_with(r#"{"error":"no connection"#) && body.ends_with(r#","pod":"backend1"}"#),
+        body.starts_with(r#"{"error":"cannot connect"#) && body.ends_with(r#","pod":"backend1"}"#),
         "{body}"
     );
     // The readiness probe ignores `DB_ERROR_STATUS`.
@@ -248,7 +248,7 @@ async fn concurrent_probes_share_one_database_check() {
 }
 
 #[tokio::test]
-async fn shutdown_fails_readiness_and_serves_during_delay() {
+async fn readiness_fails_but_requests_are_served_during_shutdown_delay() {
     let host = Host::real();
     let database = database().await;
     let port = database.address.port().to_string();
@@ -258,7 +258,7 @@ async fn shutdown_fails_readiness_and_serves_during_delay() {
     late.stop.request();
     let (status, body) = send_request(&host, late.address, "GET /ready").await;
     assert_eq!(status, 503);
-    assert!(body.contains("about to stop"), "{body}");
+    assert!(body.contains("shutting down"), "{body}");
     assert_eq!(send_request(&host, late.address, "GET /users").await.0, 200);
     assert!(!late.ended.is_finished());
     late.ended.abort();

@@ -96,8 +96,8 @@ fn problem_with_outcome(status: StatusCode, detail: &str, outcome: &str) -> Resp
 
 fn details(failure: &StatementFailure, show_details: bool) -> &str {
     match failure {
-        StatementFailure::Busy => "too many requests wait for the database",
-        StatementFailure::CircuitOpen { .. } => "the database does not answer",
+        StatementFailure::Busy => "too many requests are waiting for the database",
+        StatementFailure::CircuitOpen { .. } => "the database is not responding",
         StatementFailure::NotDone { why, .. }
         | StatementFailure::Unknown { why, .. }
         | StatementFailure::Refused { why }
@@ -105,9 +105,9 @@ fn details(failure: &StatementFailure, show_details: bool) -> &str {
         {
             why
         }
-        StatementFailure::NotDone { .. } => "the database cannot be used now",
-        StatementFailure::Unknown { .. } => "the database did not say whether this was done",
-        StatementFailure::Refused { .. } => "the database refused this request",
+        StatementFailure::NotDone { .. } => "the database is unavailable",
+        StatementFailure::Unknown { .. } => "the database may or may not have applied this request",
+        StatementFailure::Refused { .. } => "the database rejected this request",
     }
 }
 

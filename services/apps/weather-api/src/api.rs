@@ -199,7 +199,7 @@ impl WeatherService {
         });
         let key = match key {
             Some(None) => {
-                return bad_request("Idempotency-Key: 1 to 255 printable characters are expected");
+                return bad_request("Idempotency-Key must have 1 to 255 printable characters");
             }
             Some(key) => key,
             None => None,
@@ -212,7 +212,7 @@ impl WeatherService {
             Err(DeadlinePassed) => {
                 return answer::problem(
                     StatusCode::REQUEST_TIMEOUT,
-                    "the body did not come in time",
+                    "timed out reading the request body",
                 );
             }
         };
@@ -231,7 +231,7 @@ impl WeatherService {
         });
         let made = task.await.unwrap_or_else(|error| {
             Err(crate::failure::StatementFailure::Unknown {
-                why: format!("the request was cut off: {error}"),
+                why: format!("the request was aborted: {error}"),
                 late: false,
             })
         });
@@ -302,7 +302,7 @@ async fn normalize_path(mut request: Request) -> Request {
 }
 
 fn parse_id(id: &str) -> Result<i64, String> {
-    id.parse().map_err(|_| format!("`{id}` is not an id: a 64-bit integer is expected"))
+    id.parse().map_err(|_| format!("invalid id `{id}`: expected a 64-bit integer"))
 }
 
 fn bad_request(why: &str) -> Response {

@@ -16,7 +16,7 @@ pub(crate) fn city(body: &[u8]) -> Result<Option<String>, String> {
     let name = text(&fields, "name")?;
     match &name {
         Some(name) if name.chars().count() > NAME_CHARS_MAX => {
-            Err(format!("name: at most {NAME_CHARS_MAX} characters"))
+            Err(format!("name: must have at most {NAME_CHARS_MAX} characters"))
         }
         _ => Ok(name),
     }
@@ -30,7 +30,7 @@ pub(crate) fn forecast(body: &[u8]) -> Result<(Option<i64>, Weather), String> {
         date_time: required(&fields, "dateTime")?,
         temperature: required(&fields, "temperature")?
             .try_into()
-            .map_err(|_| "temperature: a 32-bit integer is expected".to_owned())?,
+            .map_err(|_| "temperature: expected a 32-bit integer".to_owned())?,
         summary: text(&fields, "summary")?,
     };
     Ok((integer(&fields, "cityId")?, forecast))
@@ -61,7 +61,7 @@ pub(crate) fn query_integer(
     };
     match text.parse() {
         Ok(number) if (min..=max).contains(&number) => Ok(number),
-        _ => Err(format!("{name}: a number from {min} to {max} is expected")),
+        _ => Err(format!("{name}: expected a number from {min} to {max}")),
     }
 }
 
@@ -84,7 +84,7 @@ fn text(fields: &BTreeMap<String, Value>, name: &str) -> Result<Option<String>, 
             Err(format!("{name}: the character U+0000 cannot be stored"))
         }
         Some(Value::String(text)) => Ok(Some(text.clone())),
-        Some(_) => Err(format!("{name}: a string or null is expected")),
+        Some(_) => Err(format!("{name}: expected a string or null")),
     }
 }
 
@@ -93,13 +93,13 @@ fn integer(fields: &BTreeMap<String, Value>, name: &str) -> Result<Option<i64>, 
         None => Ok(None),
         Some(value) => match value.as_i64() {
             Some(number) => Ok(Some(number)),
-            None => Err(format!("{name}: a 64-bit integer is expected")),
+            None => Err(format!("{name}: expected a 64-bit integer")),
         },
     }
 }
 
 fn required(fields: &BTreeMap<String, Value>, name: &str) -> Result<i64, String> {
-    integer(fields, name)?.ok_or_else(|| format!("{name}: is missing"))
+    integer(fields, name)?.ok_or_else(|| format!("{name}: the field is missing"))
 }
 
 #[cfg(test)]

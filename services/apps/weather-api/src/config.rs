@@ -172,7 +172,7 @@ fn listen(environment: &mut Environment<'_>) -> SocketAddr {
         format!("{host}:{port}").parse().ok()
     };
     read().unwrap_or_else(|| {
-        environment.report_invalid(NAME, text, "one URL like `http://+:8080` is expected");
+        environment.report_invalid(NAME, text, "expected one URL such as `http://+:8080`");
         usual
     })
 }
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn variable_overrides_connection_string() {
+    fn environment_variable_overrides_connection_string() {
         let string = format!("{STRING};Timeout=7;Maximum Pool Size=9");
         let limits = |env: &[(&str, &str)]| read(env).ok().unwrap().limits;
         let output = limits(&[(LEADER, &string)]);

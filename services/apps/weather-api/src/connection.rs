@@ -48,7 +48,7 @@ impl DatabaseConnection {
         let opening = async {
             let stream = host.net.connect_name(&target.host, target.port).await;
             let stream = stream.map_err(|error| {
-                StatementFailure::unavailable(format!("no connection to the database: {error}"))
+                StatementFailure::unavailable(format!("cannot connect to the database: {error}"))
             })?;
             set_tcp_timeouts(&stream, limits);
             let sent = Arc::new(AtomicU64::new(0));
@@ -66,7 +66,7 @@ impl DatabaseConnection {
             });
             let session = opened.await.map_err(|error| {
                 StatementFailure::unavailable(format!(
-                    "no session with the database: {}",
+                    "cannot start a database session: {}",
                     format_error(&error)
                 ))
             })?;
@@ -83,7 +83,7 @@ impl DatabaseConnection {
         opened.unwrap_or_else(|DeadlinePassed| {
             let ms = limits.connect_timeout.as_millis();
             Err(StatementFailure::unavailable(format!(
-                "no session with the database within {ms} ms"
+                "connecting to the database timed out after {ms} ms"
             )))
         })
     }
@@ -102,7 +102,7 @@ impl DatabaseConnection {
         match answer {
             Ok(Ok(_)) if self.sync_wait_cancelled.load(Ordering::Relaxed) => {
                 Err(StatementFailure::Unknown {
-                    why: "committed by the leader alone: its wait for the standby was cancelled"
+                    why: "committed only on the primary: the wait for the synchronous standby was cancelled"
                         .into(),
                     late: false,
                 })

@@ -53,7 +53,9 @@ impl ConnectionTarget {
         if host.is_empty() {
             problems.push("`Host` is missing".to_owned());
         } else if host.contains(',') {
-            problems.push(format!("Host=`{host}`: one host is expected; a proxy finds the leader"));
+            problems.push(format!(
+                "Host=`{host}`: expected a single host, such as a proxy in front of the leader"
+            ));
         }
         if user.is_empty() {
             problems.push("`Username` is missing".to_owned());
@@ -72,7 +74,7 @@ impl ConnectionTarget {
             match value.parse() {
                 Ok(number) if (1..=max).contains(&number) => Some(number),
                 _ => {
-                    problems.push(format!("{key}=`{value}`: a number from 1 to {max} is expected"));
+                    problems.push(format!("{key}=`{value}`: expected a number from 1 to {max}"));
                     None
                 }
             }
@@ -114,19 +116,19 @@ fn pairs(text: &str) -> Result<BTreeMap<String, String>, String> {
                 Some('=') if chars.next_if_eq(&'=').is_some() => key.push('='),
                 Some('=') => break,
                 // Do not include the text in the error: it may be part of a password.
-                Some(';') | None => return Err("a part has no `=`".to_owned()),
+                Some(';') | None => return Err("a connection string entry has no `=`".to_owned()),
                 Some(c) => key.push(c),
             }
         }
         let key: String = key.split_whitespace().collect();
         if key.is_empty() {
-            return Err("a part has no key before its `=`".to_owned());
+            return Err("a connection string entry has no key before `=`".to_owned());
         }
         while chars.next_if(|c| c.is_whitespace()).is_some() {}
         let value = match chars.next_if(|c| matches!(c, '"' | '\'')) {
             Some(quote) => {
                 let value = quoted(&mut chars, quote)
-                    .ok_or_else(|| format!("the quote of `{key}` is not closed"))?;
+                    .ok_or_else(|| format!("the value of `{key}` has an unclosed quote"))?;
                 while chars.next_if(|c| c.is_whitespace()).is_some() {}
                 if !matches!(chars.next(), None | Some(';')) {
                     return Err(format!("expected `;` after the quoted value of `{key}`"));
@@ -204,7 +206,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn quoted_values_round_trip(
+        fn quoted_user_and_password_are_parsed_back_to_the_original_text(
             host in "[a-z0-9.-]{1,20}",
             port in 1..u16::MAX,
             user in ".{1,20}",

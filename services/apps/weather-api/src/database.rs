@@ -129,7 +129,7 @@ impl GuardedDatabase {
             None => {
                 call.succeeded();
                 if self.is_circuit_open.swap(false, Ordering::Relaxed) {
-                    self.out.line(&format!("{}: answers again", self.name));
+                    self.out.line(&format!("{}: circuit breaker closed", self.name));
                 }
             }
             Some(failure) => {
@@ -140,7 +140,7 @@ impl GuardedDatabase {
                     self.opened.fetch_add(1, Ordering::Relaxed);
                 }
                 if is_open && !self.is_circuit_open.swap(true, Ordering::Relaxed) {
-                    self.out.line(&format!("{}: is left alone: {failure}", self.name));
+                    self.out.line(&format!("{}: circuit breaker opened: {failure}", self.name));
                 }
             }
         }

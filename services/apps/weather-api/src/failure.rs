@@ -9,10 +9,10 @@ use tokio_postgres::error::{DbError, Severity, SqlState};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum StatementFailure {
     /// The request queue is full. The statement was not sent.
-    #[error("too many requests wait for the database")]
+    #[error("too many requests are waiting for the database")]
     Busy,
     /// The circuit breaker is open. The statement was not sent.
-    #[error("the database did not answer lately and is left alone for {} ms more", wait.as_millis())]
+    #[error("the database's circuit breaker is open for another {} ms", wait.as_millis())]
     CircuitOpen { wait: Duration },
     #[error("{why}")]
     NotDone {
@@ -68,7 +68,7 @@ impl StatementFailure {
 
     /// Creates a timeout failure. `sent` is true if any byte of the statement was written.
     pub(crate) fn timed_out(sent: bool) -> Self {
-        let why = "the database did not answer in time".to_owned();
+        let why = "the database query timed out".to_owned();
         if sent { Self::Unknown { why, late: true } } else { Self::unavailable(why) }
     }
 

@@ -60,7 +60,7 @@ pub(crate) async fn run(
             decode_result(value(row, 1)?, value(row, 2)?)
         }
         Some(_) => Ok(WriteResult::OtherRequest),
-        None => Err(StatementFailure::transient("the key was forgotten at this moment")),
+        None => Err(StatementFailure::transient("the idempotency key expired during the request")),
     }
 }
 
@@ -130,7 +130,7 @@ fn decode_result(status: i32, body: &str) -> Result<WriteResult, StatementFailur
         _ => None,
     };
     done.ok_or_else(|| StatementFailure::Refused {
-        why: format!("the table `idempotency` has an answer {status} that is not ours"),
+        why: format!("the table `idempotency` has an invalid stored response with status {status}"),
     })
 }
 
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stored_write_results_round_trip() {
+    fn write_result_is_unchanged_after_encoding_and_decoding() {
         for answer in [
             WriteResult::Made(r#"{"id":7}"#.to_owned()),
             WriteResult::Absent(RecordId::City(7)),

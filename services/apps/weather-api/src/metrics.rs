@@ -73,7 +73,7 @@ impl WeatherMetrics {
         let mut page = MetricsPage::default();
         self.0.lock().write(&mut page);
         let (entries, bytes) = cache;
-        page.gauge("weather_cache_entries", "Answers that are kept.", entries);
+        page.gauge("weather_cache_entries", "Cached responses.", entries);
         page.gauge("weather_cache_bytes", "Their bytes.", bytes);
         write_databases(&mut page, databases);
         page
@@ -83,17 +83,14 @@ impl WeatherMetrics {
 impl Counts {
     fn write(&self, page: &mut MetricsPage) {
         let mut requests =
-            page.family("weather_http_requests_total", "counter", "Requests that were answered.");
+            page.family("weather_http_requests_total", "counter", "Completed requests.");
         for ((route, method, status), count) in &self.requests {
             let status = status.to_string();
             let labels = [("route", *route), ("method", method), ("status", &status)];
             requests.sample(&labels, count);
         }
-        let mut durations = page.family(
-            "weather_http_request_duration_seconds",
-            "histogram",
-            "How long they took.",
-        );
+        let mut durations =
+            page.family("weather_http_request_duration_seconds", "histogram", "Request duration.");
         for (route, histogram) in &self.latencies {
             let mut below = 0;
             for (bound, count) in BUCKETS_MS.iter().zip(histogram.buckets) {
@@ -107,13 +104,13 @@ impl Counts {
             durations.part("_sum", &[("route", route)], sum_s);
             durations.part("_count", &[("route", route)], histogram.count);
         }
-        let help = "Reads, by where they were answered from.";
+        let help = "Reads, by source.";
         let mut reads = page.family("weather_reads_total", "counter", help);
         for from in ["database", "cache", "nowhere"] {
             let count = self.reads.get(from).copied().unwrap_or_default();
             reads.sample(&[("from", from)], count);
         }
-        let help = "Writes, by what became of them.";
+        let help = "Writes, by outcome.";
         let mut writes = page.family("weather_writes_total", "counter", help);
         for outcome in ["done", "refused", "not_done", "unknown"] {
             let count = self.writes.get(outcome).copied().unwrap_or_default();
@@ -129,7 +126,7 @@ fn write_databases(page: &mut MetricsPage, databases: &[DatabaseStats]) {
         ("weather_pool_connections_in_use", "gauge", "Connections in use or being opened.", |it| it.pool.in_use as u64),
         ("weather_pool_connections_idle", "gauge", "Idle connections in the pool.", |it| it.pool.idle as u64),
         ("weather_pool_waiting", "gauge", "Requests that wait for a connection.", |it| it.pool.waiting as u64),
-        ("weather_pool_opened_total", "counter", "Connections that were begun.", |it| it.pool.opened),
+        ("weather_pool_opened_total", "counter", "Connection attempts.", |it| it.pool.opened),
         ("weather_breaker_state", "gauge", "0 closed, 1 half-open, 2 open.", |it| match it.breaker {
             BreakerStatus::Closed => 0,
             BreakerStatus::HalfOpen => 1,
@@ -137,9 +134,9 @@ fn write_databases(page: &mut MetricsPage, databases: &[DatabaseStats]) {
         }),
         ("weather_breaker_opened_total", "counter", "How often the breaker has opened.", |it| it.opened),
         ("weather_queue_depth", "gauge", "Requests that have or wait for a connection.", |it| it.queue as u64),
-        ("weather_queue_max", "gauge", "The most that there may be.", |it| it.queue_max as u64),
-        ("weather_shed_total", "counter", "Requests that were more than that.", |it| it.shed),
-        ("weather_database_up", "gauge", "1 if it is asked, 0 if it is left alone.",
+        ("weather_queue_max", "gauge", "Maximum queue depth.", |it| it.queue_max as u64),
+        ("weather_shed_total", "counter", "Requests rejected because the queue was full.", |it| it.shed),
+        ("weather_database_up", "gauge", "1 if the database receives queries, 0 if its circuit breaker is open.",
             |it| u64::from(it.breaker == BreakerStatus::Closed)),
     ];
     for (name, kind, help, value) in metrics {

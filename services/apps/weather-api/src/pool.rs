@@ -77,7 +77,7 @@ impl ConnectionPool {
             Ok(Ok(permit)) => Ok(PoolPermit { _permit: permit }),
             Ok(Err(_)) => Err(StatementFailure::transient("this instance is stopping")),
             Err(DeadlinePassed) => {
-                Err(StatementFailure::transient("no connection was free in time"))
+                Err(StatementFailure::transient("timed out waiting for a pooled connection"))
             }
         }
     }

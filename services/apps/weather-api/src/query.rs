@@ -159,7 +159,5 @@ pub(crate) fn value<'a, T: tokio_postgres::types::FromSql<'a>>(
 }
 
 fn unexpected(error: impl std::fmt::Display) -> StatementFailure {
-    StatementFailure::Refused {
-        why: format!("the database's answer is not of the kind that was asked for: {error}"),
-    }
+    StatementFailure::Refused { why: format!("the query result has an unexpected type: {error}") }
 }

@@ -78,12 +78,12 @@ impl SchemaMaintainer {
             if !matches!(failure, StatementFailure::CircuitOpen { .. })
                 && reported.as_ref() != Some(&why)
             {
-                self.out.line(&format!("tables: not yet: {why}"));
+                self.out.line(&format!("cannot create the tables yet: {why}"));
                 reported = Some(why);
             }
             sleep(RETRY_DELAY).await;
         }
-        self.out.line("tables: there");
+        self.out.line("the tables exist");
     }
 
     async fn try_create(&self) -> Result<(), StatementFailure> {

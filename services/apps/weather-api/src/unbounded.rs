@@ -39,7 +39,7 @@ const DELAYS_S: [u64; 6] = [0, 1, 3, 7, 15, 30];
 /// The process exceeded its modelled memory limit.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "out of memory: {requests} requests wait for a database, {limit} bytes are the limit (ON_DATABASE_LOSS=crash)"
+    "out of memory: {requests} requests waiting for the database exceed the limit of {limit} bytes (ON_DATABASE_LOSS=crash)"
 )]
 pub struct OutOfMemory {
     requests: u64,

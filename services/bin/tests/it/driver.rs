@@ -29,7 +29,7 @@ impl CommandDriver for EmulatedCommands {
 }
 
 #[tokio::test]
-async fn emulated_postgres_commands_pass_patroni_lifecycle_tests() {
+async fn patroni_driver_manages_the_lifecycle_of_emulated_postgres() {
     let host = Host::real();
     drill::drill(&host.clone().with_commands(EmulatedCommands(host))).await;
 }

@@ -215,7 +215,7 @@ fn validation_accepts_only_supported_commands() {
 }
 
 #[test]
-fn error_message_and_book_list_every_command() {
+fn unknown_command_error_and_docs_list_every_supported_command() {
     let book = include_str!("../../../../docs/src/emulators.md");
     let reason = validate_command(&["redis-cli".into()]).unwrap_err();
     let (_, names) = reason.split_once("supported: ").unwrap();

@@ -386,7 +386,7 @@ async fn pg_rewind_errors_match_the_real_tool() {
 }
 
 #[tokio::test]
-async fn patroni_queries_are_supported() {
+async fn emulated_postgres_supports_the_queries_that_patroni_sends() {
     let m = TestHost::new();
     let a = free_port();
     m.expect_success(INITDB).await;

@@ -136,7 +136,7 @@ async fn three_members_restore_from_single_member_snapshot() {
 /// Reproduces a common etcd outage: a single-member cluster loses quorum when a second member is
 /// added but not started.
 #[tokio::test]
-async fn adding_unstarted_second_member_loses_quorum() {
+async fn one_member_cluster_loses_quorum_when_a_member_is_added_but_not_started() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path().to_str().unwrap();
     let lone = [Member::new("lone", directory)];

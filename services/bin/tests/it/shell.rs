@@ -31,7 +31,7 @@ async fn run(command: &[&str]) -> (Vec<String>, bool) {
 }
 
 #[tokio::test]
-async fn command_output_and_status_become_container_log_and_status() {
+async fn shell_logs_the_output_of_a_command_and_reports_whether_it_succeeded() {
     let line = "echo to $NAME; echo unseen >/dev/null; echo a b | grep a; sh -c 'echo c; exit 0'";
     let printed = ["to db", "a b", "c"].map(str::to_owned).to_vec();
     assert_eq!(run(&["sh", "-c", line]).await, (printed, true));
@@ -53,7 +53,7 @@ async fn script_expands_arguments_and_variables_and_honours_set_e() {
 }
 
 #[tokio::test]
-async fn file_tests_and_file_commands_use_the_disk() {
+async fn test_cp_mv_and_rm_operate_on_files_on_disk() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path().to_str().unwrap();
     std::fs::write(format!("{directory}/a"), "text").unwrap();
@@ -67,7 +67,7 @@ async fn file_tests_and_file_commands_use_the_disk() {
 }
 
 #[tokio::test]
-async fn script_execs_a_program() {
+async fn exec_replaces_the_script_with_a_program() {
     let port = free_port();
     let launch = ProcessSpec {
         args: ["sh", "-c", "echo first; exec squall-service splitdim -mode $MODE; echo never"]
@@ -194,7 +194,7 @@ fn unsupported_commands_are_rejected_at_load() {
 }
 
 #[test]
-fn envsubst_renders_config_before_program_loads() {
+fn program_loads_the_config_file_that_envsubst_wrote() {
     let load = |script: &str| {
         let template = MountedFile {
             shown_as: "web.conf".into(),
@@ -245,7 +245,7 @@ async fn commands_inherit_only_exported_variables() {
 }
 
 #[tokio::test]
-async fn script_exit_status_is_propagated() {
+async fn shell_exits_with_the_status_of_its_script() {
     for (line, status) in [("exit 3", 3), ("false", 1), ("sh -c 'exit 4'", 4)] {
         let command = load(&["sh", "-c", line]).unwrap();
         let ended = command.start(Host::real(), Shutdown::never()).await;
@@ -254,7 +254,7 @@ async fn script_exit_status_is_propagated() {
 }
 
 #[tokio::test]
-async fn program_receives_sigterm_unless_it_is_a_shell_child() {
+async fn program_receives_sigterm_unless_its_parent_is_a_shell() {
     for (command, hears) in [
         (["sh", "-c", "true && splitdim"], false),
         (["sh", "-c", "true && exec splitdim"], true),
@@ -277,7 +277,7 @@ async fn program_receives_sigterm_unless_it_is_a_shell_child() {
 }
 
 #[test]
-fn main_script_can_run_a_program_but_probe_cannot() {
+fn container_command_can_start_a_service_but_probe_cannot() {
     let line = ["sh", "-c", "sleep 8 && users-api"];
     let loaded = load(&line).unwrap();
     assert_eq!(loaded.info.listens[0].0.port(), 5000);

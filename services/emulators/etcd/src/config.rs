@@ -190,7 +190,7 @@ fn parse_initial_cluster(text: &str) -> Result<BTreeMap<String, Vec<String>>, St
     }
     let mut seen = BTreeSet::new();
     match members.values().flatten().find(|url| !seen.insert(*url)) {
-        Some(url) => Err(format!("duplicate URL {url}")),
+        Some(url) => Err(format!("duplicate URL {url} in the list of cluster members")),
         None => Ok(members),
     }
 }

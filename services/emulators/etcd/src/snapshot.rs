@@ -36,7 +36,12 @@ pub fn read(file: &[u8]) -> Result<EtcdStore, String> {
             }
             content
         }
-        _ => return Err(format!("the file is truncated: {} bytes", file.len())),
+        _ => {
+            return Err(format!(
+                "the file is truncated: it has only {size} bytes",
+                size = file.len()
+            ));
+        }
     };
     let (length, rest) = file.split_first_chunk::<LENGTH_BYTES>().ok_or("the file is empty")?;
     let length = usize::try_from(u64::from_be_bytes(*length)).ok();

@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn rate_decays_after_one_second() {
+    async fn per_second_rate_counter_decays_after_one_second() {
         let mut rate = Rate::default();
         let start = Instant::now();
         for _ in 0..10 {

@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn one_failed_check_marks_server_down_at_startup_but_fall_applies_later() {
+    fn one_failed_check_marks_a_new_server_down_but_three_are_needed_once_it_is_up() {
         let options = ServerOptions::default();
         assert_eq!(run(&options, "-"), "D");
         assert_eq!(run(&options, "+---"), "UUUD");
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn fastinter_applies_during_transitions() {
+    fn checks_use_fastinter_while_server_is_going_up_or_down() {
         let options = ServerOptions {
             fastinter: Some(Duration::from_millis(500)),
             downinter: Some(Duration::from_secs(5)),

@@ -90,7 +90,7 @@ async fn look_up(net: &Net, name: &str) -> Result<IpAddr, String> {
     match tokio::time::timeout(LIBC_TIMEOUT, net.resolve(name)).await {
         Ok(Ok(addresses)) => addresses.first().copied().ok_or("no address".to_owned()),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("no response within {LIBC_TIMEOUT:?}")),
+        Err(_) => Err(format!("the DNS lookup got no response within {LIBC_TIMEOUT:?}")),
     }
 }
 

@@ -120,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn escape_percent_encodes_reserved_bytes() {
+    fn reserved_and_non_ascii_bytes_in_a_path_are_percent_encoded() {
         let mut out = String::new();
         escape("/a b/é?#%", &mut out);
         assert_eq!(out, "/a%20b/%C3%A9%3F%23%25");
     }
 
     #[test]
-    fn argument_finds_query_value_ignoring_case() {
+    fn query_argument_is_found_by_name_regardless_of_case() {
         assert_eq!(argument("a=1&B=2&c", "b"), Some("2"));
         assert_eq!(argument("a=1&b=2&c", "c"), None);
         assert_eq!(argument("", "c"), None);

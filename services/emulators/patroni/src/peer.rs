@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn request_path_replaces_api_url_path() {
+    fn peer_url_combines_api_url_host_with_request_path() {
         for (api_url, path, url) in [
             ("http://pg0:8008/patroni", "switchover", "http://pg0:8008/switchover"),
             ("http://[::1]:8008/patroni", "/config", "http://[::1]:8008/config"),

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn auto_conf_round_trips() {
+    fn quoted_value_written_to_auto_conf_is_parsed_back_unchanged() {
         let values =
             FileSettings::from([("primary_conninfo".to_owned(), "user='a\\'b'".to_owned())]);
         let text = auto_text(&values);

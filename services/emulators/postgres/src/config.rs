@@ -225,7 +225,7 @@ fn listen_addresses(
         }
     }
     if addresses.is_empty() && wrong.is_empty() {
-        let output = "listen_addresses is empty, and Squall's PostgreSQL has no local socket";
+        let output = "listen_addresses is empty, and the PostgreSQL emulator has no Unix socket";
         wrong.push(Diagnostic::new(output).unsupported());
     }
     addresses
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn unsupported_sql_from_other_containers_is_detected_at_load() {
+    fn loading_fails_if_another_container_would_send_unsupported_sql() {
         let sent = |sql: &str| {
             let mut launch = launch(&[], &[PASSWORD], &[]);
             let file = MountedFile { shown_as: "migrate.sql".into(), content: sql.into() };
@@ -408,6 +408,6 @@ mod tests {
         let error = load(&launch(&[], &[PASSWORD], &files)).unwrap_err();
         let shown = error.to_string();
         assert!(shown.contains("001.sql:2: syntax error at or near \"SELEC\""), "{shown}");
-        assert!(shown.contains("002.sh: Squall's PostgreSQL runs only scripts"), "{shown}");
+        assert!(shown.contains("002.sh: the PostgreSQL emulator runs only scripts"), "{shown}");
     }
 }

@@ -316,6 +316,6 @@ fn damaged(chain: &WalSegments, directory: &str, place: Lsn, stop: &InvalidRecor
         Some(segment) => (segment.file_name(), segment.start),
         None => ("(no file)".to_owned(), place),
     };
-    let what = format!("{stop}, but valid WAL follows");
+    let what = format!("{stop}, but valid WAL follows the invalid record");
     Error::damaged(format!("{directory}/{file}"), place.since(start), what)
 }

@@ -310,7 +310,8 @@ impl PostgresServer {
             return Err(PgError::exists("database", name));
         }
         if lock(&self.databases).len() >= DATABASES_MAX {
-            let output = format!("Squall's PostgreSQL has at most {DATABASES_MAX} databases");
+            let output =
+                format!("the PostgreSQL emulator supports at most {DATABASES_MAX} databases");
             return Err(PgError::new("54000", output));
         }
         self.create_database(name, None)

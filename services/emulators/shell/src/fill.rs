@@ -42,7 +42,7 @@ pub(crate) fn envsubst(args: &[&str]) -> Result<Envsubst, String> {
             }
             other => return Err(format!("envsubst: unsupported argument `{other}`")),
         };
-        let path = args.next().ok_or("envsubst: a file is missing")?;
+        let path = args.next().ok_or("envsubst: missing file name after the redirection")?;
         *place = absolute(NAME, &[*path])?.pop();
     }
     Ok(fill)

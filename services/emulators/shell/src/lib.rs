@@ -186,14 +186,18 @@ impl InstalledCommands {
                 let inner = command[1..].iter().position(|word| word != "--");
                 match inner.map(|at| &command[at + 1..]) {
                     Some(inner) if !inner[0].starts_with('-') => self.parse(inner)?,
-                    _ => return Err(format!("{name} supports only a program and its arguments")),
+                    _ => {
+                        return Err(format!(
+                            "the emulated {name} supports only a program and its arguments, without options"
+                        ));
+                    }
                 }
             }
             // Users and permissions are not emulated.
             "chmod" | "chown" if args.len() > 1 => ShellCommand::Done(CommandOutput::status(0)),
             "gosu" | "su-exec" => match command {
                 [_, _user, inner @ ..] => self.parse(inner)?,
-                _ => return Err(format!("{name} requires a user and a command")),
+                _ => return Err(format!("{name} requires a user and a command as arguments")),
             },
             // `-e` is handled when the script is parsed; `pipefail` has no effect.
             "set" if args.iter().all(|arg| SETTINGS.contains(arg)) => {
@@ -234,7 +238,7 @@ impl InstalledCommands {
                         script,
                     }
                 }
-                _ => return Err(format!("{name} requires -c")),
+                _ => return Err(format!("the emulated {name} requires -c followed by a script")),
             },
             _ => {
                 let mut known = STANDARD_TOOLS.iter().chain(self.tools);
@@ -273,11 +277,14 @@ impl InstalledCommands {
             }
             ShellCommand::Program(words) if !is_main => {
                 let line = words.join(" ");
-                Err(format!("`{line}` can only run as a container's main process"))
+                Err(format!(
+                    "`{line}` can only run as a container's main process in the shell emulator"
+                ))
             }
-            ShellCommand::Test(words) if test(words) == TEST_INVALID => {
-                Err(format!("`test {}` is not supported", words.join(" ")))
-            }
+            ShellCommand::Test(words) if test(words) == TEST_INVALID => Err(format!(
+                "`test {expression}` is not supported by the shell emulator",
+                expression = words.join(" ")
+            )),
             _ => Ok(()),
         }
     }

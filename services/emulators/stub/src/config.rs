@@ -58,7 +58,10 @@ impl Config {
                     let address = call.parse::<Uri>().ok().filter(is_callable);
                     let error = || {
                         InvalidValue::new(
-                            format!("invalid call address `{}`", call.value),
+                            format!(
+                                "invalid address `{}` for a service that the stub calls",
+                                call.value
+                            ),
                             "write for example http://billing:9000/prices or redis://cache:6379",
                         )
                     };
@@ -178,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reported_address_omits_password() {
+    fn reported_database_url_omits_password() {
         for (address, shown) in
             [("http://me:secret@api:80/x", "http://api:80/x"), ("http://api/x", "http://api/x")]
         {

@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_parameters_come_from_variables_and_server_environment() {
+    fn database_parameters_missing_from_the_url_are_taken_from_the_environment() {
         let spring = [
             ("SPRING_DATASOURCE_URL", "jdbc:postgresql://pool/orders"),
             ("SPRING_DATASOURCE_USERNAME", "app"),
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn database_defaults_to_the_only_postgres() {
+    fn stub_uses_the_only_postgres_service_if_no_database_is_configured() {
         assert_eq!(found(&[]), "root:top@db:5432/shop");
         // A custom PgBouncer image has no emulator.
         assert_eq!(found(&[("DB_HOST", "own"), ("DB_USER", "app")]), "root:top@db:5432/shop");

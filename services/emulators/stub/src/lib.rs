@@ -58,7 +58,10 @@ pub enum Error {
     Database(String),
     /// An idle connection was lost, and the emulated pool library exits the process if that is
     /// unhandled.
-    #[error("lost an idle connection: unhandled `error` event of the pool")]
+    #[error(
+        "the stub crashed because an idle database connection was lost, and the pool's `error` \
+     event has no handler"
+    )]
     Crash,
 }
 
@@ -142,7 +145,7 @@ async fn start(config: &Config, pool: Option<&DatabasePool>, host: &Host) -> Res
         if config.start.without_database == MissingDatabase::Exit {
             return Err(Error::Database(why));
         }
-        host.out.line(&format!("waits for the database: {why}"));
+        host.out.line(&format!("waiting for the database: {why}"));
         sleep(START_PAUSE).await;
     }
 }

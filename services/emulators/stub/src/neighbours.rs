@@ -108,19 +108,25 @@ fn unreachable_uri(launch: &ProcessSpec, variable: &str, address: &Address) -> O
 pub(crate) fn host_warnings(launch: &ProcessSpec) -> Vec<Diagnostic> {
     let others = launch.topology.neighbours.iter().flat_map(|other| &other.names);
     let others: Vec<&str> = others.map(String::as_str).collect();
+    let own_names = [Some(&launch.topology.name), launch.env.get("HOSTNAME")];
+    let own_names = own_names.into_iter().flatten().map(String::as_str);
+    let known: Vec<&str> = others.iter().copied().chain(own_names).collect();
     let mut doubts = Vec::new();
     for (name, addresses) in address::all(&launch.env) {
         for host in addresses.into_iter().map(|address| address.host) {
             if host == "host.docker.internal" {
                 let of = &launch.topology.name;
-                let message =
-                    format!("{of}: `{name}` refers to the local machine, which is not simulated");
+                let message = format!(
+                    "{of}: the environment variable `{name}` refers to the local machine, which is not simulated"
+                );
                 doubts.push(Diagnostic::new(message).help("add them to the system"));
             }
-            let is_known = others.iter().any(|other| other.eq_ignore_ascii_case(&host));
+            let is_known = known.iter().any(|name| name.eq_ignore_ascii_case(&host));
             if let Some(near) = nearest(&host, others.iter().copied()).filter(|_| !is_known) {
                 let of = &launch.topology.name;
-                let message = format!("{of}: `{name}` refers to unknown service `{host}`");
+                let message = format!(
+                    "{of}: the environment variable `{name}` refers to unknown service `{host}`"
+                );
                 doubts.push(Diagnostic::new(message).help(format!("did you mean `{near}`?")));
             }
         }
@@ -174,6 +180,22 @@ mod tests {
     }
 
     #[test]
+    fn own_hostname_in_an_environment_variable_is_not_reported_as_a_typo() {
+        let warnings = |url: &str| {
+            let neighbours = vec![neighbour("node1", STUB_PROGRAM, 2380)];
+            let name = "node0".to_owned();
+            let launch = ProcessSpec {
+                env: [("PEER_URLS".to_owned(), url.to_owned())].into(),
+                topology: Arc::new(ServiceTopology { name, neighbours, ..Default::default() }),
+                ..ProcessSpec::default()
+            };
+            host_warnings(&launch).len()
+        };
+        assert_eq!(warnings("http://node0:2380"), 0);
+        assert_eq!(warnings("http://node2:2380"), 1);
+    }
+
+    #[test]
     fn stub_calls_its_dependencies_but_not_its_reverse_proxy() {
         let mut web = neighbour("web", "nginx", 80);
         web.is_in_front = true;
@@ -212,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn stub_calls_declared_dependency_without_environment_variable() {
+    fn stub_calls_depends_on_service_even_if_no_variable_names_it() {
         let mut cache = neighbour("cache", "run", 6379);
         let api = NeighbourService {
             needed: Some("depends_on".to_owned()),

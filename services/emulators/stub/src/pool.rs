@@ -54,15 +54,15 @@ pub(crate) struct Lease {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DatabaseFailure {
-    #[error("no connection was free within {0:?}")]
+    #[error("no pooled database connection became available within {0:?}")]
     Full(Duration),
-    #[error("no connection to the database: {0}")]
+    #[error("cannot connect to the database: {0}")]
     Connect(io::Error),
-    #[error("no connection to the database within {0:?}")]
+    #[error("connecting to the database timed out after {0:?}")]
     ConnectTimeout(Duration),
-    #[error("the database: {}", format_error(.0))]
+    #[error("database error: {}", format_error(.0))]
     Database(#[from] tokio_postgres::Error),
-    #[error("no answer from the database within {0:?}")]
+    #[error("the database query timed out after {0:?}")]
     Timeout(Duration),
 }
 

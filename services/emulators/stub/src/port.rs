@@ -127,7 +127,7 @@ pub(crate) fn port_warnings(launch: &ProcessSpec) -> Vec<Diagnostic> {
     let doubt = |(port, origin): &(u16, Origin)| {
         let (named, place) = &exposed[0];
         let message = format!(
-            "port mismatch: connects to port {port} of {name}, whose image exposes {named} ({place})"
+            "port mismatch: a client connects to port {port} of {name}, whose image exposes {named} ({place})"
         );
         Diagnostic::at(origin.clone(), message)
             .help("correct one of them; the stub listens on the port that clients use")
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn port_from_environment_takes_precedence() {
+    fn port_set_in_the_environment_overrides_the_port_that_clients_use() {
         let around = || ServiceTopology {
             client_ports: vec![(3000, Origin::new("nginx.conf", 4))],
             ..ServiceTopology::default()
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn health_check_on_different_port_warns() {
+    fn warns_if_health_check_port_differs_from_listen_port() {
         let around = |port| ServiceTopology {
             name: "api".to_owned(),
             health_check_ports: vec![(port, Origin::new("docker-compose.yml", 7))],
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn stub_listen_port_is_inferred_in_precedence_order() {
+    fn listen_port_is_inferred_from_clients_then_published_then_exposed_ports() {
         let at = |port| vec![(port, Origin::new("f", 7))];
         let mut around = ServiceTopology {
             client_ports: vec![

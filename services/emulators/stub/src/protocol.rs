@@ -149,7 +149,7 @@ pub(crate) async fn probe(net: &Net, address: &Uri, limit: Option<Duration>) -> 
     let limit = limit.unwrap_or(TIMEOUT);
     match timeout(limit, send_probe(net, address)).await {
         Ok(answered) => answered.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no answer within {limit:?}")),
+        Err(_) => Err(format!("the server did not respond within {limit:?}")),
     }
 }
 
@@ -175,7 +175,7 @@ async fn send_probe(net: &Net, address: &Uri) -> io::Result<()> {
     let length = stream.read(&mut answer).await?;
     let answer = &answer[..length];
     if answer.is_empty() {
-        return Err(io::Error::other("it closed the connection"));
+        return Err(io::Error::other("the server closed the connection"));
     }
     if (protocol.is_error)(answer) {
         return Err(refusal(answer));
@@ -187,7 +187,7 @@ fn refusal(answer: &[u8]) -> io::Error {
     let output = String::from_utf8_lossy(answer);
     let output = output.lines().next().unwrap_or_default();
     let printable: String = output.chars().filter(|c| !c.is_control()).collect();
-    io::Error::other(format!("it answered `{printable}`"))
+    io::Error::other(format!("the server responded with `{printable}`"))
 }
 
 /// Builds a Redis `AUTH` command from the URL's userinfo.

@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variable_name_suffix_is_its_last_two_words() {
+    fn environment_variable_suffix_is_the_last_two_words_of_its_name() {
         for (name, expected) in [
             ("PORT", "PORT"),
             ("DB_PORT", "DBPORT"),

@@ -90,7 +90,7 @@ impl StubInstance {
                 return Err(failure);
             }
             tried += 1;
-            self.host.out.line(&format!("tries again: {failure}"));
+            self.host.out.line(&format!("retrying: {failure}"));
         }
     }
 

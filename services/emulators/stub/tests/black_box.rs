@@ -111,12 +111,12 @@ async fn requests_succeed_if_no_database_is_configured_and_fail_if_it_is_unreach
     let (api, _api) = service(&host, &dead, "{retries: 1}").await;
     let (status, body) = send_request(&host, Method::GET, api, "/").await;
     assert_eq!(status, 500, "{body}");
-    assert!(body["error"].as_str().unwrap().contains("no connection"), "{body}");
+    assert!(body["error"].as_str().unwrap().contains("cannot connect"), "{body}");
     assert_eq!(send_request(&host, Method::GET, api, "/actuator/health").await.0, 200);
 }
 
 #[test]
-fn settings_errors_have_scenario_line_numbers() {
+fn invalid_stub_settings_are_reported_with_their_line_in_the_scenario_file() {
     let settings = "\n\n{prot: 80, pool: {size: 0},\n database: mysql://x, retries: often}";
     let problems = squall_stub::load(&launch(&[], settings)).unwrap_err().to_string();
     for part in [
@@ -192,13 +192,13 @@ async fn request_fails_when_any_dependency_is_unavailable() {
         (format!("redis://127.0.0.1:{well}"), None),
         (format!("redis://127.0.0.1:{full}"), Some("max number of clients")),
         (format!("redis://:wrong@127.0.0.1:{strict}"), Some("WRONGPASS")),
-        (format!("redis://127.0.0.1:{frozen}"), Some("no answer within")),
+        (format!("redis://127.0.0.1:{frozen}"), Some("did not respond within")),
         // There is no probe for plain TCP, so connecting is enough.
         (format!("tcp://127.0.0.1:{frozen}"), None),
         ("tcp://127.0.0.1:1".to_owned(), Some("refused")),
     ] {
         let limit = match expected {
-            Some("no answer within") => ", timeout: 100ms",
+            Some("did not respond within") => ", timeout: 100ms",
             _ => "",
         };
         let settings = format!("{{calls: ['{address}']{limit}}}");
@@ -216,7 +216,7 @@ async fn request_fails_when_any_dependency_is_unavailable() {
 }
 
 #[tokio::test]
-async fn lost_idle_connection_crashes_node_postgres_pool() {
+async fn stub_emulating_node_postgres_crashes_when_an_idle_connection_is_lost() {
     let host = Host::real();
     for (settings, ends) in [
         ("{pool: node-postgres}", true),
@@ -239,7 +239,7 @@ async fn lost_idle_connection_crashes_node_postgres_pool() {
         if ends {
             let ended = tokio::time::timeout(TIMEOUT, running).await.unwrap();
             let why = ended.unwrap().unwrap_err().to_string();
-            assert!(why.contains("unhandled `error`"), "{why}");
+            assert!(why.contains("`error` event has no handler"), "{why}");
         } else {
             while send_request(&host, Method::GET, address, "/").await.0 == 200 {
                 tokio::time::sleep(Duration::from_millis(10)).await;
@@ -250,7 +250,7 @@ async fn lost_idle_connection_crashes_node_postgres_pool() {
 }
 
 #[tokio::test]
-async fn read_only_connection_stays_pooled_until_library_discards_it() {
+async fn connection_to_read_only_server_stays_pooled_until_driver_discards_it() {
     let host = Host::real();
     let standby = pg::start(&["-c", "default_transaction_read_only=on"]).await;
     let primary = pg::start(&[]).await;

@@ -17,7 +17,9 @@ pub struct EtcdEndpoints(Vec<HostPort>);
 /// An invalid endpoint list.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadEndpoints {
-    #[error("no endpoint: expected `http://HOST:PORT`, or a comma-separated list")]
+    #[error(
+        "no endpoint is given: expected `http://HOST:PORT`, or a comma-separated list of such URLs"
+    )]
     Empty,
     /// An unsupported URL scheme.
     #[error("unsupported scheme in `{0}`: expected `http://`")]
@@ -104,7 +106,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn endpoints_round_trip_through_display(text in "[a-z0-9:,./\\[\\]]{0,24}") {
+        fn endpoints_are_unchanged_after_printing_and_parsing(text in "[a-z0-9:,./\\[\\]]{0,24}") {
             if let Ok(endpoints) = text.parse::<EtcdEndpoints>() {
                 prop_assert_eq!(endpoints.to_string().parse::<EtcdEndpoints>(), Ok(endpoints));
             }

@@ -8,16 +8,16 @@ use crate::member::NotSent;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// No member accepted the request, so it was not applied. A retry may succeed.
-    #[error("not done: {0}")]
+    #[error("etcd did not apply the request: {0}")]
     NotDone(String),
     /// etcd rejected the request. It was not applied, and a retry will not help.
-    #[error("refused: {0}")]
+    #[error("etcd rejected the request: {0}")]
     Refused(ClientError),
     /// The events that a watch needs were compacted. The caller must read the keys again.
-    #[error("the history before revision {0} is compacted")]
+    #[error("the history before revision {0} is compacted and can no longer be read from etcd")]
     Compacted(i64),
     /// The request was sent but its outcome is indeterminate. It may still be applied.
-    #[error("unknown whether it was done: {0}")]
+    #[error("etcd may or may not have applied the request: {0}")]
     Unknown(String),
 }
 

@@ -255,7 +255,9 @@ impl EtcdClient {
         match slice.bound(asked.member.connect()).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => return Err(Error::NotDone(error.to_string())),
-            Err(DeadlinePassed) => return Err(Error::NotDone("no connection in time".to_owned())),
+            Err(DeadlinePassed) => {
+                return Err(Error::NotDone("timed out connecting to etcd".to_owned()));
+            }
         }
         self.0.calls.fetch_add(1, Ordering::Relaxed);
         let client = match ask {
@@ -267,7 +269,7 @@ impl EtcdClient {
             Ok(answer) => answer.map_err(classify_error),
             Err(DeadlinePassed) => {
                 asked.member.discard_connection(began);
-                let why = format!("no answer within {:?}", began.elapsed());
+                let why = format!("no response from etcd within {:?}", began.elapsed());
                 Err(Error::Unknown(why))
             }
         }

@@ -51,7 +51,7 @@ struct Open {
 
 /// Error: the request was not sent, so it was definitely not applied.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("not sent: {0}")]
+#[error("the request was not sent: {0}")]
 pub(crate) struct NotSent(pub(crate) String);
 
 impl MemberChannel {
@@ -129,7 +129,7 @@ impl MemberChannel {
             let within = self.0.connect_timeout;
             let connected = timeout(within, self.0.net.connect_name(host, *port)).await;
             let stream = connected
-                .map_err(|_| format!("no connection within {within:?}"))?
+                .map_err(|_| format!("connecting timed out after {within:?}"))?
                 .map_err(|error| error.to_string())?;
             enable_keepalive(&stream).map_err(|error| error.to_string())?;
             let (sender, connection) = Builder::new(TokioExecutor::new())
@@ -173,7 +173,8 @@ impl tower::Service<Request<Body>> for MemberChannel {
         let sender = self.sender();
         let authority = self.0.authority.clone();
         Box::pin(async move {
-            let mut sender = sender.ok_or_else(|| NotSent("the connection is gone".to_owned()))?;
+            let mut sender =
+                sender.ok_or_else(|| NotSent("the connection is closed".to_owned()))?;
             *request.uri_mut() = absolute(request.uri(), authority)?;
             match sender.try_send_request(request).await {
                 Ok(response) => Ok(response.map(Body::new)),

@@ -65,7 +65,9 @@ impl EtcdWatch {
                 sleep(self.etcd.limits().pause.min(deadline.remaining())).await;
                 return Ok(());
             }
-            Err(DeadlinePassed) => return Err(Error::NotDone("no event in time".to_owned())),
+            Err(DeadlinePassed) => {
+                return Err(Error::NotDone("timed out waiting for a watch event".to_owned()));
+            }
         };
         if response.compact_revision() != 0 {
             self.stream = None;

@@ -121,7 +121,7 @@ async fn down_member_is_skipped_and_used_after_recovery() {
 }
 
 #[tokio::test]
-async fn call_without_reachable_member_fails_definitely_at_deadline() {
+async fn request_fails_as_not_applied_at_deadline_if_no_member_is_reachable() {
     let host = Host::real();
     let any = "127.0.0.3:0".parse().unwrap();
     let closed = host.net.listen(any).unwrap().local_addr().unwrap();
@@ -179,7 +179,7 @@ async fn lease_is_renewed_until_it_expires_or_is_revoked() {
 }
 
 #[tokio::test]
-async fn transaction_reports_comparison_result() {
+async fn transaction_response_reports_whether_its_comparison_succeeded() {
     let host = Host::real();
     let etcd = Scripted::new(|_| Fault::None);
     let client = client(&host, &three(&host, &etcd).await, long_limits());

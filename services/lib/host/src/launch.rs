@@ -49,6 +49,8 @@ pub struct ProcessSpec {
     /// The service's place in its system, from the Compose or Kubernetes files. Empty in
     /// production.
     pub topology: Arc<ServiceTopology>,
+    /// Whether a guest gets the library, files and variables of the Antithesis SDK protocol.
+    pub has_sdk: bool,
     /// If true, the program is loaded only to obtain its [`ProgramInfo`], so settings that the
     /// emulator does not support are ignored instead of rejected.
     pub is_outline: bool,

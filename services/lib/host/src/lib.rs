@@ -14,6 +14,7 @@
 //! | [`command`] | running other programs |
 //! | [`background`] | background processes of emulated commands |
 //! | [`output`] | standard output |
+//! | [`assertions`] | assertions that become properties of a run |
 //! | [`pattern`] | wildcard matching for paths and text |
 //! | [`launch`] | arguments, environment and files; loading a program |
 //! | [`environment`] | environment variable parsing |
@@ -33,6 +34,7 @@
 // This crate is public API.
 #![warn(missing_docs)]
 
+pub mod assertions;
 pub mod background;
 pub mod command;
 #[cfg(feature = "http")]
@@ -77,6 +79,8 @@ pub struct Host {
     pub disk: disk::Disk,
     /// The process's standard output.
     pub out: output::StandardOutput,
+    /// Assertions that become properties of a run.
+    pub assert: assertions::Assertions,
     /// The host's CPU time meter.
     pub cpu: cpu::CpuMeter,
     /// The thread preemption counts that all hosts of a simulation run share. Unused in production.
@@ -103,6 +107,7 @@ impl Host {
             name: name.into(),
             net,
             disk,
+            assert: assertions::Assertions::new(out.clone()),
             out,
             cpu: cpu::CpuMeter::default(),
             preemptions: preemption::PreemptionLedger::default(),

@@ -3,10 +3,19 @@
 use std::fmt;
 use std::sync::Arc;
 
+/// The command id of a container's main process and of files that all its processes share.
+pub const MAIN_PROCESS: u32 = 0;
+
 /// The backend of a [`StandardOutput`].
 pub trait OutputDriver: Send + Sync + 'static {
     /// Writes one line. `line` has no trailing newline.
     fn line(&self, line: &str);
+    /// See [`StandardOutput::command_line`].
+    fn command_line(&self, _command_id: u32, line: &str) {
+        self.line(line);
+    }
+    /// See [`StandardOutput::message`].
+    fn message(&self, _command_id: u32, _json: &str) {}
     /// See [`StandardOutput::trace`].
     fn trace(&self, _what: &dyn fmt::Display) {}
     /// See [`StandardOutput::report_note`].
@@ -29,6 +38,17 @@ impl StandardOutput {
     /// dropped.
     pub fn line(&self, line: &str) {
         self.0.line(line);
+    }
+
+    /// Writes one line of output from a command that runs alongside the main process.
+    pub fn command_line(&self, command_id: u32, line: &str) {
+        self.0.command_line(command_id, line);
+    }
+
+    /// Sends one JSON object to the test runner: an Antithesis SDK message, or an operation of a
+    /// history. Messages bypass the log and its limits.
+    pub fn message(&self, command_id: u32, json: &str) {
+        self.0.message(command_id, json);
     }
 
     /// Adds a note to the run's report, for example about a request that the emulator does not

@@ -42,4 +42,12 @@ impl OutputDriver for RealOutput {
         // A closed pipe must not crash the service.
         let _ = writeln!(out, "{line}");
     }
+
+    fn message(&self, _command_id: u32, json: &str) {
+        if let Some(path) = std::env::var_os("ANTITHESIS_SDK_LOCAL_OUTPUT") {
+            let file = std::fs::File::options().create(true).append(true).open(path);
+            // An unwritable file must not crash the service.
+            let _ = file.and_then(|mut file| file.write_all(format!("{json}\n").as_bytes()));
+        }
+    }
 }

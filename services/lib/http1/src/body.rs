@@ -192,7 +192,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn chunked_body_round_trips_for_any_read_size(
+        fn chunked_body_is_decoded_correctly_for_any_read_size(
             chunks in prop::collection::vec("[a-z\r\n]{1,40}", 0..5),
             cut in 1..50_usize,
         ) {

@@ -38,7 +38,7 @@ pub struct GuardedCall<'a> {
 
 /// Error: the breaker is open, so the call was not made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("service unreachable: not called; it may be tried again in {} ms", wait.as_millis())]
+#[error("service unreachable: the circuit breaker is open; retry in {} ms", wait.as_millis())]
 pub struct BreakerOpen {
     /// Remaining cooldown; zero while a probe is in flight.
     pub wait: Duration,

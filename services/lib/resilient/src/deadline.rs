@@ -10,7 +10,7 @@ pub struct Deadline(Instant);
 
 /// Error: the operation did not complete before its deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not done by its deadline")]
+#[error("deadline exceeded")]
 pub struct DeadlinePassed;
 
 impl Deadline {

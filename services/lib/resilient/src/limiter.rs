@@ -33,7 +33,7 @@ pub struct RateLimiter {
 
 /// Error: the bucket is empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("too many calls: the next is admitted in {} ms", wait.as_millis())]
+#[error("rate limit exceeded; retry in {} ms", wait.as_millis())]
 pub struct RateLimited {
     /// Time until the next token is available, or [`Duration::MAX`] if none will be.
     pub wait: Duration,

@@ -16,7 +16,7 @@ impl RandomGenerator {
     pub fn from_os() -> Self {
         // This fails only on kernels without getrandom(2), which are unsupported.
         let seed = StdRng::try_from_rng(&mut SysRng);
-        Self(seed.unwrap_or_else(|error| panic!("no entropy: {error}")))
+        Self(seed.unwrap_or_else(|error| panic!("cannot read random bytes from the OS: {error}")))
     }
 
     /// Creates a deterministic generator, for tests.

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::{Backoff, Deadline, RandomGenerator};
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("gave up after {tries} tries: {last}")]
+#[error("gave up after {tries} attempts: {last}")]
 pub struct RetriesExhausted<E> {
     pub tries: u32,
     pub last: E,

@@ -27,7 +27,7 @@ pub struct ShedderPermit {
 
 /// Error: the concurrency limit is reached, so the request was not started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("too many requests: {limit} are under way")]
+#[error("too many requests: {limit} are already in progress")]
 pub struct ShedderFull {
     pub limit: usize,
 }

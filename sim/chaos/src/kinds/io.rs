@@ -83,7 +83,7 @@ impl ChaosKind for IoChaos {
                 length_max: mistake.max_length.0,
             },
             _ => {
-                let message = "exactly one parameter must be set, and it must match `action`";
+                let message = "exactly one of `delay`, `errno` and `mistake` must be set, and it must match `action`";
                 let help = "`latency` takes a `delay`, `fault` an `errno`, `mistake` a `mistake`";
                 context.error(self.action.line, message, help);
                 return None;

@@ -324,8 +324,9 @@ impl Target {
         }
         if let Some(subset) = subset {
             let name = &subset.value;
-            let message =
-                format!("requests go to all pods of the service, not to the subset `{name}` alone");
+            let message = format!(
+                "subsets are not simulated: requests go to all pods of the service, not to the subset `{name}` alone"
+            );
             context.warn(subset.line, message, "remove `subset`");
         }
     }

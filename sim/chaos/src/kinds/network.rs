@@ -189,7 +189,7 @@ impl NetworkChaos {
             if !self.external_targets.is_empty() {
                 context.error(line, "`externalTargets` requires `direction: to`", help);
             } else if self.target.is_none() {
-                let message = "netem needs a `target` for any direction but `to`";
+                let message = "netem actions require a `target` unless `direction` is `to`";
                 context.error(line, message, help);
             }
         }

@@ -140,7 +140,12 @@ fn redundant_fields_in_published_examples_are_accepted() {
     let ChaosFault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
     assert_eq!(rules[0].probability, 0.1);
     let warning = document.warnings[0].to_string();
-    assert!(warning.starts_with("f.yaml:8: requests go to all pods of the service"), "{warning}");
+    assert!(
+        warning.starts_with(
+            "f.yaml:8: subsets are not simulated: requests go to all pods of the service"
+        ),
+        "{warning}"
+    );
 }
 
 /// Invalid documents as (kind, spec, expected error). The spec starts at line 5, and `<all>`
@@ -273,7 +278,7 @@ const INVALID_DOCUMENTS: &[(&str, &str, &str)] = &[
     (
         "NetworkChaos",
         "action: delay\n<all>delay: {latency: 10ms}\ndirection: from",
-        "9: netem needs a `target` for any direction but `to`",
+        "9: netem actions require a `target` unless `direction` is `to`",
     ),
     (
         "NetworkChaos",
@@ -334,7 +339,7 @@ const INVALID_DOCUMENTS: &[(&str, &str, &str)] = &[
     (
         "IOChaos",
         "action: fault\n<all>volumePath: /d\ndelay: 1s",
-        "5: exactly one parameter must be set, and it must match `action` / `latency` takes a `delay`, `fault` an `errno`",
+        "5: exactly one of `delay`, `errno` and `mistake` must be set, and it must match `action` / `latency` takes a `delay`, `fault` an `errno`",
     ),
     (
         "IOChaos",
@@ -431,7 +436,7 @@ const INVALID_DOCUMENTS: &[(&str, &str, &str)] = &[
     (
         "Workflow",
         "entry: a\ntemplates:\n  - {name: a, templateType: Task}",
-        "7: `Task` is not supported: all faults are scheduled before the run starts",
+        "7: the template type `Task` is not supported: all faults are scheduled before the run starts",
     ),
     (
         "Workflow",
@@ -451,7 +456,7 @@ const INVALID_DOCUMENTS: &[(&str, &str, &str)] = &[
     (
         "Workflow",
         "entry: s\ntemplates:\n  - {name: s, templateType: Serial, children: [a, a]}\n  - {name: a, templateType: DNSChaos, dnsChaos: {action: error, mode: all, selector: {labelSelectors: {app: a}}}}",
-        "8: `a` has no deadline, so the templates after it never start",
+        "8: the workflow template `a` has no deadline, so the templates after it never start",
     ),
 ];
 
@@ -467,7 +472,7 @@ fn parse_errors(text: &str) -> String {
 }
 
 #[test]
-fn every_error_has_line_and_help() {
+fn invalid_documents_are_reported_with_a_line_number_and_a_hint() {
     for (kind, spec, wanted) in INVALID_DOCUMENTS {
         let text = document(kind, &spec.replace("<all>", ALL));
         let found = parse_errors(&text);
@@ -488,7 +493,7 @@ fn workflow_reports_each_error_once_without_follow_on_errors() {
         starts,
         [
             " unknown template `kil` / there are all, ask, wait",
-            " `Task` is not supported",
+            " the template type `Task` is not supported",
             " `statusCheck` is not allowed in a template of type `Suspend` / remove it",
         ]
     );
@@ -519,7 +524,7 @@ fn istio_regex_is_compiled_at_parse_time() {
 }
 
 #[test]
-fn document_header_is_validated() {
+fn api_version_kind_and_metadata_are_validated() {
     let text = document("PodChaos", &format!("action: pod-kill\n{ALL}"));
     for (from, to, wanted) in [
         ("v1alpha1", "v1", "1: invalid `apiVersion: chaos-mesh.org/v1` for kind PodChaos"),
@@ -530,7 +535,7 @@ fn document_header_is_validated() {
         (
             "{name: one}",
             "{name: one, annotations: {experiment.chaos-mesh.org/pause: 'true'}}",
-            "3: `experiment.chaos-mesh.org/pause` prevents this",
+            "3: the annotation `experiment.chaos-mesh.org/pause` prevents this",
         ),
     ] {
         let found = parse_errors(&text.replacen(from, to, 1));
@@ -541,7 +546,7 @@ fn document_header_is_validated() {
 }
 
 #[test]
-fn selection_modes_choose_the_specified_count() {
+fn selector_modes_choose_the_specified_number_of_pods() {
     let mut turn = 0_u64;
     let mut random_below = |below: u64| {
         turn = turn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -588,7 +593,7 @@ proptest::proptest! {
     }
 
     #[test]
-    fn empty_selector_matches_all_pods_in_the_home_namespace(name in "[a-z]{1,5}", label in "[a-z]{1,5}") {
+    fn empty_selector_matches_all_pods_in_the_manifest_namespace(name in "[a-z]{1,5}", label in "[a-z]{1,5}") {
         let member = squall_chaos::SelectablePod {
             name,
             namespaces: vec!["home".to_owned()],

@@ -89,7 +89,7 @@ fn cron_uses_the_simulated_calendar() {
 }
 
 #[test]
-fn workflow_timing_follows_template_deadlines() {
+fn workflow_faults_start_in_template_order_and_end_at_template_deadlines() {
     let spec = |entry: &str| {
         format!(
             "{{entry: {entry}, templates: [\
@@ -120,7 +120,7 @@ fn workflow_timing_follows_template_deadlines() {
 }
 
 #[test]
-fn too_many_injections_are_rejected() {
+fn schedule_that_injects_too_many_faults_is_rejected() {
     let document = document("Schedule", &schedule("@every 1s", "", ", duration: 1s"));
     let long = Duration::from_secs(30 * 24 * 3600);
     let many = expand(&document, Duration::ZERO, None, long).unwrap_err();
@@ -129,7 +129,7 @@ fn too_many_injections_are_rejected() {
 
 proptest::proptest! {
     #[test]
-    fn injections_stay_within_scenario_and_document_lifetime(
+    fn faults_are_injected_only_while_scenario_runs_and_manifest_is_applied(
         every in 1_u64..40, lasts in 1_u64..40, at in 0_u64..50, for_s in 1_u64..60, allow: bool,
     ) {
         let s = Duration::from_secs;

@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use squall_container::{FileSource, REAL};
+use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_report::page::NamedRun;
 use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
 
 use super::args::CompareArgs;
-use crate::exit::{CommandExit, simulator_error};
-use crate::explore;
+use crate::exit::{CommandExit, reject_input, simulator_error};
+use crate::{explore, open};
 
 /// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
@@ -23,7 +24,7 @@ pub(super) struct ScenarioVersion {
     /// The version's path, as given on the command line.
     pub(super) name: String,
     pub(super) place: String,
-    pub(super) plan: ScenarioPlan,
+    pub(super) generator: RunGenerator,
     source: FileSource,
 }
 
@@ -61,14 +62,16 @@ pub(super) fn open(
         Ok::<_, Diagnostics>(ScenarioVersion {
             name: path.display().to_string(),
             place: place.display().to_string(),
-            plan,
+            generator: open::generator(plan)?,
             source,
         })
     };
     let versions = [version(old)?, version(new)?];
     if versions[0].source.files_read() == versions[1].source.files_read() {
-        let message =
-            format!("identical to `{}` in all files that the system reads", old.display());
+        let message = format!(
+            "this configuration is identical to `{old}` in all files that the system reads",
+            old = old.display()
+        );
         let help = "there is nothing to compare: name two versions that differ";
         return Err(at(new, message).help(help).into());
     }
@@ -104,7 +107,11 @@ fn place<'a>(
     match named[..] {
         [place] => return Ok(place.to_owned()),
         [_, _] => {
-            let message = format!("the system uses this and {}", old.display());
+            let message = format!(
+                "the system under test uses both this configuration file and {other_version}, \
+                 so they cannot be compared as alternatives",
+                other_version = old.display()
+            );
             let help = "one version replaces the other, so copy one of them to a path that the system does not use";
             return Err(at(new, message).help(help));
         }
@@ -130,7 +137,10 @@ fn place<'a>(
         [place] => Ok(place.to_owned()),
         [] => {
             let files: Vec<&Path> = read.map(Path::new).collect();
-            let message = format!("the system uses neither this nor {}", old.display());
+            let message = format!(
+                "the system under test uses neither this configuration file nor {other_version}",
+                other_version = old.display()
+            );
             Err(at(new, message).help(format!("it uses {}", list(&files))))
         }
         _ => {
@@ -145,8 +155,8 @@ impl ScenarioVersion {
     /// Runs the first seed for the HTML report.
     pub(super) fn run(&self, args: &CompareArgs) -> Result<NamedRun, CommandExit> {
         let seed = args.seeds.range().next().unwrap_or_default();
-        let record =
-            explore::simulate_with_traces(&self.plan, seed, None).map_err(simulator_error)?;
+        let plan = self.generator.plan(seed, false).map_err(reject_input)?;
+        let record = explore::simulate_with_traces(&plan, seed, None).map_err(simulator_error)?;
         Ok(NamedRun { name: self.name.clone(), record })
     }
 
@@ -154,7 +164,7 @@ impl ScenarioVersion {
     /// contains the unmodified files on disk, so they see the compared version only where it is
     /// mounted or copied.
     pub(super) fn real_programs(&self) -> Vec<&str> {
-        let units = self.plan.outline.units.iter();
+        let units = self.generator.base().outline.units.iter();
         let real = units.filter(|unit| unit.programs.iter().any(|program| program == REAL));
         real.map(|unit| unit.name.as_str()).collect()
     }
@@ -162,7 +172,7 @@ impl ScenarioVersion {
     /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
     pub(super) fn ignored_settings(&self, other: &Self) -> Vec<String> {
         let (own, others) = (self.source.files_read(), other.source.files_read());
-        let entries = self.plan.outline.without_effect.iter();
+        let entries = self.generator.base().outline.without_effect.iter();
         let entries = entries.filter(|(_, origin)| {
             let file: &str = &origin.file;
             let number = (origin.line as usize).checked_sub(1);

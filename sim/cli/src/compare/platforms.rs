@@ -16,9 +16,9 @@ use squall_scenario::{PlannedSystem, ProgramRegistry};
 
 use super::args::CompareArgs;
 use super::{records, runs};
-use crate::exit::{CommandExit, print_stderr, simulator_error};
+use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
 use crate::options::RunSelection;
-use crate::{docker, explore, kubernetes};
+use crate::{docker, explore, kubernetes, open};
 
 #[derive(Serialize)]
 pub(super) struct PlatformComparison {
@@ -60,11 +60,11 @@ pub(super) fn run_both(
     args: &CompareArgs,
     programs: &ProgramRegistry,
 ) -> Result<PlatformComparison, CommandExit> {
-    let chance = RunSelection { variant: args.variant.clone(), ..RunSelection::default() };
-    let (simulated, _) = explore::open(&args.file, &chance, programs)?;
-    let mut real_programs = ProgramRegistry::for_real_platform();
-    real_programs.invariants = programs.invariants.clone();
-    let (real, seed) = explore::open(&args.file, &chance, &real_programs)?;
+    let chance = RunSelection::from_variant(args.variant.as_deref());
+    let generator = open::simulated(&args.file, &chance, programs).map_err(reject_input)?;
+    let (simulated, _) = open::select(&generator, &chance).map_err(reject_input)?;
+    let real = open::real(&args.file, &chance, programs).map_err(reject_input)?;
+    let (real, seed) = open::select(&real, &chance).map_err(reject_input)?;
     // Start with the real runs, so that a missing prerequisite fails early.
     let mut runs = Vec::new();
     let mut first = None;
@@ -80,7 +80,7 @@ pub(super) fn run_both(
         runs.push(record.summary.clone());
         first.get_or_insert(record);
     }
-    let seeds = runs::run_all(args, &[("the simulation", &simulated)])?.concat();
+    let seeds = runs::run_all(args, &[("the simulation", &generator)])?.concat();
     let (name, tolerance) = (&simulated.scenario.name, args.tolerance(&simulated.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
         real.origin.build = Some(explore::build_info());
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn metric_on_one_platform_only_is_out_of_tolerance() {
+    fn metric_measured_on_only_one_platform_is_out_of_tolerance() {
         let alone = pair(&[300.0], &[]);
         assert!(!alone.within_tolerance);
         assert_eq!(alone.difference(), None);

@@ -21,7 +21,7 @@ pub(super) fn print(
 ) -> io::Result<()> {
     let [old, new] = versions;
     let ignored = [old.ignored_settings(new), new.ignored_settings(old)].concat();
-    let scenario = &old.plan.scenario.name;
+    let scenario = &old.generator.base().scenario.name;
     let seeds = args.seeds.count();
     let mut out = anstream::stdout().lock();
     if args.format == CompareFormat::Json {
@@ -50,7 +50,8 @@ pub(super) fn print(
         }
     } else {
         writeln!(out, "{scenario}: no significant difference over {seeds} seeds")?;
-        let MetricTolerance { relative: part, time_ms } = args.tolerance(&old.plan.scenario);
+        let MetricTolerance { relative: part, time_ms } =
+            args.tolerance(&old.generator.base().scenario);
         let percent = part * 100.0;
         if differences.runs_are_identical {
             writeln!(

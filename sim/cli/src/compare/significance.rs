@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sign_test_requires_nearly_all_seeds_to_agree() {
+    fn difference_is_significant_only_if_enough_seeds_agree_on_its_sign() {
         let agree = |more: usize, less: usize, same: usize| {
             let by = [(more, 5.0), (less, -1.0), (same, 0.0)].into_iter();
             let by = by.flat_map(|(count, by)| std::iter::repeat_n(by, count));
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn mean_dominated_by_outlier_is_not_significant() {
+    fn difference_in_means_caused_by_one_outlier_is_not_significant() {
         let by = std::iter::repeat_n(-1.0, 19).chain([1_000.0]);
         assert_eq!(agreeing(by, 49.0), None);
     }

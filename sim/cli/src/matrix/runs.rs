@@ -5,24 +5,24 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_explore::FailedCheck;
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
 use squall_explore::sweep::{ChildRunResult, SweepOutcome, SweepVerdict, label};
+use squall_explore::{FailedCheck, RunGenerator};
 use squall_record::{RunRecord, Summary};
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, file};
+use squall_scenario::{ProgramRegistry, Scenario, file};
 
 use super::args::MatrixArgs;
 use super::cells::{FIRST, LONGEST};
 use crate::exit::{CommandExit, bad_input, reject_input};
 use crate::options::RunSelection;
-use crate::{explore, parallel, scenarios};
+use crate::{explore, open, parallel, scenarios};
 
 /// The client whose requests are counted by default, if it exists.
 const CLIENT: &str = "transfers";
 
 pub(super) struct Case {
     row: TableRow,
-    plan: ScenarioPlan,
+    generator: RunGenerator,
 }
 
 /// One scenario or variant, with the results of its runs.
@@ -79,15 +79,16 @@ pub(super) fn open(
             title.map_or_else(|_| Default::default(), |title| (title.name, title.variants));
         let base = (variants.is_empty() || args.base).then_some(None);
         for variant in base.into_iter().chain(variants.into_iter().map(Some)) {
-            match ScenarioPlan::open_as(&path, variant.as_deref(), programs) {
-                Ok(plan) => {
+            match open::simulated(&path, &RunSelection::from_variant(variant.as_deref()), programs)
+            {
+                Ok(generator) => {
                     let row = TableRow {
                         file: path.clone(),
                         scenario: scenario.clone(),
                         variant,
                         runs: Vec::new(),
                     };
-                    cases.push(Case { row, plan });
+                    cases.push(Case { row, generator });
                 }
                 Err(problems) => {
                     reject_input(problems);
@@ -115,7 +116,7 @@ struct Measured {
 impl Case {
     /// Returns the seeds to run, and whether the scenario's `expected` applies to each.
     fn seeds(&self, args: &MatrixArgs) -> Vec<(u64, bool)> {
-        let own = self.plan.scenario.seed;
+        let own = self.generator.base().scenario.seed;
         match args.seeds {
             Some(seeds) => {
                 let speaks_of = |seed| own.is_none_or(|own| own == seed);
@@ -126,18 +127,15 @@ impl Case {
     }
 
     fn run(&self, seed: u64, client: Option<&str>) -> Measured {
-        let resolved = explore::simulate(&self.plan, seed);
+        let resolved = explore::simulate_seed(&self.generator, seed, false);
         let record = resolved.as_ref().ok();
         let counts = record.map(|record| measure(record, self.client(client)));
-        Measured {
-            counts: counts.unwrap_or_default(),
-            result: resolved.map(|record| record.summary).into(),
-        }
+        Measured { counts: counts.unwrap_or_default(), result: explore::child_result(resolved) }
     }
 
     /// Returns the client whose requests are counted, or `None` for all clients.
     fn client<'a>(&self, asked: Option<&'a str>) -> Option<&'a str> {
-        let mut clients = self.plan.scenario.clients.iter();
+        let mut clients = self.generator.base().scenario.clients.iter();
         let has_usual = clients.any(|client| client.name.value == CLIENT);
         asked.or(has_usual.then_some(CLIENT))
     }
@@ -173,8 +171,8 @@ pub(super) fn run_all(
     let jobs = parallel::jobs(args.jobs);
     let ended = parallel::run_all(&work, jobs, ChildLimits::default(), run_one, |_| false)?;
     for ((number, seed, is_declared), ended) in work.into_iter().zip(ended) {
-        let Case { row, plan } = &mut cases[number];
-        let run = run(&plan.scenario, seed, is_declared, ended);
+        let Case { row, generator } = &mut cases[number];
+        let run = run(&generator.base().scenario, seed, is_declared, ended);
         row.runs.push(run);
     }
     Ok(cases.into_iter().map(|case| case.row).collect())
@@ -202,7 +200,10 @@ fn run(
         }
         _ => (Vec::new(), Some(format!("simulator error: {}", parallel::error_message(&outcome)))),
     };
-    TableRun { seed, verdict: outcome.verdict, fails, metrics: measures, contradiction }
+    // A matrix shows the verdict that `squall run` prints.
+    let verdict =
+        if outcome.verdict.has_passed_checks() { SweepVerdict::Passed } else { outcome.verdict };
+    TableRun { seed, verdict, fails, metrics: measures, contradiction }
 }
 
 /// Adds the invariants' metrics to `measures`. A metric whose name is already present with a

@@ -24,7 +24,8 @@ Exit status, the first that applies:
   254 invalid arguments or input (nothing was run)
   1   a run failed
   255 a run had a simulator error, hung, aborted or ran out of memory
-  2   a run was inconclusive, there were no runs, or the sweep was interrupted
+  2   a run was inconclusive, a property was never satisfied, no fault had an effect,
+      there were no runs, or the sweep was interrupted
   0   all runs passed";
 
 /// Run scenarios with many seeds in parallel
@@ -35,7 +36,7 @@ Exit status, the first that applies:
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct SweepArgs {
-    /// Scenario files, or directories of them
+    /// Scenario files, or directories of them. A directory without any selects its Compose file
     #[arg(value_name = "FILE|DIR", required = true)]
     pub(crate) paths: Vec<PathBuf>,
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed
@@ -47,6 +48,9 @@ pub(crate) struct SweepArgs {
     /// Generate faults from each seed, within the scenarios' `explore` budgets
     #[arg(long)]
     pub(crate) explore: bool,
+    /// Run a command in a service as the workload, such as 'tests: pytest -x'
+    #[arg(long, value_name = "SERVICE: COMMAND", value_parser = crate::options::test)]
+    pub(crate) test: Option<String>,
     /// Shrink the first run of each distinct failure and save it next to its scenario
     #[arg(long)]
     pub(crate) shrink: bool,
@@ -75,6 +79,9 @@ pub(crate) struct SweepArgs {
     /// Write an HTML report of the failures, including some of the failed runs
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
+    /// Write JUnit XML for CI, with one test case per scenario and per property
+    #[arg(long, value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
     /// Real time after which a run is killed and reported as hung
     #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = duration)]
     pub(crate) run_timeout: Duration,

@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
-use squall_explore::sweep::{FindingKind, SweepOutcome, SweepSummary, label};
+use squall_explore::sweep::{
+    ExampleSeed, FindingKind, PropertyTally, SweepEnding, SweepOutcome, SweepSummary, label,
+};
 use squall_record::RunRecord;
 use squall_report::page::NamedRun;
-use squall_report::page::sweep::{self, FailedSeed, FailureCause, SweepOverview};
-use squall_scenario::ProgramRegistry;
+use squall_report::page::sweep::{
+    self, FailureCause, PropertyRow, ScenarioRow, SeedLink, SweepOverview,
+};
 
-use super::Scenario;
 use super::args::SweepArgs;
+use super::{Scenario, properties};
 use crate::exit::{CommandExit, print_stderr};
 use crate::options::RunSelection;
 use crate::{explore, files, parallel, why};
@@ -30,7 +33,6 @@ pub(super) fn write(
     scenarios: &[Scenario],
     summary: &SweepSummary,
     not_passed: &[SweepOutcome],
-    programs: &ProgramRegistry,
 ) -> Result<(), CommandExit> {
     let causes = causes(not_passed);
     let chosen = choose(&causes, not_passed);
@@ -40,7 +42,7 @@ pub(super) fn write(
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
-        let plan = scenario.plan(outcome.seed, args.explore, programs).ok()?;
+        let plan = scenario.generator.plan(outcome.seed, args.explore).ok()?;
         let replay = explore::replay(Path::new(&outcome.file), &selection(outcome));
         explore::simulate_with_traces(&plan, outcome.seed, Some(replay)).ok()
     };
@@ -63,7 +65,7 @@ pub(super) fn write(
         let mut seen = example.findings.iter();
         let seen = seen.find(|one| one.kind == *kind && one.name == *name);
         let run = pure.and_then(|place| runs.get(*places.get(place)?));
-        let seeds = of.iter().map(|place| FailedSeed {
+        let seeds = of.iter().map(|place| SeedLink {
             seed: not_passed[*place].seed,
             run: places.get(place).copied(),
             replay: explore::command(
@@ -83,18 +85,44 @@ pub(super) fn write(
             seeds: seeds.collect(),
         }
     });
-    let scenarios = summary.scenarios.iter();
+    let example = |property: &PropertyTally, example: ExampleSeed| {
+        let is_it = |one: &SweepOutcome| one.file == property.file && one.seed == example.seed;
+        let run = not_passed.iter().position(is_it).and_then(|index| places.get(&index).copied());
+        SeedLink { seed: example.seed, run, replay: properties::replay(property, example) }
+    };
+    let scenarios = summary.scenarios.iter().map(|(name, counts)| {
+        let properties = summary.properties.iter().filter(|one| one.scenario() == *name);
+        let properties = properties.map(|one| PropertyRow {
+            name: one.name.clone(),
+            kind: one.kind,
+            location: one.location.clone(),
+            counts: [one.passed, one.failed, one.inconclusive, one.unmet],
+            is_never_satisfied: one.is_never_satisfied() && !summary.is_partial(),
+            passing: one.passing.map(|seed| example(one, seed)),
+            failing: one.failing.map(|seed| example(one, seed)),
+        });
+        ScenarioRow {
+            name: name.clone(),
+            runs: counts.runs,
+            passed: counts.passed,
+            no_effect: counts.no_effect,
+            properties: properties.collect(),
+        }
+    });
+    let is_interrupted = summary.ended == SweepEnding::Interrupted;
+    let interrupted = is_interrupted.then(|| "the sweep was interrupted".to_owned());
     let overview = SweepOverview {
         build: explore::build_info(),
         seeds: format!("{} {}", if args.seeds.count() == 1 { "seed" } else { "seeds" }, args.seeds),
-        scenarios: scenarios.map(|(name, of)| (name.clone(), of.runs, of.passed)).collect(),
+        scenarios: scenarios.collect(),
+        inconclusive: summary.coverage_gap().or(interrupted),
         causes: causes.collect(),
     };
     files::write(file, |out| sweep::write(out, &overview, &runs))
 }
 
 fn selection(outcome: &SweepOutcome) -> RunSelection {
-    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored)
+    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored).with_test(&outcome.test)
 }
 
 /// Groups findings that occur in exactly the same runs, because they probably share a cause.

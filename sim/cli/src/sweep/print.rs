@@ -11,18 +11,21 @@ use squall_explore::sweep::{
     AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
     SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
 };
+use squall_report::page::sweep::run_count;
 use squall_report::text::TextTable;
+use squall_report::untrusted::{one_line, printable};
 
 use super::progress::per_minute;
+use super::properties;
 use crate::exit::CommandExit;
 use crate::explore::command;
 use crate::options::RunSelection;
 
-const GOOD: Style = AnsiColor::Green.on_default();
-const BAD: Style = AnsiColor::Red.on_default().bold();
-const OPEN: Style = AnsiColor::Yellow.on_default();
-const QUIET: Style = Style::new().dimmed();
-const STRONG: Style = Style::new().bold();
+pub(super) const GOOD: Style = AnsiColor::Green.on_default();
+pub(super) const BAD: Style = AnsiColor::Red.on_default().bold();
+pub(super) const OPEN: Style = AnsiColor::Yellow.on_default();
+pub(super) const QUIET: Style = Style::new().dimmed();
+pub(super) const STRONG: Style = Style::new().bold();
 
 /// Maximum number of failures in text output. JSON output includes all of them.
 const FAILURES_MAX: usize = 30;
@@ -44,6 +47,7 @@ pub(super) fn exit(summary: &SweepSummary) -> CommandExit {
         CommandExit::SimulatorError
     } else if counts.inconclusive > 0
         || counts.runs == 0
+        || summary.coverage_gap().is_some()
         || summary.ended == SweepEnding::Interrupted
     {
         CommandExit::Inconclusive
@@ -56,7 +60,7 @@ pub(super) fn line(outcome: &SweepOutcome) -> String {
     format!("{}\n", json!(outcome))
 }
 
-/// Returns the summary as a line of JSON, with a replay command for each failure.
+/// Returns the summary as a line of JSON, with a replay command for each failure and example seed.
 pub(super) fn summary_line(summary: &SweepSummary) -> String {
     let mut value = json!({ "summary": summary });
     if let Some(failures) = value["summary"]["failures"].as_array_mut() {
@@ -64,13 +68,22 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
             value["replay"] = replay("run", failure).into();
         }
     }
+    for (index, property) in summary.properties.iter().enumerate() {
+        let value = &mut value["summary"]["properties"][index];
+        for (key, example) in [("passing", property.passing), ("failing", property.failing)] {
+            if let Some(example) = example {
+                value[key]["replay"] = properties::replay(property, example).into();
+            }
+        }
+    }
     format!("{value}\n")
 }
 
 /// Returns the `squall` command line that runs the subcommand `what` on the first run that had this
 /// failure.
-fn replay(what: &str, failure: &DistinctFailure) -> String {
-    let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored);
+pub(super) fn replay(what: &str, failure: &DistinctFailure) -> String {
+    let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored)
+        .with_test(&failure.test);
     command(what, Path::new(&failure.file), &chance)
 }
 
@@ -95,6 +108,7 @@ pub(super) fn summary(
 ) -> io::Result<()> {
     writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
     table(out, summary)?;
+    properties::write_tables(out, summary)?;
     for failure in summary.failures.iter().take(FAILURES_MAX) {
         let file = label(&failure.file, failure.variant.as_deref());
         let runs = summary.scenarios.get(&file).map_or(0, |counts| counts.runs);
@@ -105,6 +119,10 @@ pub(super) fn summary(
         writeln!(out, "\n  {QUIET}and {more} more; --format json has them all{QUIET:#}")?;
     }
     known_failures(out, summary)?;
+    properties::write_never_satisfied(out, summary)?;
+    for (label, _) in summary.scenarios.iter().filter(|(_, counts)| counts.has_only_no_effect()) {
+        writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
+    }
     last_line(out, summary, wall)?;
     out.flush()
 }
@@ -114,11 +132,11 @@ fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()
     for (label, AllowedRuns { runs, allowance }) in &summary.allow_failure {
         let (style, word) =
             if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
-        let all = summary.scenarios.get(label).map_or(0, |counts| counts.runs);
+        let all = run_count(summary.scenarios.get(label).map_or(0, |counts| counts.runs));
         let percent = number(allowance.rate * 100.0);
         writeln!(
             out,
-            "\n  {style}{word}{style:#} {label}: {runs} of {all} runs failed; up to {percent} % are allowed to\n    {}",
+            "\n  {style}{word}{style:#} {label}: {runs} of {all} failed; up to {percent} % are allowed to\n    {}",
             allowance.reason
         )?;
     }
@@ -127,10 +145,10 @@ fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()
 
 /// Prints a distinct failure. `runs` is the scenario's total number of runs.
 fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> io::Result<()> {
-    let style = style(failure.verdict);
+    let (style, runs) = (style(failure.verdict), run_count(runs));
     writeln!(
         out,
-        "\n  {style}{}{style:#} {}: {}, {} of {runs} runs, first with seed {}",
+        "\n  {style}{}{style:#} {}: {}, {} of {runs}, first with seed {}",
         failure.verdict.as_str(),
         failure.scenario,
         name(failure.kind, &failure.name),
@@ -139,6 +157,7 @@ fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> 
     )?;
     // A simulator error's message may only repeat its name.
     let text = if failure.text == failure.name { "" } else { &failure.text };
+    let text = printable(text);
     for line in text.lines().take(TEXT_LINES_MAX) {
         writeln!(out, "    {line}")?;
     }
@@ -158,8 +177,8 @@ pub(super) fn distributions(
     for (label, metrics) in &summary.distributions {
         let is_wanted = |name: &str| wanted.iter().any(|wanted| metric_matches(wanted, name));
         for (name, of) in metrics.iter().filter(|(name, _)| is_wanted(name)) {
-            let runs = of.runs;
-            writeln!(out, "\n  {STRONG}{name}{STRONG:#} in {runs} runs of {label}")?;
+            let runs = run_count(of.runs);
+            writeln!(out, "\n  {STRONG}{name}{STRONG:#} in {runs} of {label}")?;
             let [min, median, p95, p99, max] =
                 [of.min, of.median, of.p95, of.p99, of.max].map(number);
             writeln!(out, "    min {min}, median {median}, p95 {p95}, p99 {p99}, max {max}")?;
@@ -242,7 +261,7 @@ fn last_line(
         CommandExit::BadInput | CommandExit::SimulatorError => (BAD, "simulator error"),
     };
     let (runs, planned) = (summary.counts.runs, summary.planned);
-    write!(out, "\n{style}{word}{style:#}: {runs} runs")?;
+    write!(out, "\n{style}{word}{style:#}: {}", run_count(runs))?;
     if runs < planned {
         let why = match summary.ended {
             SweepEnding::Complete => "",
@@ -256,6 +275,13 @@ fn last_line(
         let (seconds, rate) = (wall.as_secs_f64(), per_minute(runs, wall));
         write!(out, " in {seconds:.1} s, {rate:.0} seeds a minute")?;
     }
+    match summary.coverage_gap() {
+        Some(reason) => write!(out, "; {reason}")?,
+        None if summary.counts.no_effect > 0 => {
+            write!(out, "; faults had no effect in {} of them", summary.counts.no_effect)?;
+        }
+        None => {}
+    }
     if summary.counts.failed > 0 && !summary.has_failed() {
         write!(out, "; {} of them failed, as `allow_failure` allows", summary.counts.failed)?;
     }
@@ -266,6 +292,7 @@ fn last_line(
 fn name(kind: FindingKind, name: &str) -> String {
     match kind {
         FindingKind::Invariant => format!("invariant {name}"),
+        FindingKind::Property => format!("property \"{}\"", one_line(name, properties::TEXT_MAX)),
         FindingKind::Expectation => format!("expectation of {name}"),
         FindingKind::Simulator => name.to_owned(),
     }
@@ -274,7 +301,7 @@ fn name(kind: FindingKind, name: &str) -> String {
 fn style(verdict: SweepVerdict) -> Style {
     match verdict {
         SweepVerdict::Passed => GOOD,
-        SweepVerdict::Inconclusive => OPEN,
+        SweepVerdict::NoEffect | SweepVerdict::Inconclusive => OPEN,
         _ => BAD,
     }
 }
@@ -295,12 +322,14 @@ mod tests {
                     variant: None,
                     seed,
                     explored: false,
+                    test: None,
                     verdict: *verdict,
                     virtual_ms: None,
                     wall_ms: 0,
                     events: None,
                     trace_hash: None,
                     metrics: BTreeMap::new(),
+                    properties: BTreeMap::new(),
                     findings: Vec::new(),
                     allow_failure: None,
                 });
@@ -310,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn sweep_exit_status_reflects_highest_priority_result() {
+    fn sweep_exit_status_is_that_of_its_most_severe_result() {
         use SweepVerdict::{Aborted, Failed, Hung, Inconclusive, Memory, Passed};
         let complete = SweepEnding::Complete;
         assert_eq!(

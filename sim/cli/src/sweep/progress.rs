@@ -87,7 +87,7 @@ fn sentence(
     time: Option<Duration>,
 ) -> String {
     let mut text = format!("{} of {planned} runs", counts.runs);
-    let not_passed = counts.runs - counts.passed;
+    let not_passed = counts.not_passed();
     if not_passed > 0 {
         text += &format!(", {not_passed} not passed");
     }

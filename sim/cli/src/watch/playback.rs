@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn playback_advances_at_speed_and_stops_at_end() {
+    fn playback_advances_at_the_selected_speed_and_stops_at_the_end() {
         let mut playback = playback();
         playback.advance(Duration::from_millis(500));
         assert_eq!(playback.at_us, S / 2);
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn speed_keys_clamp_and_snap_to_presets() {
+    fn plus_and_minus_keys_select_the_next_preset_speed_within_limits() {
         let mut playback = playback();
         press(&mut playback, &[KeyCode::Char('+'); 20]);
         assert_eq!(playback.speed, 100.0);
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_jump_by_time_and_by_phase() {
+    fn navigation_keys_move_playback_by_a_time_step_or_to_another_phase() {
         let mut playback = playback();
         let to = |playback: &mut Playback, key, at_s: u64| {
             press(playback, &[key]);

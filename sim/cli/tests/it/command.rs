@@ -144,7 +144,7 @@ fn validate_detects_file_type() {
 }
 
 #[test]
-fn validate_supported_lists_directives() {
+fn validate_with_supported_flag_lists_which_directives_are_supported() {
     let directory = directory("supported");
     let cases = [
         (
@@ -218,7 +218,7 @@ fn json_format_prints_only_json() {
 }
 
 #[test]
-fn check_determinism_passes_for_identical_runs() {
+fn check_determinism_flag_reports_success_when_both_runs_are_identical() {
     let directory = web("twice", "success: 100%");
     let output = squall(
         &directory,
@@ -251,7 +251,7 @@ fn validate_lists_ignored_settings() {
         squall(&directory, &["validate", "scenario.yaml", "docker-compose.yml", "nginx.conf"]);
     let text = out(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", err(&output));
-    assert!(text.contains("scenario.yaml: the scenario web: 1 containers, 1 phases, 5s"), "{text}");
+    assert!(text.contains("scenario.yaml: the scenario web: 1 container, 1 phase, 5s"), "{text}");
     assert!(text.contains("docker-compose.yml: a Compose file: 1 containers"), "{text}");
     assert!(text.contains("nginx.conf:1: `worker_processes` has no effect here"), "{text}");
 }
@@ -307,7 +307,7 @@ fn completions_and_man_pages_are_generated() {
 }
 
 #[test]
-fn outage_runs_by_name() {
+fn outages_command_runs_the_named_example_outage() {
     let directory = directory("outages");
     assert!(out(&squall(&directory, &["outages"])).contains("nginx-resolves-once"));
     let run = |args: &[&str]| {

@@ -71,7 +71,7 @@ fn compare(directory: &Path, configs: [&str; 2], more: &[&str]) -> (i32, String,
 }
 
 #[test]
-fn compare_configs_finds_significant_difference() {
+fn comparing_configs_reports_the_latency_change_from_a_longer_timeout() {
     let directory = directory("found");
     let timeout = "proxy_connect_timeout 100ms";
     edit(&directory, ["proxy.conf", "slow.conf"], [timeout, "proxy_connect_timeout 2s"]);
@@ -102,7 +102,7 @@ fn compare_configs_finds_significant_difference() {
 }
 
 #[test]
-fn compare_configs_ignores_comment_edit() {
+fn comparing_configs_that_differ_only_in_a_comment_finds_no_difference() {
     let directory = directory("comment");
     edit(&directory, ["proxy.conf", "new/proxy.conf"], ["listen 80;", "listen 80; # as ever"]);
     let (status, text, error) = compare(&directory, ["proxy.conf", "new/proxy.conf"], &[]);
@@ -124,7 +124,7 @@ fn compare_configs_ignores_comment_edit() {
 }
 
 #[test]
-fn compare_configs_rejects_invalid_versions() {
+fn comparing_configs_fails_if_they_are_identical_or_invalid() {
     let directory = directory("itself");
     edit(&directory, ["proxy.conf", "same/proxy.conf"], ["", ""]);
     edit(&directory, ["proxy.conf", "other.conf"], ["100ms", "2s"]);
@@ -133,7 +133,10 @@ fn compare_configs_rejects_invalid_versions() {
     for (configs, wanted) in [
         (["proxy.conf", "same/proxy.conf"], "identical to `proxy.conf`"),
         (["other.conf", "third.conf"], "it uses compose.yaml, proxy.conf, server.conf"),
-        (["proxy.conf", "server.conf"], "the system uses this and proxy.conf"),
+        (
+            ["proxy.conf", "server.conf"],
+            "the system under test uses both this configuration file and proxy.conf",
+        ),
         (["proxy.conf", "gone.conf"], "gone.conf: no such file or directory"),
         (["proxy.conf", "same"], "same: a directory, but proxy.conf is a file"),
         (["proxy.conf", "wrong.conf"], "wrong.conf:5"),
@@ -147,7 +150,7 @@ fn compare_configs_rejects_invalid_versions() {
 }
 
 #[test]
-fn compare_records_writes_html_report() {
+fn comparing_two_saved_runs_writes_an_html_report() {
     let directory = directory("records");
     edit(&directory, ["proxy.conf", "slow.conf"], ["100ms", "2s"]);
     edit(&directory, ["compose.yaml", "slow.yaml"], ["./proxy.conf", "./slow.conf"]);

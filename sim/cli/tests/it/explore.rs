@@ -33,7 +33,7 @@ fn trace(output: &Output) -> String {
 }
 
 #[test]
-fn generated_scenario_matches_explore_run() {
+fn scenario_printed_by_generate_gives_the_same_trace_as_run_with_explore() {
     let directory = web("explore-draw", EXPLORING);
     let plain = squall(&directory, &["run", "scenario.yaml", "--seed", "3"]);
     assert_eq!(plain.status.code(), Some(0), "{}", out(&plain));
@@ -50,7 +50,7 @@ fn generated_scenario_matches_explore_run() {
 }
 
 #[test]
-fn explore_without_budget_is_rejected() {
+fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
     let directory = web("explore-none", "  - {phase: p, for: 1s}\n");
     for args in
         [&["run", "scenario.yaml", "--explore"][..], &["shrink", "scenario.yaml", "--explore"]]
@@ -62,7 +62,7 @@ fn explore_without_budget_is_rejected() {
 }
 
 #[test]
-fn init_scenario_matches_compose_file_run() {
+fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
     let made = squall(&directory, &["run", "docker-compose.yml", "--seed", "1"]);
     let text = out(&made);
@@ -91,7 +91,7 @@ fn web_with_task(name: &str, command: &str, steps: &str) -> PathBuf {
 }
 
 #[test]
-fn finished_job_does_not_affect_verdict() {
+fn one_shot_container_that_has_exited_does_not_fail_the_run() {
     let directory = web_with_task("finished-made", "echo done", "");
     let made = squall(&directory, &["run", "docker-compose.yml", "--verbose"]);
     let text = out(&made);
@@ -135,7 +135,7 @@ fn fault_on_finished_job_is_inconclusive_and_not_healed() {
 }
 
 #[test]
-fn fault_on_starting_container_is_tolerated_only_with_explore() {
+fn fault_on_a_starting_container_makes_the_run_inconclusive_unless_exploring() {
     let phases = "  - {phase: it goes, for: 2s, steps: [{at: 1s, kill: web}]}
   - phase: it comes, first without a network
     for: 5s
@@ -156,10 +156,11 @@ fn kill_of_failed_or_stopped_container_is_inconclusive() {
     let kills = |target: &str| format!("{{at: 3s, kill: {target}}}, {{at: 4s, kill: web}}");
     let stopped = format!("{{at: 1s, stop: spare}}, {}", kills("spare"));
     for (name, steps) in [("finished-failed", kills("task")), ("finished-stopped", stopped)] {
-        let run = squall(
-            &web_with_task(name, r#"sh -c "sleep 2; false""#, &steps),
-            &["run", "scenario.yaml"],
-        );
+        let directory = web_with_task(name, r#"sh -c "sleep 2; false""#, &steps);
+        let scenario = std::fs::read_to_string(directory.join("scenario.yaml")).unwrap();
+        let scenario = scenario + "\ndefault_properties: {no-unexpected-exit: false}\n";
+        std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
+        let run = squall(&directory, &["run", "scenario.yaml"]);
         let text = out(&run);
         assert_eq!(run.status.code(), Some(2), "{text}");
         assert!(text.contains("every-step-is-done"), "{text}");
@@ -167,7 +168,7 @@ fn kill_of_failed_or_stopped_container_is_inconclusive() {
 }
 
 #[test]
-fn shrink_writes_replayable_scenario() {
+fn shrink_writes_a_scenario_file_that_reproduces_the_failure() {
     let phases = "  - {phase: before, for: 4s, expect: {success: 100%}}
   - phase: faults
     for: 10s

@@ -68,7 +68,7 @@ fn stdout_write_error_is_reported_once_and_exits_254() {
 }
 
 #[test]
-fn directory_resolves_to_scenario_or_compose_file() {
+fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     let directory = system("files-directory");
     let run = squall(&directory, &["run", "."]);
     assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
@@ -83,6 +83,6 @@ fn directory_resolves_to_scenario_or_compose_file() {
     );
     std::fs::write(directory.join("other.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
-    let reported = "name one of its scenarios: other.yaml, steady.yaml";
+    let reported = "several scenarios; name one: other.yaml, steady.yaml";
     assert!(err(&run).contains(reported), "{}", err(&run));
 }

@@ -72,7 +72,7 @@ phases: [{phase: it runs, for: 20s}]
 ";
 
 #[test]
-fn replica_image_replicates_from_guest_postgresql() {
+fn replica_container_streams_from_an_unmodified_postgresql_primary() {
     if !has_package("postgresql", "/usr/lib/postgresql") {
         return;
     }
@@ -189,7 +189,7 @@ phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 }
 
 #[test]
-fn guest_prometheus_alert_is_delivered() {
+fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
     let programs = ["prometheus", "prometheus-alertmanager", "prometheus-postgres-exporter"];
     if !programs.into_iter().all(has_program) {
         return;
@@ -221,7 +221,7 @@ HTTPServer(('', 8000), Answer).serve_forever()
 ";
 
 #[test]
-fn script_in_base_image_runs_as_guest() {
+fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     if !has_program("python3") {
         return;
     }

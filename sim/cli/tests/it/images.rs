@@ -11,7 +11,7 @@ use tar::{Builder, EntryType, Header};
 
 use crate::common::{NGINX, command, directory, err, had_real_programs, out, unwrapped};
 
-const BUSYBOX: &str = "/bin/busybox";
+pub(crate) const BUSYBOX: &str = "/bin/busybox";
 
 /// An entrypoint that prints the container's environment and then starts the command.
 const ENTRY: &str = r#"#!/bin/sh
@@ -68,7 +68,7 @@ phases:
 ";
 
 /// Writes an image in `docker save` format, with busybox and an entrypoint.
-fn save(archive: &Path) {
+pub(crate) fn save(archive: &Path) {
     let mut layer = Builder::new(Vec::new());
     for directory in ["bin", "data", "etc", "srv", "tmp"] {
         let owner = if ["data", "srv"].contains(&directory) { 1000 } else { 0 };
@@ -147,7 +147,7 @@ fn run(directory: &Path, engine: &str, args: &[&str]) -> Option<(String, String)
 }
 
 #[test]
-fn compose_container_runs_image_like_docker() {
+fn compose_container_gets_user_workdir_and_environment_as_under_docker() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
@@ -227,7 +227,7 @@ spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8000
 ";
 
 #[test]
-fn pod_runs_images_like_kubernetes() {
+fn pod_gets_image_settings_config_maps_and_secrets_as_under_kubernetes() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
@@ -305,7 +305,7 @@ fn containers_share_a_directory_of_the_project() {
 }
 
 #[test]
-fn warm_start_preserves_volume_data() {
+fn warm_start_keeps_volume_data_written_during_the_first_startup() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
@@ -326,7 +326,7 @@ fn warm_start_preserves_volume_data() {
 }
 
 #[test]
-fn image_comes_from_local_engine_or_gets_pull_hint() {
+fn image_is_exported_from_docker_or_else_the_report_suggests_pulling_it() {
     if !has_package("busybox-static", BUSYBOX) {
         return;
     }
@@ -350,7 +350,7 @@ esac
     for output in [
         "web, api: unmodified image", // `api` is found under its docker-compose v1 name
         "mail: stub, replacing your service",
-        "not found locally: `docker pull acme/mail:3`",
+        "not available locally; run `docker pull acme/mail:3`",
         "all is well",
     ] {
         assert!(text.contains(output), "no `{output}` in\n{text}");
@@ -359,7 +359,7 @@ esac
 }
 
 #[test]
-fn emulated_image_does_not_query_engine() {
+fn docker_is_not_queried_for_an_image_that_has_an_emulator() {
     let directory = directory("known");
     let docker = directory.join("docker");
     fs::write(&docker, "#!/bin/sh\ntouch asked\n").unwrap();

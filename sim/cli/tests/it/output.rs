@@ -19,7 +19,7 @@ fn max_width(text: &str) -> usize {
 }
 
 #[test]
-fn tutorial_run_fits_one_screen() {
+fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
     let output = squall(Path::new(ROOT), &["run", "examples/tutorial"]);
     let text = err(&output) + &out(&output);
     assert!(text.lines().count() <= 40, "{text}");
@@ -49,7 +49,7 @@ fn verbose_adds_phases_and_setting_locations() {
 }
 
 #[test]
-fn every_headline_names_the_failed_check() {
+fn text_markdown_and_html_headlines_name_the_failed_check() {
     let directory = directory("headline");
     let file = format!("{ROOT}/{LOSES_MONEY}");
     let args = ["run", &file, "--quiet", "--markdown", "run.md", "--html", "run.html"];

@@ -15,7 +15,7 @@ const COMPOSE: &str = "services:
 ";
 
 #[test]
-fn report_from_record_matches_run_output() {
+fn report_command_reproduces_the_output_of_a_run_from_its_saved_record() {
     let directory = directory("report");
     for (name, text) in
         [("steady.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)]

@@ -64,7 +64,7 @@ fn assert_contains_all(text: &str, output: &[&str]) {
 }
 
 #[test]
-fn shell_uses_host_network_clock_and_files() {
+fn interactive_shell_sees_the_network_clock_and_files_of_the_simulated_host() {
     let directory = system("shell");
     // Use bash's `/dev/tcp`, so that curl is not required.
     let get = "exec 3<>/dev/tcp/web/80; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3; echo\n";

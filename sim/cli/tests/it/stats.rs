@@ -1,6 +1,8 @@
 //! Tests HAProxy's stats page from a simulated client.
 
-use crate::common::{directory, err, out, squall};
+use squall_record::{HttpResult, RunRecord};
+
+use crate::common::{directory, err, squall};
 
 /// The configuration of the published failover demo: servers resolved through DNS, and stats on a
 /// separate port.
@@ -47,10 +49,11 @@ fn haproxy_serves_stats_in_simulation() {
     );
     let run = squall(&directory, &["run", "scenario.yaml", "--record", "run.json"]);
     assert!(matches!(run.status.code(), Some(0..=2)), "{}", err(&run));
+    let record = std::fs::read(directory.join("run.json")).unwrap();
+    let record: RunRecord = serde_json::from_slice(&record).unwrap();
     for (client, status) in [("csv", 200), ("page", 200), ("elsewhere", 503)] {
-        let load = squall(&directory, &["load", "--record", "run.json", "--client", client]);
-        let wanted = format!("(status {status})");
-        let lines = out(&load).lines().filter(|line| line.ends_with(&wanted)).count();
-        assert_eq!(lines, 10, "{client}: {}", out(&load));
+        let requests = record.requests.iter().filter(|request| request.client.as_str() == client);
+        let outcomes: Vec<_> = requests.map(|request| request.outcome).collect();
+        assert_eq!(outcomes, [HttpResult::Status(status); 10], "{client}");
     }
 }

@@ -80,7 +80,7 @@ fn with_known_failure(name: &str, share: &str, check: &str) -> PathBuf {
 const STALL: &str = "max latency in \"all\"";
 
 #[test]
-fn allowed_failure_fails_run_but_not_sweep() {
+fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
     let directory = with_known_failure("known", "90%", STALL);
     let sweep = ["sweep", "lossy.yaml", "--seeds", "0..12"];
     let swept = squall(&directory, &[&sweep[..], &["--output", "all.jsonl"]].concat());
@@ -104,7 +104,7 @@ fn allowed_failure_fails_run_but_not_sweep() {
 }
 
 #[test]
-fn sweep_fails_on_other_or_too_frequent_failure() {
+fn sweep_fails_if_a_failure_is_not_allowed_or_exceeds_its_allowed_rate() {
     for (name, share, check, is_too_often) in [
         ("known-other", "90%", "no-failed-request", false),
         ("known-often", "1%", STALL, true),
@@ -119,7 +119,7 @@ fn sweep_fails_on_other_or_too_frequent_failure() {
 }
 
 #[test]
-fn allow_failure_does_not_cover_incomplete_step() {
+fn allow_failure_does_not_apply_to_a_run_in_which_a_step_failed() {
     let directory = with_known_failure("known-undone", "90%", STALL);
     let file = directory.join("lossy.yaml");
     let undone = fs::read_to_string(&file).unwrap().replace("steps: [", "steps: [{unpause: web}, ");
@@ -133,7 +133,7 @@ fn allow_failure_does_not_cover_incomplete_step() {
 }
 
 #[test]
-fn allow_failure_rejects_unknown_check_and_full_rate() {
+fn allow_failure_with_an_unknown_check_or_a_rate_of_100_percent_is_rejected() {
     for (name, share, check, diagnostic) in [
         ("known-slip", "5%", "no-failed-requests", "did you mean `no-failed-request`?"),
         ("known-all", "100%", STALL, "allows all runs to fail"),
@@ -145,7 +145,7 @@ fn allow_failure_rejects_unknown_check_and_full_rate() {
 }
 
 #[test]
-fn sweep_seed_matches_single_run() {
+fn each_seed_gives_the_same_result_in_a_sweep_as_in_a_single_run() {
     let directory = directory("run");
     let (runs, _) =
         sweep_json(&directory, &["fast.yaml", "lossy.yaml", "--seeds", "3..6", "--jobs", "2"]);
@@ -202,7 +202,7 @@ fn sweep_failure_includes_replay_command() {
 }
 
 #[test]
-fn merged_shards_equal_whole_sweep() {
+fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
     let directory = directory("shards");
     let whole = ["sweep", "fast.yaml", "lossy.yaml", "--seeds", "0..5", "--output"];
     assert_eq!(squall(&directory, &[&whole[..], &["whole.jsonl"]].concat()).status.code(), Some(1));
@@ -304,7 +304,7 @@ fn sweep_reports_time_and_memory_limits() {
 }
 
 #[test]
-fn max_time_stops_sweep_and_empty_sweep_is_inconclusive() {
+fn sweep_stops_at_max_time_and_is_inconclusive_if_nothing_ran() {
     let directory = directory("time");
     let (runs, summary) = {
         let args = [

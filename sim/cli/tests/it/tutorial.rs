@@ -1,13 +1,9 @@
-//! Executes the book's tutorial: creates its files, runs its commands and compares their output.
+//! Executes the book's tutorials: creates their files, runs their commands and compares the output.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-
-use crate::common::directory;
-
-const PAGE: &str = include_str!("../../../../docs/src/tutorial.md");
 
 /// Marks omitted output in the tutorial.
 const LEFT_OUT: &str = "...";
@@ -40,18 +36,33 @@ fn differs(shown: &str, printed: &str) -> Option<String> {
 }
 
 #[test]
-fn tutorial_output_matches_book() {
-    let project = directory("tutorial");
+fn tutorial_commands_print_the_output_shown_in_the_docs() {
+    let written = execute("tutorial", "tutorial");
+    assert!(written.contains("docker-compose.yml") && written.contains("nginx.conf"));
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn pytest_tutorial_commands_print_the_output_shown_in_the_docs() {
+    assert!(execute("tutorial-pytest", "payments").contains("payments.py"));
+}
+
+/// Executes a page whose initial files are those of `example`, and returns the files that it wrote.
+fn execute(page: &str, example: &str) -> BTreeSet<String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let text = fs::read_to_string(root.join(format!("docs/src/{page}.md"))).unwrap();
+    let project = tempfile::tempdir().unwrap();
+    let project = project.path().join(page);
     let squall = Path::new(env!("CARGO_BIN_EXE_squall")).parent().unwrap().display();
     let path = format!("{squall}:{}", std::env::var("PATH").unwrap());
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/tutorial");
+    let example = root.join("examples").join(example);
     let mut written = BTreeSet::new();
-    for (language, block) in blocks(PAGE) {
+    for (language, block) in blocks(&text) {
         if language != "console" {
             let (name, text) =
                 block.strip_prefix("# ").and_then(|block| block.split_once('\n')).unwrap();
             if let (true, Ok(begin)) =
-                (written.insert(name), fs::read_to_string(example.join(name)))
+                (written.insert(name.to_owned()), fs::read_to_string(example.join(name)))
             {
                 assert_eq!(format!("{text}\n"), begin, "{name}");
             }
@@ -70,6 +81,5 @@ fn tutorial_output_matches_book() {
             panic!("`{command}` does not print\n{missing}\nbut\n{printed}{errors}");
         }
     }
-    let (begun, fixed) = ("docker-compose.yml", "nginx.conf");
-    assert!(written.contains(begun) && written.contains(fixed), "{written:?}");
+    written
 }

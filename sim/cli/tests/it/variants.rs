@@ -51,7 +51,7 @@ fn change(directory: &std::path::Path, from: &str, to: &str) {
 const EXPLORE_NOTE: &str = "note: `explore` in this file has no effect without `--explore`\n";
 
 #[test]
-fn variant_flag_selects_variant() {
+fn run_uses_the_scenario_variant_named_on_the_command_line() {
     let directory = web("variants-run");
     for (args, code, wanted) in [
         (vec!["run", "web.yaml"], 0, "replay: squall run web.yaml --seed 1"),
@@ -83,7 +83,7 @@ fn variant_flag_selects_variant() {
 }
 
 #[test]
-fn unexpected_failure_prints_note() {
+fn run_prints_a_note_if_the_failed_checks_differ_from_the_expected_ones() {
     let directory = web("variants-note");
     change(
         &directory,
@@ -114,7 +114,10 @@ fn all_variants_are_validated_and_listed() {
     let output = squall(&directory, &["validate", "web.yaml"]);
     assert_eq!(output.status.code(), Some(254));
     let reported = err(&output);
-    assert!(reported.contains("error: web.yaml:19: no service `wbe` in the system"), "{reported}");
+    assert!(
+        reported.contains("error: web.yaml:19: no service `wbe` exists in the system under test"),
+        "{reported}"
+    );
     assert!(
         reported.contains(
             "error: web.yaml:13: no invariant or expectation is named `success in \"al\"`"
@@ -124,7 +127,7 @@ fn all_variants_are_validated_and_listed() {
 }
 
 #[test]
-fn sweep_shrink_and_generate_use_variant() {
+fn sweep_shrink_and_generate_commands_use_the_selected_variant() {
     let directory = web("variants-sweep");
     let output = squall(
         &directory,

@@ -1,4 +1,4 @@
-//! Tests `squall load --record` and `squall watch` on a recorded run.
+//! Tests `squall watch` on a recorded run.
 
 use std::path::PathBuf;
 
@@ -31,28 +31,14 @@ phases:
 }
 
 #[test]
-fn load_and_watch_read_saved_record() {
+fn watch_replays_saved_record() {
     let directory = web("watch-record");
     let run = squall(&directory, &["run", "scenario.yaml", "--record", "run.json"]);
     assert!(matches!(run.status.code(), Some(0..=2)), "{}", err(&run));
 
-    let load = squall(&directory, &["load", "--record", "run.json"]);
-    assert_eq!(load.status.code(), Some(1), "some requests failed");
-    let text = out(&load);
-    let lines: Vec<&str> = text.lines().collect();
-    assert_eq!(lines.len(), 500, "{}", err(&load));
-    // Simulated clocks start within the first second after midnight, and the container takes time
-    // to start.
-    for (line, at, end) in [
-        (0, "[00] 00:00:0", " | backend=unknown | db=unknown | body=(status 200)"),
-        (110, "[110] 00:00:1", " | backend=unknown | db=unknown | body=error: timeout"),
-    ] {
-        let line = lines[line];
-        assert!(line.starts_with(at) && line.ends_with(end), "{line}");
-    }
-    let none = squall(&directory, &["load", "--record", "run.json", "--client", "x"]);
-    assert_eq!(none.status.code(), Some(254));
-    assert!(err(&none).contains("no requests from client `x`; the record has: load"));
+    let absent = squall(&directory, &["watch", "--record", "absent.json"]);
+    assert_eq!(absent.status.code(), Some(254));
+    assert!(err(&absent).contains("absent.json: cannot read the record: No such file"));
 
     let watch = squall(&directory, &["watch", "--record", "run.json"]);
     assert_eq!(watch.status.code(), run.status.code());

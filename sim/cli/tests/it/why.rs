@@ -19,7 +19,7 @@ services:
 ";
 
 #[test]
-fn failed_run_prints_working_why_command() {
+fn failed_run_prints_a_command_that_explains_the_failed_request() {
     let directory = directory("why");
     let files = [("f.yaml", SCENARIO), ("docker-compose.yml", COMPOSE), ("nginx.conf", NGINX)];
     for (name, text) in files {

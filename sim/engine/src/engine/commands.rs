@@ -105,8 +105,9 @@ impl Engine {
         match owner.filter(|owner| owner.is_online()) {
             Some(owner) => {
                 let message = format!(
-                    "address {address} is assigned to both {} and host {}",
-                    owner.name, id.0
+                    "address {address} is assigned to both {owner} and host {host_id}",
+                    owner = owner.name,
+                    host_id = id.0
                 );
                 Err(self.simulator_error(ROOT_HOST, &message))
             }

@@ -32,7 +32,7 @@ mod tests {
     use crate::time::{MS, S};
 
     #[test]
-    fn consecutive_one_second_timers_take_1024_ms() {
+    fn one_second_timer_set_when_another_expires_fires_after_1024_ms() {
         for phase_ns in (0..32 * MS).step_by(777_777) {
             let first_ns = expiry_ns(phase_ns, S);
             assert!((S..=S + 32 * MS).contains(&(first_ns - phase_ns)));

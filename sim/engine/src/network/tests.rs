@@ -224,7 +224,7 @@ fn fragmented_datagram_is_lost_if_any_fragment_is() {
 }
 
 #[test]
-fn stateful_default_link_has_state_per_host_pair() {
+fn default_link_with_jitter_keeps_packets_in_order_for_each_host_pair() {
     let usual = Link { jitter: Duration::from_millis(5), ..Link::default() };
     let mut network = NetworkLinks::new(1, usual, LinkTraffic::default());
     let packet = datagram(10);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use squall_scenario::file::client::{BodyTemplate, FlowRequest, ResponseCheck};
 use squall_scenario::file::link::network;
 use squall_scenario::file::{LoadChange, PhaseLength, RequestPace, Scenario, ScenarioClient};
 
@@ -62,7 +63,7 @@ fn shorter_length(length: &PhaseLength) -> Vec<PhaseLength> {
                 .map(PhaseLength::Requests)
                 .collect()
         }
-        PhaseLength::Rollout { .. } => Vec::new(),
+        PhaseLength::Rollout { .. } | PhaseLength::Workload(_) => Vec::new(),
     }
 }
 
@@ -89,12 +90,21 @@ fn clients(search: &mut ShrinkSearch<'_>) {
         let mut change = |change: fn(&mut ScenarioClient)| {
             search.try_change("clients simplified", |scenario| change(&mut scenario.clients[at]));
         };
+        // A request without its credentials or its element would fail for a different reason.
+        fn plain(client: &mut ScenarioClient) -> Option<&mut FlowRequest> {
+            let is_single = client.requests().count() == 1 && client.environment.is_empty();
+            let request = client.requests_mut().next().filter(|_| is_single)?;
+            let is_unchecked = request.expect == ResponseCheck::default();
+            (is_unchecked && request.operation.is_none()).then_some(request)
+        }
         change(|client| {
-            client.headers.clear();
+            plain(client).into_iter().for_each(|request| request.headers.clear());
             client.remove_unused_variables();
         });
         change(|client| {
-            client.body.clear();
+            if let Some(request) = plain(client) {
+                request.body = BodyTemplate::Text(String::new());
+            }
             client.remove_unused_variables();
         });
         change(|client| client.keep_alive = false);

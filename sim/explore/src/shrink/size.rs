@@ -17,7 +17,7 @@ pub struct ScenarioSize {
     pub phases: usize,
     pub containers: u64,
     pub clients: usize,
-    /// Number of expectations and invariants.
+    /// Number of expectations, invariants and properties.
     pub checks: usize,
     /// Number of preemption points, or `usize::MAX` if the scenario does not list them.
     pub preemptions: usize,
@@ -56,7 +56,7 @@ impl ScenarioSize {
             phases: phases.len(),
             containers: containers.sum(),
             clients: scenario.clients.len(),
-            checks: expectations + scenario.invariants.len(),
+            checks: expectations + scenario.invariants.len() + scenario.properties.len(),
             preemptions: scenario.system.preemptions.as_ref().map_or(usize::MAX, Vec::len),
             parts: steps().map(|step| action::parts(&step.action)).sum(),
             requests: timeline.requests_max(scenario),
@@ -74,13 +74,16 @@ impl fmt::Display for ScenarioSize {
         let duration_ns = u64::try_from(self.duration_ns).unwrap_or(u64::MAX);
         write!(
             f,
-            "{}, {}, {}, {}, at most {}",
+            "{}, {}, {}, {}",
             count(self.steps as u128, "step"),
             count(self.phases as u128, "phase"),
             text::duration(std::time::Duration::from_nanos(duration_ns)),
             count(self.containers.into(), "container"),
-            count(self.requests, "request"),
-        )
+        )?;
+        if self.clients > 0 {
+            write!(f, ", at most {}", count(self.requests, "request"))?;
+        }
+        Ok(())
     }
 }
 

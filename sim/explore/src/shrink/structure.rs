@@ -1,12 +1,16 @@
 //! Removes whole elements of a scenario.
 
-use squall_scenario::file::{Scenario, ScenarioStep, StepAction};
+use std::time::Duration;
 
-use super::{ShrinkSearch, action, subset};
+use squall_scenario::file::{PropertyCondition, Scenario, ScenarioStep, StepAction};
+
+use super::{FailureCause, ShrinkSearch, action, subset};
 
 pub(super) fn reduce(search: &mut ShrinkSearch<'_>) {
     remove_checks(search);
+    properties(search);
     steps(search);
+    delaying_faults(search);
     phases(search);
     clients(search);
     services(search);
@@ -31,7 +35,28 @@ fn remove_checks(search: &mut ShrinkSearch<'_>) {
     });
 }
 
+/// Removes properties. The failing one may not be the only one that is needed: the command of
+/// another can contain the assertion that fails.
+fn properties(search: &mut ShrinkSearch<'_>) {
+    let all = search.best.properties.clone();
+    let sdk = Some(search.best.provides_sdk());
+    subset::minimize(all.len(), |some| {
+        let name = &search.goal.failed_check.what;
+        let is_needed = |index: &usize| all[*index].name.value == *name;
+        (0..all.len()).filter(is_needed).all(|index| some.contains(&index))
+            && search.try_change("properties removed", |scenario| {
+                scenario.properties = some.iter().map(|index| all[*index].clone()).collect();
+                if Some(scenario.provides_sdk()) != sdk {
+                    scenario.antithesis.sdk = sdk;
+                }
+            })
+    });
+}
+
 fn steps(search: &mut ShrinkSearch<'_>) {
+    if !search.is_caused_by_faults() {
+        search.try_change("steps removed", |scenario| FailureCause::Faults.remove_from(scenario));
+    }
     let all: Vec<Vec<ScenarioStep>> = search.best.phases.iter().map(|p| p.steps.clone()).collect();
     let count = all.iter().map(Vec::len).sum();
     subset::minimize(count, |some| {
@@ -46,12 +71,45 @@ fn steps(search: &mut ShrinkSearch<'_>) {
     });
 }
 
+/// Removes faults that are needed only because they delay a workload, by moving the later steps
+/// earlier.
+fn delaying_faults(search: &mut ShrinkSearch<'_>) {
+    let candidates = |scenario: &Scenario| {
+        let mut all = Vec::new();
+        let phases = scenario.phases.iter().enumerate();
+        for (phase, own) in phases.filter(|(_, own)| own.length.workload().is_some()) {
+            for (step, pair) in own.steps.windows(2).enumerate() {
+                let gap = pair[1].at.saturating_sub(pair[0].at);
+                if pair[0].action.is_fault() && !gap.is_zero() {
+                    let shifts = [2, 3, 4, 1].map(|quarters| gap.as_millis() as u64 * quarters / 4);
+                    all.extend(
+                        shifts.map(|shift_ms| (phase, step, Duration::from_millis(shift_ms))),
+                    );
+                }
+            }
+        }
+        all
+    };
+    search.simplify("steps removed", candidates, |scenario, (phase, step, shift)| {
+        let steps = &mut scenario.phases[phase].steps;
+        steps.remove(step);
+        steps[step..].iter_mut().for_each(|later| later.at = later.at.saturating_sub(shift));
+    });
+}
+
 fn phases(search: &mut ShrinkSearch<'_>) {
     let all = search.best.phases.clone();
+    // A workload may create the data that later commands need. Without it they would fail for a
+    // different reason, which only a control run without faults can detect.
+    let is_setup = |index: &usize| all[*index].length.workload().is_some();
+    let setup: Vec<usize> =
+        (0..all.len()).filter(is_setup).filter(|_| !search.is_caused_by_faults()).collect();
     subset::minimize(all.len(), |some| {
-        search.try_change("phases removed", |scenario| {
-            scenario.phases = some.iter().map(|at| all[*at].clone()).collect();
-        })
+        let is_followed = |index: &&usize| some.last().is_some_and(|last| last > *index);
+        setup.iter().filter(is_followed).all(|index| some.contains(index))
+            && search.try_change("phases removed", |scenario| {
+                scenario.phases = some.iter().map(|at| all[*at].clone()).collect();
+            })
     });
 }
 
@@ -77,9 +135,18 @@ fn clients(search: &mut ShrinkSearch<'_>) {
 }
 
 /// Tries to remove each service, one at a time because dependents must be removed first. If the
-/// scenario fails even without steps, a service that others use is only scaled down: removing it
-/// could cause the same check to fail for a different reason.
+/// scenario fails even without faults, a service that others use is only scaled down: removing it
+/// could cause the same check to fail for a different reason. Commands may use any service.
 fn services(search: &mut ShrinkSearch<'_>) {
+    let properties =
+        search.best.properties.iter().filter_map(|property| match &property.condition {
+            PropertyCondition::Command { exec, .. } => Some(exec),
+            PropertyCondition::Log { .. } => None,
+        });
+    let commands = search.best.exec_commands().chain(properties);
+    let hosts: Vec<String> = commands.map(|exec| exec.target.value.clone()).collect();
+    // Assertions come from workloads in any container.
+    let has_commands = !hosts.is_empty() || search.best.provides_sdk();
     for service in &search.goal.layout.services {
         let left_out = &search.best.system.exclude;
         let is_left_out = |name: &String| left_out.iter().any(|one| one.value == *name);
@@ -87,7 +154,8 @@ fn services(search: &mut ShrinkSearch<'_>) {
         if is_left_out(&service.name) {
             continue;
         }
-        let is_needed = is_asked && !search.is_caused_by_steps;
+        let is_host = hosts.iter().any(|host| *host == service.name || service.pods.contains(host));
+        let is_needed = is_host || ((is_asked || has_commands) && !search.is_caused_by_faults());
         let without = |scenario: &mut Scenario| {
             scenario.system.exclude.push(service.name.clone().into());
             scenario.system.scale.remove(&service.name);

@@ -80,7 +80,7 @@ fn smallest(fails: impl Fn(&ScenarioStep) -> bool) -> Vec<ScenarioStep> {
 }
 
 #[test]
-fn schedule_shrinks_to_single_failing_fault() {
+fn failing_fault_schedule_shrinks_to_the_one_fault_that_causes_the_failure() {
     let steps = smallest(|step| matches!(step.action, StepAction::Power(..)));
     let expected = ScenarioStep {
         line: 0,
@@ -111,7 +111,7 @@ fn same_seed_generates_same_cases() {
 }
 
 #[test]
-fn load_shrinks_to_one_request_a_second() {
+fn generated_client_load_shrinks_to_one_request_per_second() {
     let urls = ["http://a/", "http://b/"];
     let strategy = load(&urls, &[Method::GET, Method::PUT], 1..=3);
     let found = runner(50).run(&strategy, |_| Err(TestCaseError::fail("always")));
@@ -119,6 +119,7 @@ fn load_shrinks_to_one_request_a_second() {
     let [client] = clients.as_slice() else { panic!("{clients:?}") };
     let period = Duration::from_secs(1);
     assert_eq!(client.pace, RequestPace::Open { period });
-    assert_eq!((client.method.as_str(), client.url.value.host.as_str()), ("GET", "a"));
+    let request = client.requests().next().unwrap();
+    assert_eq!((request.method.as_str(), request.url.host.as_str()), ("GET", "a"));
     assert_eq!(client.users, 1);
 }

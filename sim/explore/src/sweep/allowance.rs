@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn allowed_failure_rate_is_exceeded_only_with_95_percent_confidence() {
+    fn failure_rate_counts_as_too_high_only_at_95_percent_confidence() {
         let are_too_many = |runs, of: u64| {
             let allowance = FailureAllowance { rate: 0.01, reason: String::new() };
             AllowedRuns { runs, allowance }.exceeds_allowance(of - runs)

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn distribution_handles_zero_one_and_two_values() {
+    fn percentiles_are_computed_for_samples_of_size_zero_one_and_two() {
         assert_eq!(MetricDistribution::from_values(&[]), None);
         let one = MetricDistribution::from_values(&[3.0]).unwrap();
         assert_eq!((one.min, one.p99, one.histogram.len()), (3.0, 3.0, 1));

@@ -228,7 +228,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn seed_range_round_trips(first: u64, last: u64) {
+        fn seed_range_is_unchanged_after_printing_and_parsing(first: u64, last: u64) {
             let seeds = SeedRange { first: first.min(last), last: first.max(last) };
             prop_assert_eq!(seeds.to_string().parse::<SeedRange>().unwrap(), seeds);
         }

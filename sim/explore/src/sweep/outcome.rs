@@ -9,6 +9,7 @@ use squall_runner::RunError;
 
 use super::allowance::FailureAllowance;
 use super::distribution::run_metrics;
+use super::property::{SweepProperty, run_properties};
 use crate::isolated::{ChildFailure, ChildOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,6 +46,9 @@ impl From<Result<Summary, RunError>> for ChildRunResult {
 pub enum SweepVerdict {
     /// All expectations and invariants passed.
     Passed,
+    /// The run passed, but none of its faults had an effect, so it did not test fault tolerance.
+    #[serde(rename = "no_effect")]
+    NoEffect,
     Failed,
     Inconclusive,
     /// The simulator reported an error.
@@ -59,8 +63,9 @@ pub enum SweepVerdict {
 
 impl SweepVerdict {
     /// All verdicts, in the order that summaries list them.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Passed,
+        Self::NoEffect,
         Self::Failed,
         Self::Inconclusive,
         Self::Error,
@@ -72,6 +77,7 @@ impl SweepVerdict {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Passed => "passed",
+            Self::NoEffect => "no effect",
             Self::Failed => "failed",
             Self::Inconclusive => "inconclusive",
             Self::Error => "error",
@@ -79,6 +85,11 @@ impl SweepVerdict {
             Self::Aborted => "aborted",
             Self::Memory => "memory",
         }
+    }
+
+    /// Returns true if all checks of the run passed, whether or not its faults had an effect.
+    pub fn has_passed_checks(self) -> bool {
+        matches!(self, Self::Passed | Self::NoEffect)
     }
 
     /// Returns true if the simulator failed, so the run gives no information about the system under
@@ -110,6 +121,7 @@ impl SweepFinding {
 #[serde(rename_all = "lowercase")]
 pub enum FindingKind {
     Invariant,
+    Property,
     Expectation,
     Simulator,
 }
@@ -125,6 +137,9 @@ pub struct SweepOutcome {
     /// Whether faults were generated from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explored: bool,
+    /// The value of `--test`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<String>,
     pub verdict: SweepVerdict,
     /// Duration of the run in virtual time, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -141,6 +156,9 @@ pub struct SweepOutcome {
     /// The run's metrics by name, if it completed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metrics: BTreeMap<String, f64>,
+    /// The run's properties by name, if it completed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, SweepProperty>,
     /// The reasons why the run did not pass. Empty if it passed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SweepFinding>,
@@ -181,12 +199,14 @@ impl SweepOutcome {
             variant: None,
             seed,
             explored: false,
+            test: None,
             verdict,
             virtual_ms: summary.map(|summary| summary.virtual_ms),
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             events: summary.map(|summary| summary.events),
             trace_hash: summary.map(|summary| summary.trace_hash.clone()),
             metrics: summary.map(run_metrics).unwrap_or_default(),
+            properties: summary.map(run_properties).unwrap_or_default(),
             findings,
             allow_failure: None,
         }
@@ -213,6 +233,7 @@ pub(super) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
 
 fn sweep_verdict(summary: &Summary) -> SweepVerdict {
     match summary.verdict {
+        squall_record::Verdict::Passed if summary.faults_had_no_effect => SweepVerdict::NoEffect,
         squall_record::Verdict::Passed => SweepVerdict::Passed,
         squall_record::Verdict::Failed => SweepVerdict::Failed,
         squall_record::Verdict::Inconclusive => SweepVerdict::Inconclusive,
@@ -236,7 +257,7 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     });
     let against = summary.invariants.iter().filter(|one| one.passed == against);
     let invariants = against.map(|one| SweepFinding {
-        kind: FindingKind::Invariant,
+        kind: if one.property.is_some() { FindingKind::Property } else { FindingKind::Invariant },
         name: one.name.clone(),
         text: one.detail.clone(),
     });
@@ -286,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn child_process_failure_maps_to_verdict_and_message() {
+    fn hung_or_crashed_child_process_is_reported_as_a_simulator_error() {
         let output = || "memory allocation of 8 bytes failed\n".to_owned();
         let quiet = String::new;
         let cases = [

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::allowance::AllowedRuns;
 use super::distribution::MetricDistribution;
+use super::grid::SweepShard;
 use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
+use super::property::PropertyTally;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -26,6 +28,9 @@ pub enum SweepEnding {
 pub struct VerdictCounts {
     pub runs: u64,
     pub passed: u64,
+    /// Runs that passed, but whose faults had no effect. `passed` excludes them.
+    #[serde(default)]
+    pub no_effect: u64,
     pub failed: u64,
     pub inconclusive: u64,
     pub error: u64,
@@ -42,9 +47,20 @@ impl VerdictCounts {
         *counts.slot(verdict)
     }
 
+    /// Returns the number of runs that failed, were inconclusive or had a simulator error.
+    pub fn not_passed(&self) -> u64 {
+        self.runs - self.passed - self.no_effect
+    }
+
+    /// Returns true if faults had no effect in some runs, and no run passed or failed.
+    pub fn has_only_no_effect(&self) -> bool {
+        self.no_effect > 0 && self.passed + self.failed == 0
+    }
+
     fn slot(&mut self, verdict: SweepVerdict) -> &mut u64 {
         match verdict {
             SweepVerdict::Passed => &mut self.passed,
+            SweepVerdict::NoEffect => &mut self.no_effect,
             SweepVerdict::Failed => &mut self.failed,
             SweepVerdict::Inconclusive => &mut self.inconclusive,
             SweepVerdict::Error => &mut self.error,
@@ -76,6 +92,9 @@ pub struct DistinctFailure {
     /// Whether faults were generated from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explored: bool,
+    /// The value of `--test`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<String>,
     pub text: String,
 }
 
@@ -93,6 +112,9 @@ pub struct SweepSummary {
     pub scenarios: BTreeMap<String, VerdictCounts>,
     /// The distinct failures, with simulator errors last.
     pub failures: Vec<DistinctFailure>,
+    /// The properties of all scenarios, worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub properties: Vec<PropertyTally>,
     /// Failed runs covered by `allow_failure`, per scenario [`label`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub allow_failure: BTreeMap<String, AllowedRuns>,
@@ -111,6 +133,31 @@ impl SweepSummary {
             || self.allow_failure.keys().any(|label| self.fails_too_often(label))
     }
 
+    /// Returns true if this is one of several shards.
+    pub fn is_shard(&self) -> bool {
+        SweepShard::parse(&self.shard, None).is_ok_and(|shard| shard.total() > 1)
+    }
+
+    /// Returns true if runs are missing that may satisfy a property: this is one of several shards,
+    /// or the sweep was interrupted or stopped at a failure. A time limit is a regular end.
+    pub fn is_partial(&self) -> bool {
+        self.is_shard() || matches!(self.ended, SweepEnding::Failure | SweepEnding::Interrupted)
+    }
+
+    /// Returns the reason why the sweep is inconclusive even if all checks of its runs passed.
+    pub fn coverage_gap(&self) -> Option<String> {
+        let count = self.properties.iter().filter(|one| one.is_never_satisfied()).count();
+        match count {
+            _ if self.counts.has_only_no_effect() => {
+                Some("no fault had an effect in the runs that passed".to_owned())
+            }
+            _ if self.is_partial() => None,
+            0 => None,
+            1 => Some("1 property was never satisfied".to_owned()),
+            _ => Some(format!("{count} properties were never satisfied")),
+        }
+    }
+
     /// Returns true if the scenario with this [`label`] exceeds its `allow_failure` rate.
     pub fn fails_too_often(&self, label: &str) -> bool {
         let passed = self.scenarios.get(label).map_or(0, |counts| counts.passed);
@@ -127,6 +174,8 @@ pub struct SweepRunKey {
     pub variant: Option<String>,
     /// Whether faults were generated from the seed.
     pub explored: bool,
+    /// The value of `--test`.
+    pub test: Option<String>,
     pub seed: u64,
 }
 
@@ -135,6 +184,8 @@ pub struct SweepTally {
     counts: VerdictCounts,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
+    /// By scenario label and property name.
+    properties: BTreeMap<(String, String), PropertyTally>,
     allow_failure: BTreeMap<String, AllowedRuns>,
     /// One value per run, by scenario and metric name.
     metrics: BTreeMap<String, BTreeMap<String, Vec<f64>>>,
@@ -166,6 +217,12 @@ impl SweepTally {
                 metrics.entry(name.clone()).or_default().push(*value);
             }
         }
+        for (name, property) in &outcome.properties {
+            let tally = self.properties.entry((label.clone(), name.clone()));
+            tally
+                .or_insert_with(|| PropertyTally::new(outcome, name, property.kind))
+                .add(outcome, property);
+        }
         for finding in &outcome.findings {
             let key = (
                 outcome.verdict,
@@ -184,6 +241,7 @@ impl SweepTally {
                 runs: 0,
                 first_seed: outcome.seed,
                 explored: outcome.explored,
+                test: outcome.test.clone(),
                 text: finding.text.clone(),
             });
             failure.runs += 1;
@@ -208,6 +266,7 @@ impl SweepTally {
                 file: outcome.file.clone(),
                 variant: outcome.variant.clone(),
                 explored: outcome.explored,
+                test: outcome.test.clone(),
                 seed: outcome.seed,
             };
             let first = self.hashes.entry(run.clone()).or_insert_with(|| hash.clone());
@@ -245,6 +304,8 @@ impl SweepTally {
         ended: SweepEnding,
         wall_ms: u64,
     ) -> SweepSummary {
+        let mut properties: Vec<PropertyTally> = self.properties.values().cloned().collect();
+        properties.sort_by_key(PropertyTally::severity);
         SweepSummary {
             shard,
             planned,
@@ -253,6 +314,7 @@ impl SweepTally {
             counts: self.counts,
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
+            properties,
             allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),
         }

@@ -39,8 +39,7 @@ fn facts() -> SystemLayout {
             peers: vec!["proxy".to_owned()],
         }],
         clients: vec![ClientLayout { name: "load".to_owned(), targets: vec!["proxy".to_owned()] }],
-        shares_machines: false,
-        has_threads: false,
+        ..SystemLayout::default()
     }
 }
 
@@ -178,7 +177,7 @@ proptest! {
     }
 
     #[test]
-    fn schedule_is_deterministic_and_round_trips(budget in budget(), seed: u64) {
+    fn generated_scenario_is_deterministic_and_unchanged_after_writing_and_parsing(budget in budget(), seed: u64) {
         let scenario = exploring(budget);
         let drawn = generate(&scenario, &facts(), seed);
         prop_assert_eq!(&drawn, &generate(&scenario, &facts(), seed));

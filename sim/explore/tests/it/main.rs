@@ -3,5 +3,6 @@
 
 #[path = "../../../scenario/tests/it/arbitrary/mod.rs"]
 mod arbitrary;
+mod commands;
 mod generate;
 mod shrink;

@@ -29,7 +29,7 @@ fn search_in(
     fails: impl Fn(&Scenario) -> bool,
 ) -> ShrunkScenario {
     let breach = breach();
-    let goal = ShrinkGoal { failed_check: &breach, layout: facts, runs_max };
+    let goal = ShrinkGoal { failed_check: &breach, signature: None, layout: facts, runs_max };
     let mut run = |candidate: &Scenario| {
         if fails(candidate) { vec![breach.clone()] } else { vec![] }
     };
@@ -99,7 +99,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
-    fn shrinks_to_two_overlapping_faults(
+    fn failure_that_needs_two_overlapping_faults_shrinks_to_those_two(
         scenario in arbitrary::scenario(),
         which: proptest::sample::Index,
         kill_ms in 0_u64..20_000,
@@ -146,7 +146,7 @@ proptest! {
 }
 
 #[test]
-fn shrinking_rounds_values_and_removes_other_checks() {
+fn shrinking_rounds_numbers_and_removes_checks_unrelated_to_the_failure() {
     let text = "
 scenario: x
 system: {compose: c.yml, scale: {a: 3}}
@@ -203,7 +203,7 @@ invariants: [no-failed-request]
 }
 
 #[test]
-fn shrinks_to_the_required_preemption() {
+fn shrinking_keeps_only_the_thread_preemption_that_causes_the_failure() {
     let text =
         "scenario: race\nsystem: {compose: docker-compose.yml}\nphases: [{phase: one, for: 1s}]";
     let scenario = Scenario::read("race.yaml".into(), text).unwrap();
@@ -215,7 +215,7 @@ fn shrinks_to_the_required_preemption() {
 }
 
 #[test]
-fn shrinking_tries_other_seeds_for_a_single_preemption() {
+fn shrinking_switches_to_a_seed_that_fails_with_fewer_preemptions() {
     let text = "scenario: race\nseed: 4\nsystem: {compose: c.yml}\nphases: [{phase: one, for: 1s}]";
     let scenario = Scenario::read("race.yaml".into(), text).unwrap();
     let facts = SystemLayout { has_threads: true, ..SystemLayout::default() };
@@ -252,7 +252,7 @@ invariants: [no-failed-request]
 }
 
 #[test]
-fn shrinking_does_not_overlap_sequential_faults() {
+fn faults_that_did_not_overlap_still_do_not_overlap_after_shrinking() {
     let text = "
 scenario: x
 system: {compose: c.yml}
@@ -273,7 +273,7 @@ invariants: [no-failed-request]
 }
 
 #[test]
-fn shrinking_preserves_recovery_time() {
+fn shrinking_leaves_time_to_recover_between_a_fault_and_the_failing_check() {
     let text = "
 scenario: x
 system: {compose: c.yml}
@@ -285,8 +285,12 @@ phases:
 ";
     let scenario = Scenario::read("x.yaml".into(), text).unwrap();
     let breach = FailedCheck { what: "success".to_owned(), phase: Some("well".to_owned()) };
-    let goal =
-        ShrinkGoal { failed_check: &breach, layout: &SystemLayout::default(), runs_max: 1_000 };
+    let goal = ShrinkGoal {
+        failed_check: &breach,
+        signature: None,
+        layout: &SystemLayout::default(),
+        runs_max: 1_000,
+    };
     // Both faults together cause a permanent failure. Either one alone causes a failure for 10 s.
     let mut run = |candidate: &Scenario| {
         let checked = candidate.phases.iter().position(|phase| phase.name.value == "well");

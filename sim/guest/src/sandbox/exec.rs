@@ -18,7 +18,8 @@ use crate::console::Console;
 use crate::rootfs;
 use crate::run::Error;
 use crate::safe_open::GuestRoot;
-use crate::spawn::{ProcessNamespaces, SpawnError};
+use crate::settings::GuestUser;
+use crate::spawn::{ProcessNamespaces, SpawnError, SpawnPlan};
 
 /// Virtual time between terminal polls while no thread is waiting for terminal input.
 const TERMINAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -57,24 +58,31 @@ impl Sandbox {
                 let _ = inside.write(Path::new(path), content, 0o644);
             }
         }
-        let Some(first) = &self.processes[0].pidfd else {
-            return; // the sandbox is exiting
-        };
         let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
         let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends));
-        let started = plan.and_then(|plan| rootfs::start(&plan, ProcessNamespaces::Join(first)));
-        match started {
-            Ok(pid) => {
-                let process = self.add_process(pid, None);
-                self.processes[process].user = visitor.config.user;
-                let thread = self.add_thread(pid, process);
-                self.exec_sessions.push((process, visitor));
-                self.watchdog.arm();
-                self.wait_for_stop(thread); // wait for the exec stop
-                self.watchdog.disarm();
-            }
+        match plan.and_then(|plan| self.spawn_process(&plan, visitor.config.user, 0)) {
+            Ok(process) => self.exec_sessions.push((process, visitor)),
             Err(error) => drop(visitor.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
         }
+    }
+
+    /// Spawns a process in this sandbox's namespaces, and runs it to its first ptrace stop.
+    pub(super) fn spawn_process(
+        &mut self,
+        plan: &SpawnPlan,
+        user: GuestUser,
+        command_id: u32,
+    ) -> Result<ProcessId, SpawnError> {
+        let exiting = || SpawnError::Process(rustix::io::Errno::SRCH.into());
+        let init = self.processes[0].pidfd.as_ref().ok_or_else(exiting)?;
+        let pid = rootfs::start(plan, ProcessNamespaces::Join(init))?;
+        let process = self.add_process(pid, None);
+        (self.processes[process].user, self.processes[process].command_id) = (user, command_id);
+        let thread = self.add_thread(pid, process);
+        self.watchdog.arm();
+        self.wait_for_stop(thread); // wait for the exec stop
+        self.watchdog.disarm();
+        Ok(process)
     }
 
     /// Runs the guest's threads for one poll and relays console I/O. Waits for terminal input if

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_are_assigned_in_order_of_first_use() {
+    fn virtual_device_and_inode_numbers_are_assigned_in_order_of_first_use() {
         let mut numbers = VirtualIds::default();
         assert_eq!([65, 9, 65].map(|real| numbers.device(real)), [40, 41, 40]);
         let files = [(65, 7), (9, 7), (65, 7)];

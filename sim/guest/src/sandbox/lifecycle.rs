@@ -43,6 +43,7 @@ impl Sandbox {
             has_signalfd: like.is_some_and(|like| like.has_signalfd),
             program: like.map(|like| like.program.clone()).unwrap_or_default(),
             user: like.map_or(GuestUser::ROOT, |like| like.user),
+            command_id: like.map_or(0, |like| like.command_id),
             status: 0,
             memory: (0, 0),
         };

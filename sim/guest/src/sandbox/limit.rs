@@ -49,6 +49,7 @@ impl Sandbox {
         self.output.warn_denied(format!(
             "`{program}` was killed, out of memory: the container's limit is {most}; {raise}"
         ));
+        self.host.out.message(self.processes[largest].command_id, r#"{"squall_oom_kill":{}}"#);
         if largest == 0 {
             self.kill_all(128 + libc::SIGKILL);
         } else if let Some(pidfd) = &self.processes[largest].pidfd {

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
+use std::os::fd::OwnedFd;
 
+use rustix::pipe::{PipeFlags, fcntl_setpipe_size, pipe_with};
+use squall_antithesis::{TEXT_LINE_MAX_BYTES, is_line_complete};
 use squall_host::output::StandardOutput;
 
-/// Maximum log line length in bytes. Longer lines are split, as Docker does.
-const LINE_MAX: usize = 16 << 10;
+/// Capacity of a command's pipes. Linux limits the total per user, and many commands run at once.
+const COMMAND_PIPE_BYTES: usize = 128 << 10;
 
 pub(crate) struct GuestOutput {
     pipe: File,
@@ -25,6 +28,14 @@ impl GuestOutput {
         Self { pipe, log, line: Vec::new(), exit_message, warnings: BTreeSet::new() }
     }
 
+    /// Creates a pipe for a command's stdout or stderr. Returns its reader and its write end.
+    pub(super) fn for_command(log: StandardOutput) -> io::Result<(Self, OwnedFd)> {
+        let (reader, writer) = pipe_with(PipeFlags::CLOEXEC)?;
+        fcntl_setpipe_size(&reader, COMMAND_PIPE_BYTES)?;
+        rustix::io::ioctl_fionbio(&reader, true)?;
+        Ok((Self::new(reader.into(), log), writer))
+    }
+
     /// Logs a denied operation or exceeded limit once, and records it as the likely cause if the
     /// guest exits.
     pub(crate) fn warn_denied(&mut self, diagnostic: String) {
@@ -34,17 +45,21 @@ impl GuestOutput {
         }
     }
 
-    /// Forwards the guest's output to the host's log, line by line.
-    pub(super) fn forward(&mut self) {
+    /// Forwards the guest's output to the host's log, line by line. Returns false at EOF.
+    pub(super) fn forward(&mut self) -> bool {
         let mut bytes = [0_u8; 4096];
-        while let Ok(length @ 1..) = self.pipe.read(&mut bytes) {
+        while let Ok(length) = self.pipe.read(&mut bytes) {
+            if length == 0 {
+                return false;
+            }
             for piece in bytes[..length].split_inclusive(|byte| *byte == b'\n') {
                 self.line.extend(piece);
-                if piece.ends_with(b"\n") || self.line.len() >= LINE_MAX {
+                if is_line_complete(&self.line) {
                     self.end_line();
                 }
             }
         }
+        true
     }
 
     pub(super) fn end_line(&mut self) {
@@ -53,6 +68,7 @@ impl GuestOutput {
             let text = String::from_utf8_lossy(&line);
             let text = text.trim_end_matches(['\n', '\r']);
             self.log.line(text);
+            let text = &text[..text.floor_char_boundary(TEXT_LINE_MAX_BYTES)];
             let is_error = |text: &str| {
                 let text = text.to_lowercase();
                 ["error", "exception", "fatal", "panic"].iter().any(|word| text.contains(word))

@@ -258,7 +258,9 @@ impl Sandbox {
     pub(super) fn is_intercepted_now(&self, registers: &Registers) -> bool {
         let number = registers.orig_rax as i64;
         is_at_entry(registers)
-            && (self.has_disk_fault && syscalls::is_disk_syscall(number)
+            && (self.has_disk_fault
+                && syscalls::is_disk_syscall(number)
+                && !self.is_sdk_truncation(&Syscall::from_registers(registers))
                 || self.is_at_process_limit() && syscalls::is_clone_syscall(number))
     }
 

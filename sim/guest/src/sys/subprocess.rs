@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     #[allow(clippy::disallowed_methods)]
-    fn subprocess_spawn_waits_for_running_guests() {
+    fn spawning_a_subprocess_blocks_while_a_guest_is_running() {
         let _counted = GuestCountGuard::new();
         let own = rustix::process::geteuid().as_raw();
         for is_forked in [false, true] {

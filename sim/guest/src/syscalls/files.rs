@@ -178,10 +178,11 @@ fn submit_to_disk(
     ThreadWait::default()
 }
 
-/// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys.
+/// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys. The
+/// SDK library is exempt too, because a failure to load it would discard messages.
 fn on_disk(path: PathBuf) -> Option<PathBuf> {
-    let is_elsewhere =
-        ["/dev", "/proc", "/sys"].iter().any(|directory| path.starts_with(directory));
+    let exempt = ["/dev", "/proc", "/sys", squall_antithesis::LIBRARY_PATH];
+    let is_elsewhere = exempt.iter().any(|prefix| path.starts_with(prefix));
     (path.is_absolute() && !is_elsewhere).then_some(path)
 }
 

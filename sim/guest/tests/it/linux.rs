@@ -32,7 +32,7 @@ fn script(name: &str) {
 }
 
 #[test]
-fn sockets_match_linux() {
+fn socket_syscalls_give_the_same_results_as_on_linux() {
     script("sockets.py");
 }
 
@@ -52,7 +52,7 @@ fn blocking_syscalls_match_linux() {
 }
 
 #[test]
-fn spin_loops_match_linux() {
+fn program_with_spinning_threads_gives_the_same_output_as_on_linux() {
     if !has("cc") {
         return;
     }

@@ -288,7 +288,7 @@ fn losing_seeds(program: &[&str]) -> Vec<u64> {
 }
 
 #[test]
-fn lost_update_appears_with_some_seeds_only() {
+fn racy_program_loses_an_update_with_some_seeds_but_not_all() {
     for (program, code) in [("python3", ["-c", RACE_PYTHON]), ("perl", ["-e", RACE_PERL])] {
         if has(program) {
             let losing = losing_seeds(&[&[program][..], &code].concat());

@@ -258,7 +258,7 @@ fn preemption_exposes_lost_update_in_java() {
 }
 
 #[test]
-fn preemption_exposes_lost_update_right_after_read() {
+fn preemption_right_after_a_read_exposes_a_lost_update() {
     if has("cc") {
         let directory = compiled("serves.c", SERVES);
         assert!(finds_lost_update(&directory, &["./it"]));
@@ -266,7 +266,7 @@ fn preemption_exposes_lost_update_right_after_read() {
 }
 
 #[test]
-fn cpu_stress_preempts_thread_without_runnable_siblings() {
+fn thread_is_preempted_under_cpu_stress_even_if_it_is_the_only_runnable_one() {
     if has("cc") {
         let directory = compiled("alone.c", ALONE);
         assert_output_for_all_seeds(&directory, None, "late 0");
@@ -279,7 +279,7 @@ fn cpu_stress_preempts_thread_without_runnable_siblings() {
 }
 
 #[test]
-fn preemption_search_preserves_sigsegv_handler_and_fault_address() {
+fn preemption_does_not_disturb_the_sigsegv_handler_of_the_program() {
     if has("cc") {
         let directory = compiled("handles.c", HANDLES);
         assert_output_for_all_seeds(&directory, None, "handled 40");
@@ -287,7 +287,7 @@ fn preemption_search_preserves_sigsegv_handler_and_fault_address() {
 }
 
 #[test]
-fn disk_fault_applies_during_preemption_search() {
+fn disk_fault_still_affects_writes_while_a_thread_is_being_preempted() {
     if has("cc") {
         let directory = compiled("writes.c", WRITES);
         let harm: InjectFault =
@@ -297,7 +297,7 @@ fn disk_fault_applies_during_preemption_search() {
 }
 
 #[test]
-fn blocking_write_completes_during_preemption_search() {
+fn blocking_write_completes_while_a_thread_is_being_preempted() {
     if has("cc") {
         let directory = compiled("fills.c", FILLS);
         assert_output_for_all_seeds(&directory, None, "written 300000");
@@ -312,7 +312,7 @@ fn assert_output_for_all_seeds(directory: &Path, harm: Option<InjectFault>, want
 }
 
 #[test]
-fn ledger_selects_and_counts_preemptions_across_hosts() {
+fn only_the_selected_preemptions_occur_and_they_are_counted_across_hosts() {
     if !has("cc") {
         return;
     }

@@ -168,7 +168,7 @@ fn image_is_exported_from_container_engine_only_once() {
 }
 
 #[test]
-fn container_engine_image_id_may_be_index_digest() {
+fn docker_image_id_may_be_the_digest_of_an_oci_index() {
     let mut layout = Layout::default();
     let image = layout.image(vec![(hello("saved"), gzip(&hello("saved")))], "amd64");
     let index = layout.json(&json!({"manifests": [image]}));

@@ -62,7 +62,7 @@ fn files_and_directories_replace_each_other() {
 }
 
 #[test]
-fn parent_symlinks_resolve_inside_the_image() {
+fn symlinks_in_parent_directories_resolve_inside_the_image() {
     let below = layer().link("var/run", "/run").link("up", "../../etc").link("var/lib", "../lib");
     let above = layer().file("var/run/a", "1").file("up/b", "1").file("var/lib/c", "1");
     let place = TestDir::new();

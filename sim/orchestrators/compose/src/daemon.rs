@@ -2,7 +2,7 @@
 //!
 //! Covers start order and dependency conditions, healthchecks, restart policies with backoff, DNS
 //! names, published ports, and scenario commands (kill, stop, start, restart, recreate, pause,
-//! scale, exec). It is driven only by `tokio::time` and host events, so it is deterministic for a
+//! scale). It is driven only by `tokio::time` and host events, so it is deterministic for a
 //! given event order.
 //!
 //! Out of scope: Compose's half-second polling of conditions, which only delays startup.
@@ -10,6 +10,7 @@
 mod command;
 mod container;
 mod health;
+mod hooks;
 mod states;
 mod up;
 

@@ -9,6 +9,7 @@
 
 mod addresses;
 mod check;
+mod hooks;
 mod local_image;
 mod mounts;
 mod order;
@@ -60,6 +61,8 @@ pub struct ServicePlan {
     /// Arguments, environment and files, excluding per-container values.
     pub launch: ProcessSpec,
     pub healthcheck: Option<WithOrigin<Healthcheck>>,
+    /// The commands of the `post_start` hooks that the simulation can run.
+    pub hook_commands: Vec<WithOrigin<Vec<String>>>,
     /// Named volumes shared with other containers, as (mount point, volume name).
     pub volumes: Vec<(String, String)>,
     /// Directories that persist when the container is recreated.
@@ -270,8 +273,8 @@ fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
     for service in real {
         for (_, name) in &service.volumes {
             if theirs.iter().any(|(_, other)| other == name) {
-                let why = "not shared between real programs and emulators";
-                let what = format!("{}.volumes: {name} ({why})", service.path());
+                let why = "a volume cannot be shared between a real program and an emulator";
+                let what = format!("{service}.volumes: {name} ({why})", service = service.path());
                 notes.note_ignored(&service.origin, what);
             }
         }
@@ -341,7 +344,9 @@ impl ComposePlan {
             None => format!("{}-{}-{number}", self.project, service.name),
         };
         if let Some(fixed) = service.address.as_ref().filter(|_| number > 1) {
-            let message = format!("{name}: a second container cannot have the same address");
+            let message = format!(
+                "{name}: a service with a fixed IP address cannot have more than one container"
+            );
             return Err(Diagnostic::at(fixed.origin.clone(), message).into());
         }
         let held: Vec<Ipv4Addr> = others.iter().map(|other| other.address).collect();
@@ -437,7 +442,7 @@ fn hosts(
         let (first, place) = *hosts.entry(name.clone()).or_insert((address, origin));
         if first != address {
             let message = format!(
-                "conflicting addresses for `{name}`: {address} here and {first} at {place}"
+                "conflicting addresses for `{name}` in `extra_hosts`: {address} here and {first} at {place}"
             );
             let help =
                 "in simulation, an `extra_hosts` name must have the same address in all services";

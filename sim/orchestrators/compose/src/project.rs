@@ -89,6 +89,7 @@ pub fn read_text(
         source: &options.source,
         problems: &mut problems,
         warnings: Vec::new(),
+        missing_required: Vec::new(),
         sources: LineOrigins::default(),
         depth: 0,
     };
@@ -99,7 +100,7 @@ pub fn read_text(
     if let Some((file, node)) = &options.inline_override {
         root = merge(Some(root), layers.resolve(file, node.clone())?);
     }
-    let ComposeLayers { warnings, sources, .. } = layers;
+    let ComposeLayers { warnings, missing_required, sources, .. } = layers;
     let file: Option<File> = problems.read(&root);
     // Cross-key validation runs only if every individual key is valid.
     let file = file.filter(|_| problems.is_empty());
@@ -108,7 +109,7 @@ pub fn read_text(
     let mut project = problems.finish(project).map_err(|mut problems| {
         let origins = problems.0.iter_mut().filter_map(|one| one.origin.as_mut());
         origins.for_each(|origin| sources.remap(origin));
-        variables::explain(problems, &warnings)
+        variables::explain(problems, &warnings, &missing_required)
     })?;
     project.warnings = warnings;
     Ok(project)

@@ -130,7 +130,7 @@ impl Reader<'_> {
         }
         let scope = self.scope();
         let Some((_, image)) = self.stages.last_mut() else {
-            return Err(format!("{word} is not allowed before the first FROM"));
+            return Err(format!("the instruction {word} is not allowed before the first FROM"));
         };
         match word.as_str() {
             "COPY" | "ADD" => {
@@ -185,7 +185,11 @@ impl Reader<'_> {
         let (base, name) = match words[..] {
             [base] => (base, None),
             [base, as_, name] if as_.eq_ignore_ascii_case("as") => (base, Some(name)),
-            _ => return Err("FROM takes an image and an optional `AS NAME`".to_owned()),
+            _ => {
+                return Err(
+                    "FROM requires an image name, optionally followed by `AS NAME`".to_owned()
+                );
+            }
         };
         let base = replace(base, &self.outer_args);
         let earlier = self.stages.iter().find(|(n, _)| n.as_ref() == Some(&base));
@@ -372,7 +376,7 @@ fn env(
 fn command(rest: &str) -> Result<Vec<String>, String> {
     match json_list(rest) {
         Some(list) => Ok(list),
-        None if rest.is_empty() => Err("missing command".to_owned()),
+        None if rest.is_empty() => Err("the instruction requires a command".to_owned()),
         None => Ok(["sh", "-c", rest].map(str::to_owned).into()),
     }
 }
@@ -387,7 +391,7 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
         return Ok(None);
     }
     let mut check = HEALTHCHECK_DEFAULT;
-    let (options, rest) = options(rest).ok_or("HEALTHCHECK takes options and CMD")?;
+    let (options, rest) = options(rest).ok_or("HEALTHCHECK requires CMD after its options")?;
     for option in options {
         let parts = option.split_once('=');
         let (key, value) = parts.ok_or_else(|| format!("HEALTHCHECK: --{option} has no value"))?;
@@ -406,7 +410,7 @@ fn healthcheck(rest: &str) -> Result<Option<Healthcheck>, String> {
     }
     let line = match rest.split_once(char::is_whitespace) {
         Some((word, line)) if word.eq_ignore_ascii_case("CMD") => line.trim(),
-        _ => return Err("HEALTHCHECK takes NONE or CMD".to_owned()),
+        _ => return Err("HEALTHCHECK must be followed by NONE or CMD".to_owned()),
     };
     check.test = command(line)?;
     Ok(Some(check))
@@ -510,7 +514,7 @@ mod tests {
             ("RUN x\n", 1, "before the first FROM"),
             ("FROM a\nFOO x\n", 2, "unknown instruction FOO"),
             ("FROM a\n\nCOPY x\n", 3, "sources and a target"),
-            ("FROM a b\n", 1, "FROM takes"),
+            ("FROM a b\n", 1, "FROM requires"),
             ("FROM a\nHEALTHCHECK --interval=x CMD y\n", 2, "not a duration"),
             ("", 0, "no FROM"),
         ] {

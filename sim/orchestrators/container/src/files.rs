@@ -167,7 +167,11 @@ fn read_text(path: &Path) -> Result<String, String> {
         // Opening a pipe or device could block indefinitely.
         return Err("not a regular file".to_owned());
     }
-    let too_big = || Err(format!("larger than {FILE_BYTES_MAX} bytes"));
+    let too_big = || {
+        Err(format!(
+            "the file is larger than {FILE_BYTES_MAX} bytes, which is the limit for files that Squall reads"
+        ))
+    };
     if metadata.len() > FILE_BYTES_MAX {
         return too_big();
     }
@@ -185,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn path_substitution_replaces_file_or_directory() {
+    fn substituted_file_or_directory_is_read_instead_of_the_original() {
         let directory = tempfile::tempdir().unwrap();
         let root = directory.path();
         let path = |name: &str| format!("{}/{name}", root.display());

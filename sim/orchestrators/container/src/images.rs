@@ -5,6 +5,7 @@
 pub mod alpine;
 pub mod bitnami;
 pub mod entry;
+pub mod haproxy;
 mod interpreters;
 mod known;
 mod local;
@@ -292,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn emulator_command_maps_to_real_program() {
+    fn emulator_command_line_is_converted_to_that_of_the_real_program() {
         let real =
             real_command(known("patroni"), &words("squall-service patroni /p.yml"), &nothing);
         assert_eq!(real, Some(words("patroni /p.yml")));
@@ -301,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn real_program_gets_image_default_arguments() {
+    fn real_program_is_started_with_the_default_arguments_of_its_image() {
         let text =
             |path: &str| (path == "/said").then(|| "bind *\nprotected-mode yes\n".to_owned());
         for (image, argv, expected) in [
@@ -341,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_are_extracted_from_command_line() {
+    fn program_arguments_are_found_behind_entrypoint_scripts_and_shell_wrappers() {
         for (program, argv, expected) in [
             ("nginx", "nginx -g 'daemon off;'", Some("-g 'daemon off;'")),
             ("nginx", "/docker-entrypoint.sh /usr/sbin/nginx -c /x", Some("-c /x")),

@@ -4,6 +4,9 @@
 //! environment. Keys are never interpolated.
 
 use std::collections::BTreeMap;
+use std::fmt;
+
+use InterpolationError::{Invalid, Required};
 
 /// Maximum nesting depth of defaults, as in `${A:-${B:-${C}}}`.
 const DEPTH_MAX: usize = 16;
@@ -17,8 +20,34 @@ pub struct Replaced {
     pub unset: Vec<String>,
 }
 
-/// Expands all variables in `text`. The error message has no source location.
-pub fn interpolate(text: &str, variables: &BTreeMap<String, String>) -> Result<Replaced, String> {
+/// An error from [`interpolate`]. Its message has no source location.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InterpolationError {
+    /// The variable in `${NAME:?MESSAGE}` has no value.
+    Required { name: String, message: String },
+    /// The syntax is invalid, or a limit is exceeded.
+    Invalid(String),
+}
+
+impl fmt::Display for InterpolationError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Required { name, message } if message.is_empty() => {
+                write!(f, "the variable {name} is required and has no value")
+            }
+            Self::Required { name, message } => {
+                write!(f, "the variable {name} is required: {message}")
+            }
+            Self::Invalid(message) => f.write_str(message),
+        }
+    }
+}
+
+/// Expands all variables in `text`.
+pub fn interpolate(
+    text: &str,
+    variables: &BTreeMap<String, String>,
+) -> Result<Replaced, InterpolationError> {
     let mut replaced = Replaced::default();
     let mut rest = text;
     expand(&mut rest, variables, &mut replaced, 0)?;
@@ -31,9 +60,9 @@ fn expand(
     variables: &BTreeMap<String, String>,
     out: &mut Replaced,
     depth: usize,
-) -> Result<(), String> {
+) -> Result<(), InterpolationError> {
     if depth > DEPTH_MAX {
-        return Err(format!("variables are nested more than {DEPTH_MAX} levels deep"));
+        return Err(Invalid(format!("variables are nested more than {DEPTH_MAX} levels deep")));
     }
     while let Some(at) = rest.find(|c| c == '$' || (c == '}' && depth > 0)) {
         out.text.push_str(&rest[..at]);
@@ -49,13 +78,13 @@ fn expand(
     *rest = "";
     match depth {
         0 => check_length(out),
-        _ => Err("`${` without a closing `}`".to_owned()),
+        _ => Err(Invalid("`${` without a closing `}`".to_owned())),
     }
 }
 
-fn check_length(out: &Replaced) -> Result<(), String> {
+fn check_length(out: &Replaced) -> Result<(), InterpolationError> {
     if out.text.len() > LENGTH_MAX {
-        return Err(format!("the interpolated value exceeds {LENGTH_MAX} bytes"));
+        return Err(Invalid(format!("the interpolated value exceeds {LENGTH_MAX} bytes")));
     }
     Ok(())
 }
@@ -66,7 +95,7 @@ fn variable(
     variables: &BTreeMap<String, String>,
     out: &mut Replaced,
     depth: usize,
-) -> Result<(), String> {
+) -> Result<(), InterpolationError> {
     if let Some(after) = rest.strip_prefix('$') {
         out.text.push('$');
         *rest = after;
@@ -79,7 +108,7 @@ fn variable(
             Some(_) => "missing variable name after `${`",
             None => "missing variable name after `$`; write `$$` for a dollar sign",
         };
-        return Err(message.to_owned());
+        return Err(Invalid(message.to_owned()));
     }
     let value = variables.get(name);
     let after = &inner.unwrap_or(rest)[name.len()..];
@@ -97,9 +126,9 @@ fn variable(
     }
     const OPERATORS: [&str; 6] = [":-", ":?", ":+", "-", "?", "+"];
     let Some(operator) = OPERATORS.into_iter().find(|o| after.starts_with(o)) else {
-        return Err(format!(
+        return Err(Invalid(format!(
             "invalid interpolation `${{{name}`: expected `}}`, `:-`, `-`, `:?`, `?`, `:+`, `+`"
-        ));
+        )));
     };
     let mut tail = &after[operator.len()..];
     let mut operand = Replaced::default();
@@ -115,10 +144,7 @@ fn variable(
             out.unset.append(&mut operand.unset);
         }
         ("?", false) => {
-            return Err(match operand.text.as_str() {
-                "" => format!("the variable {name} is required and has no value"),
-                message => format!("the variable {name} is required: {message}"),
-            });
+            return Err(Required { name: name.to_owned(), message: operand.text });
         }
         _ => {}
     }
@@ -191,7 +217,7 @@ mod tests {
             ("${EMPTY:?}", "EMPTY is required and has no value"),
             ("${NO?gone}", "NO is required: gone"),
         ] {
-            let error = interpolate(text, &variables()).unwrap_err();
+            let error = interpolate(text, &variables()).unwrap_err().to_string();
             assert!(error.contains(part), "{text}: {error}");
         }
         let nested = "${N:-".repeat(40) + &"}".repeat(40);

@@ -37,6 +37,6 @@ pub use files::{BaseDirectory, FileSource};
 pub use images::{
     ComposeBuild, EMULATOR, ImageSource, LocalImage, REAL, SKIPPED, STUB, WantedImage,
 };
-pub use interpolate::{Replaced, interpolate};
+pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use machine::Machine;
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};

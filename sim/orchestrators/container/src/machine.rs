@@ -4,7 +4,6 @@
 //! Calls return immediately and take effect in order, at the current instant.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_host::command::CommandOutput;
@@ -133,7 +132,7 @@ pub trait Machine: Send + Sync + 'static {
     fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit>;
     /// Returns the process's last output and fatal error, for diagnosing its exit.
     fn last_output(&self, node: NodeId) -> String;
-    /// Runs a command in the container, like `docker exec` or an exec probe, and returns its status
+    /// Runs a command in the container, for a health check, probe or hook, and returns its status
     /// and output.
     fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput>;
     /// Runs a built-in command on the host's network, like a kubelet network probe. Needs no files
@@ -178,17 +177,4 @@ pub trait Machine: Send + Sync + 'static {
     fn record_message(&self, who: &str, message: String) {
         let _ = (who, message);
     }
-}
-
-/// Time limit for a command, so that a hung command does not block the scenario.
-const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
-/// The exit status of `timeout(1)` when the command times out.
-const STATUS_TIMEOUT: i32 = 124;
-
-/// Runs a command on a host and returns its status and output. The status is 124 if it takes more
-/// than a minute.
-pub async fn exec(machine: &dyn Machine, node: NodeId, command: Vec<String>) -> CommandOutput {
-    let run = machine.exec(node, command);
-    let ran = tokio::time::timeout(EXEC_TIMEOUT, run).await;
-    ran.unwrap_or_else(|_| CommandOutput::status(STATUS_TIMEOUT))
 }

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_program_key_suggests_nearest_name() {
+    fn misspelled_service_name_in_programs_suggests_nearest_name() {
         let reported = |name: &str, origin: Option<Origin>| -> Vec<String> {
             let program = ChosenProgram { origin, ..ChosenProgram::from("stub") };
             let programs = BTreeMap::from([(name.to_owned(), program)]);

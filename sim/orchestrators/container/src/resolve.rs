@@ -321,8 +321,8 @@ impl ContainerManifest<'_> {
             self.image.filter(|_| self.deployed.build.is_none()).and_then(images::suggest_name);
         if let Some(meant) = slip {
             let message = format!(
-                "there is no official image {}",
-                images::plain(self.image.unwrap_or_default())
+                "there is no official image {image}",
+                image = images::plain(self.image.unwrap_or_default())
             );
             let help = format!(
                 "did you mean `{meant}`? If this is your own image, select its implementation in a scenario file: `programs: {{{}: stub}}`",
@@ -341,7 +341,7 @@ impl ContainerManifest<'_> {
             "select its implementation in the scenario file: `programs: {{{}: PROGRAM}}`",
             self.name
         );
-        let message = format!("no program is known for {what}");
+        let message = format!("cannot determine which program to run for {what}");
         Err(ResolveError::Image(message, help))
     }
 
@@ -377,7 +377,10 @@ impl ContainerManifest<'_> {
             // Load errors are reported later, together with the container's other diagnostics.
             Err(_) if is_named => Ok(command),
             Err(why) => {
-                let message = format!("Squall has no emulator for {shown}, and {}", why.message);
+                let message = format!(
+                    "Squall has no emulator for {shown}, and {reason}",
+                    reason = why.message
+                );
                 Err(ResolveError::Image(message, missing_program_help(name, &why, lacks)))
             }
         }
@@ -419,7 +422,9 @@ impl ResolvedContainer {
             self.args = argv;
         } else if is_chosen {
             let line = scripts::display_command(&argv);
-            let what = format!("`{line}` is not run: the container is implemented by {program}");
+            let what = format!(
+                "the container's command `{line}` is not run: Squall runs the program `{program}` instead"
+            );
             self.notes.push(what);
         } else {
             let line = scripts::display_command(&argv);
@@ -447,7 +452,9 @@ fn find_installed(
     around: &PlanningContext<'_>,
 ) -> Result<Vec<String>, Diagnostic> {
     let Some(real) = (around.load)(REAL) else {
-        return Err(Diagnostic::new("real programs are not supported in this environment"));
+        return Err(Diagnostic::new(
+            "this environment can run only emulators, not unmodified programs",
+        ));
     };
     let first = command.first().map_or("", |first| first);
     let known = images::known_executable(command);
@@ -462,7 +469,9 @@ fn find_installed(
             Err(Diagnostics(list)) => why = why.or(list.into_iter().next()),
         }
     }
-    Err(why.unwrap_or_else(|| Diagnostic::new("its program is not installed")))
+    Err(why.unwrap_or_else(|| {
+        Diagnostic::new("the container's program is not installed on the local machine")
+    }))
 }
 
 /// The name of the emulator that supports only part of SQL, and the warning about this limit.
@@ -607,7 +616,10 @@ pub fn with_real_programs<P>(
             return planned.map(|plan| (plan, warnings));
         }
         for (name, why) in replaced {
-            let message = format!("{}, so {name} falls back to the real program", why.message);
+            let message = format!(
+                "{reason}, so {name} falls back to the real program instead of the emulator",
+                reason = why.message
+            );
             warnings.push(Diagnostic { message, ..why });
             programs.insert(name, REAL.into());
         }

@@ -121,7 +121,10 @@ fn env_value(value: &str, visible: &BTreeMap<String, String>) -> Result<String, 
             None => Err("unclosed quote ' on this line".to_owned()),
         };
     }
-    let interpolated = |text: &str| crate::interpolate::interpolate(text, visible).map(|r| r.text);
+    let interpolated = |text: &str| match crate::interpolate(text, visible) {
+        Ok(replaced) => Ok(replaced.text),
+        Err(error) => Err(error.to_string()),
+    };
     if let Some(inner) = value.strip_prefix('"') {
         let mut text = String::new();
         let mut chars = inner.chars();

@@ -46,7 +46,7 @@ mod tests {
 
     /// The cases from the upstream test, `expand_test.go`.
     #[test]
-    fn expansion_matches_upstream_test_cases() {
+    fn variable_expansion_passes_the_test_cases_from_kubernetes() {
         let value = |name: &str| {
             Some(
                 match name {
@@ -105,7 +105,7 @@ mod tests {
     proptest::proptest! {
         /// Escaping every `$` protects any text, and text without `$` is unchanged.
         #[test]
-        fn escaped_text_round_trips(text in "[$()A-C]{0,30}|.{0,20}") {
+        fn text_with_escaped_dollar_signs_expands_to_the_original_text(text in "[$()A-C]{0,30}|.{0,20}") {
             let escaped = text.replace('$', "$$");
             assert_eq!(expand(&escaped, |_| Some("x".to_owned())), text);
             let plain = text.replace('$', "");

@@ -209,7 +209,7 @@ fn only_these(place: &FieldPath<'_>, node: &YamlNode, values: &[&str]) -> bool {
     let text = node.text().unwrap_or("");
     let is_good = values.contains(&text);
     if !is_good {
-        let message = format!("`{text}` is not supported");
+        let message = format!("the value `{text}` is not supported");
         place.report_error_with(message, format!("supported: {}", values.join(", ")));
     }
     is_good

@@ -245,8 +245,8 @@ pub struct PodContainer {
 /// The startup settings that a container takes from its real image rather than from the manifest.
 #[derive(Clone, Debug)]
 pub struct DeployedContainer {
-    pub(super) files: Arc<ImageFiles>,
-    pub(super) working_dir: String,
+    pub files: Arc<ImageFiles>,
+    pub working_dir: String,
     pub(super) stop_signal: Option<String>,
     /// Directories that persist across container restarts within the pod.
     pub(super) volumes: Vec<String>,

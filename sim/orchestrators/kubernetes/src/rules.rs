@@ -106,7 +106,7 @@ fn between(words: &[&str], place: &FieldPath<'_>) {
         ["one", names @ ..] => {
             let there: Vec<&&str> = names.iter().filter(|name| is_so(name)).collect();
             if let [first, second, ..] = there[..] {
-                let message = format!("conflicts with `{first}`: specify only one");
+                let message = format!("this field conflicts with `{first}`: specify only one");
                 place.key(second).report_error(message);
             }
         }

@@ -66,6 +66,8 @@ fn mark_inconclusive(summary: &mut Summary, waiting: f64) {
         ),
         metrics: Default::default(),
         blames: Vec::new(),
+cycle: Vec::new(),
+property: None,
     });
     summary.verdict = summary.compute_verdict();
 }
@@ -77,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wait_ratio_is_computed_from_schedstat() {
+    fn ratio_of_run_queue_wait_to_cpu_time_is_computed_from_schedstat() {
         let [before, after] = ["40000000 1000000 10\n", "90000000 101000000 2000\n"]
             .map(|text| ThreadCpuTime::parse(text).unwrap());
         assert!((after.waiting_since(&before) - 2.0).abs() < 1e-9);

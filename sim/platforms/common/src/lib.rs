@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`run`] | runs a scenario plan in real time; start at [`run_plan`] |
 //! | [`clients`] | the scenario's clients as tasks in this process, with the system's names resolvable |
+//! | [`commands`] | output and cancellation of commands in containers |
 //! | [`path`] | link faults for client connections whose packets cannot be manipulated |
 //! | [`owner`] | the unique name of a run, and its liveness |
 //! | `logs` | parsing of container log lines |
@@ -23,6 +24,7 @@
 
 mod busy;
 pub mod clients;
+pub mod commands;
 pub mod interceptors;
 mod logs;
 pub mod namespace;

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn run_is_alive_while_locked_or_sending_heartbeats() {
+    fn run_counts_as_alive_while_it_holds_its_lock_or_sends_heartbeats() {
         let (here, none) = (RunOwner::generate(), BTreeSet::new());
         assert_eq!(here.to_string().parse(), Ok(here.clone()));
         let lock = here.make_directory().unwrap();

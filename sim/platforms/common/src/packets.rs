@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cut_link_drops_all_packets_and_lossy_link_a_fraction() {
+    fn firewall_rules_drop_all_packets_on_a_cut_link_and_some_on_a_lossy_link() {
         let (near, far) = (IpAddr::from([172, 18, 0, 2]), IpAddr::from([172, 18, 0, 3]));
         let cut = Link { is_cut: true, ..Link::default() };
         let lossy = Link { loss: PacketLoss::independent(0.25), ..Link::default() };

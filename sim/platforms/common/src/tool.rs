@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn command_receives_stdin_and_error_includes_stderr() {
+    fn subprocess_receives_its_stdin_and_its_stderr_is_included_in_errors() {
         assert_eq!(run("cat", &[], "a\nb"), Ok("a\nb".to_owned()));
         let failed = run("sh", &["-c", "echo no >&2; exit 3"], &"long ".repeat(99_999));
         assert_eq!(failed, Err("sh -c echo no >&2; exit 3: no".to_owned()));

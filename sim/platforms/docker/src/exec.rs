@@ -7,17 +7,14 @@ use bollard::exec::{CreateExecOptions, StartExecResults};
 use futures::StreamExt;
 use squall_host::command::CommandOutput;
 
+/// Runs a command to completion and returns all of its output.
 pub(crate) async fn run(
     docker: &Docker,
     container: &str,
-    command: Vec<String>,
+    options: CreateExecOptions<String>,
 ) -> Result<CommandOutput, Error> {
-    let options = CreateExecOptions {
-        attach_stdout: Some(true),
-        attach_stderr: Some(true),
-        cmd: Some(command),
-        ..CreateExecOptions::default()
-    };
+    let options =
+        CreateExecOptions { attach_stdout: Some(true), attach_stderr: Some(true), ..options };
     let id = docker.create_exec(container, options).await?.id;
     let mut ran = CommandOutput::default();
     if let StartExecResults::Attached { mut output, .. } = docker.start_exec(&id, None).await? {
@@ -42,7 +39,8 @@ pub(crate) async fn shell(
     script: String,
 ) -> Result<String, String> {
     let command = vec!["sh".to_owned(), "-c".to_owned(), script];
-    let ran = run(docker, container, command).await.map_err(|error| error.to_string())?;
+    let options = CreateExecOptions { cmd: Some(command), ..CreateExecOptions::default() };
+    let ran = run(docker, container, options).await.map_err(|error| error.to_string())?;
     // If the daemon cannot start the program, its error also arrives as output.
     if ran.status == 0 { Ok(ran.stdout) } else { Err((ran.stdout + &ran.stderr).trim().to_owned()) }
 }

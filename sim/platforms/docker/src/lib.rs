@@ -15,6 +15,7 @@
 //! | `reconcile` | applies a container's desired faults, also after a restart |
 //! | `client_addresses` | a source address for each client |
 //! | `exec` | commands in containers |
+//! | `sdk` | the mounts and messages of the Antithesis SDK protocol |
 //! | `logs` | container logs |
 //! | [`clean`](mod@clean) | finds and removes labelled resources |
 //! | `heartbeat` | protects an active run's resources from cleanup |
@@ -35,6 +36,7 @@ mod platform;
 mod preflight;
 mod reconcile;
 pub mod run;
+mod sdk;
 mod stack;
 
 pub use clean::clean;

@@ -4,6 +4,9 @@
 //! refreshes it on every daemon event. Faults are stored as desired state, and a task reconciles
 //! each container with it, including after a restart.
 
+mod commands;
+mod messages;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, MutexGuard};
@@ -14,28 +17,32 @@ use bollard::query_parameters::{EventsOptionsBuilder, StopContainerOptionsBuilde
 use futures::StreamExt;
 use futures::future::{BoxFuture, join_all};
 use squall_compose::daemon::ContainerPhase;
+use squall_compose::plan::ServicePlan;
 use squall_container::machine::{MachineExit, NodeId};
 use squall_fault::clock::ClockSkew;
 use squall_fault::{Link, MachineFault};
-use squall_host::command::CommandOutput;
 use squall_host::launch::BoxError;
 use squall_host::{Mutex, Program};
+use squall_platform_common::commands::CommandTasks;
 use squall_platform_common::{ClientView, RealPlatform, RunStart, RunningClient};
 use squall_record::{Event, State as Seen};
 use squall_runner::journal::Journal;
-use squall_runner::platform::{Platform, PodHosts, SystemUnderTest};
+use squall_runner::platform::{
+    CommandFuture, ContainerCommand, Platform, PodHosts, SystemUnderTest,
+};
 use squall_scenario::file::ProcessAction;
 use squall_scenario::{PlannedSystem, ScenarioPlan, members};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::containers::{self, DockerContainer, NetworkAttachment, PROJECT};
 use crate::reconcile::{AppliedFaults, ContainerFaults};
+use crate::sdk::SdkMounts;
 use crate::stack::ComposeStack;
-use crate::{client_addresses, exec, logs};
+use crate::{client_addresses, logs};
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::namespace::ContainerNetwork;
 use squall_platform_common::packets::{self, TrafficBlock};
@@ -48,9 +55,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// are recorded.
 const EXPECTED_EXIT_CODES: [&str; 3] = ["0", "137", "143"];
 
-/// Timeout for a command in a container, so that a hung command cannot block the scenario.
-const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// A Compose project on Docker. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct DockerPlatform(Arc<Inner>);
@@ -61,8 +65,11 @@ struct Inner {
     journal: Arc<Journal>,
     /// The run's start time, as an `Instant` and since the Unix epoch.
     began: (Instant, Duration),
-    /// Service names in file order, each with its stop grace period.
-    services: Vec<(String, Duration)>,
+    /// The services in file order.
+    services: Vec<Arc<ServicePlan>>,
+    startup_timeout: Duration,
+    sdk: Option<Arc<SdkMounts>>,
+    commands: CommandTasks,
     added: Arc<Notify>,
     /// Queue of containers to reconcile.
     reconcile_queue: UnboundedSender<(NodeId, TaskTrackerToken)>,
@@ -148,19 +155,19 @@ impl DockerPlatform {
         seed: u64,
     ) -> Self {
         let services = match &plan.cluster {
-            PlannedSystem::Compose(plan) => {
-                let services = plan.services.iter();
-                services.map(|service| (service.name.clone(), service.stop_grace)).collect()
-            }
+            PlannedSystem::Compose(plan) => plan.services.clone(),
             PlannedSystem::Kubernetes(..) => Vec::new(),
         };
         let (unsettled, to_settle) = unbounded_channel();
         let real = Self(Arc::new(Inner {
             docker,
+            sdk: stack.sdk.clone(),
             stack,
             journal: run.journal.clone(),
             began: (run.at, run.epoch),
             services,
+            startup_timeout: plan.scenario.system.startup_timeout,
+            commands: CommandTasks::default(),
             added: Arc::default(),
             reconcile_queue: unsettled,
             pending: TaskTracker::new(),
@@ -169,6 +176,9 @@ impl DockerPlatform {
         }));
         tokio::spawn(real.clone().reconcile_loop(to_settle));
         tokio::spawn(real.clone().watch_events());
+        if real.0.sdk.is_some() {
+            tokio::spawn(real.clone().poll_messages());
+        }
         real
     }
 
@@ -198,12 +208,13 @@ impl DockerPlatform {
             let mut has_failed = false;
             match event.action.as_deref() {
                 Some("start") => self.record_event(&name, Event::ContainerStarted),
+                Some("oom") => self.record_event(&name, Event::OomKilled),
                 Some("die") => {
                     let status = attributes.get("exitCode").cloned().unwrap_or_default();
                     has_failed = !EXPECTED_EXIT_CODES.contains(&&*status);
                     self.record_event(&name, Event::ContainerExited(status.parse().unwrap_or(1)));
                 }
-                // Ignore the events of health checks and `exec` steps.
+                // Ignore the events of health checks and commands.
                 Some(action) if action.starts_with("exec_") => continue,
                 _ => {}
             }
@@ -350,8 +361,8 @@ impl DockerPlatform {
     ) -> Result<(), BoxError> {
         let (docker, id) = (&self.0.docker, container.id.as_str());
         let mut services = self.0.services.iter();
-        let service = services.find(|(name, _)| *name == container.service);
-        let grace = service.map_or(10, |(_, grace)| grace.as_secs());
+        let service = services.find(|service| service.name == container.service);
+        let grace = service.map_or(10, |service| service.stop_grace.as_secs());
         let grace = i32::try_from(grace).unwrap_or(i32::MAX);
         let stop = StopContainerOptionsBuilder::default().t(grace).build();
         let _turn = match process {
@@ -365,14 +376,20 @@ impl DockerPlatform {
             ProcessAction::Kill => docker.kill_container(id, None).await?,
             ProcessAction::Stop => docker.stop_container(id, Some(stop)).await?,
             ProcessAction::Start => {
-                if self.clear_processless(container) {
+                let was_processless = self.clear_processless(container);
+                if was_processless {
                     docker.kill_container(id, None).await?;
                 }
+                let was_running = !was_processless && self.start_time(container).await.is_some();
                 docker.start_container(id, None).await?;
+                if !was_running {
+                    self.run_hooks(container).await?;
+                }
             }
             ProcessAction::Restart => {
                 docker.stop_container(id, Some(stop)).await?;
                 docker.start_container(id, None).await?;
+                self.run_hooks(container).await?;
             }
             ProcessAction::Pause => docker.pause_container(id).await?,
             ProcessAction::Unpause => docker.unpause_container(id).await?,
@@ -462,6 +479,9 @@ impl RealPlatform for DockerPlatform {
             if let Some(why) = squall_platform_common::wait_for_pending(&self.0.pending).await {
                 self.fail(why);
             }
+            self.0.commands.wait_for_kills().await;
+            self.collect_messages();
+            self.note_shared_directories();
             self.lock().failed.clone()
         })
     }
@@ -510,6 +530,10 @@ impl Platform for DockerPlatform {
             Some(running) => running.exit(),
             None => Box::pin(std::future::ready(MachineExit::Killed)),
         }
+    }
+
+    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
+        self.0.commands.spawn(|dropped| self.clone().execute(node, command, dropped))
     }
 
     fn machines_changed(&self) -> BoxFuture<'static, ()> {
@@ -598,7 +622,7 @@ impl SystemUnderTest for DockerPlatform {
 
     fn services(&self) -> Vec<String> {
         let services = self.0.services.iter();
-        services.map(|(name, _)| name.clone()).collect()
+        services.map(|service| service.name.clone()).collect()
     }
 
     fn nodes(&self, target: &str) -> Vec<NodeId> {
@@ -671,22 +695,6 @@ impl SystemUnderTest for DockerPlatform {
                 state.processless.insert(node);
             }
             Ok(())
-        })
-    }
-
-    fn exec(
-        &self,
-        target: &str,
-        command: Vec<String>,
-    ) -> BoxFuture<'static, Result<CommandOutput, String>> {
-        let mut called = self.matching(target).into_iter();
-        let first = called.find(|one| one.phase == ContainerPhase::Running);
-        let (docker, target) = (self.0.docker.clone(), target.to_owned());
-        stringify_error(async move {
-            let container = first.ok_or_else(|| format!("{target} is not running"))?;
-            let run = exec::run(&docker, &container.id, command);
-            let late = |_| format!("command timed out after {EXEC_TIMEOUT:?}");
-            Ok(timeout(EXEC_TIMEOUT, run).await.map_err(late)??)
         })
     }
 

@@ -34,7 +34,7 @@ pub(crate) fn unsupported_steps(plan: &ScenarioPlan) -> Vec<Diagnostic> {
         for (what, needs) in step_requirements(step) {
             let lacks = missing.entry(needs).or_insert_with(|| needs.missing());
             if let Some(lacks) = lacks {
-                let message = format!("this step {what}, which is not supported here");
+                let message = format!("this step {what}, which is not supported on Docker");
                 found.push(Diagnostic::at(at(step.line), message).help(lacks.clone()));
             }
         }

@@ -84,7 +84,7 @@ async fn run_with_cleanup(
     clean::remove_dead(&docker).await?;
     let owner = RunOwner::generate();
     let pulse = RunHeartbeat::start(&docker, &owner).await?;
-    let stack = stack::ComposeStack::prepare(&docker, &plan.scenario, compose, &owner).await?;
+    let stack = stack::ComposeStack::prepare(&docker, plan, compose, &owner).await?;
     let stack = Arc::new(stack);
     let result = unless_interrupted(run_on_stack(plan, &docker, &stack, options, progress)).await?;
     let down = stack.down().await;

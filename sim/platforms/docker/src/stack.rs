@@ -15,6 +15,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::Arc;
 
 use bollard::Docker;
 use bollard::models::ContainerInspectResponse;
@@ -22,14 +23,15 @@ use serde_json::Value;
 use squall_compose::plan::ComposePlan;
 use squall_compose::{self as files, ComposeOptions};
 use squall_platform_common::{LABEL, RunOwner};
-use squall_scenario::Scenario;
 use squall_scenario::file::SystemManifests;
+use squall_scenario::{Scenario, ScenarioPlan};
 use tokio::process::Command;
 
 use crate::clean::COMPOSE;
 use crate::containers::is_gone;
 use crate::disks::LoopDisk;
 use crate::preflight;
+use crate::sdk::SdkMounts;
 
 /// Maximum number of bytes copied for one bind mount.
 const COPY_BYTES_MAX: u64 = 1 << 30;
@@ -62,6 +64,8 @@ pub(crate) struct ComposeStack {
     scale: Vec<String>,
     /// The loop devices of services whose disk a step fills, by full volume name.
     disks: BTreeMap<String, LoopDisk>,
+    /// The message directories, if the containers get the Antithesis SDK protocol.
+    pub(crate) sdk: Option<Arc<SdkMounts>>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -76,17 +80,23 @@ pub enum StackError {
     #[error("{}", path.display())]
     File { path: PathBuf, source: io::Error },
     /// A writable bind mount is too large to copy.
-    #[error("{}: containers write to this directory, but it is too large to copy", path.display())]
+    #[error(
+        "{}: containers write to this directory, so the run needs its own copy, but the \
+         directory is too large to copy",
+        path.display()
+    )]
     TooLarge { path: PathBuf },
     /// A step fills the disk of a service that has no volume.
     #[error(
-        "`{service}` has no volume in the Compose file, and only volumes can be filled on Docker"
+        "cannot fill the disk of `{service}`: the service has no volume in the Compose file, \
+         and only volumes can be filled on Docker"
     )]
     NoVolume { service: String },
     /// A `container_name` in the file is already used by another container.
     #[error(
-        "`container_name: {name}` of `{service}` is taken by an existing container; remove \
-         or rename it, or give the scenario `system: {{override: {{services: {{{service}: {{container_name: ANOTHER}}}}}}}}`"
+        "`container_name: {name}` of `{service}` is taken by an existing container; remove or \
+         rename that container, or add this to the scenario: `system: {{override: {{services: \
+         {{{service}: {{container_name: ANOTHER}}}}}}}}`"
     )]
     NameTaken { service: String, name: String },
     /// The daemon failed while checking container names.
@@ -117,10 +127,11 @@ impl ComposeStack {
     /// Prepares a scenario's Compose files for one run, with only the services in `plan`.
     pub(crate) async fn prepare(
         docker: &Docker,
-        scenario: &Scenario,
+        scenario_plan: &ScenarioPlan,
         plan: &ComposePlan,
         owner: &RunOwner,
     ) -> Result<Self, StackError> {
+        let scenario: &Scenario = &scenario_plan.scenario;
         let program = program().await?;
         let directory = owner.directory();
         let lock = owner.make_directory().map_err(StackError::for_path(&directory))?;
@@ -135,12 +146,18 @@ impl ComposeStack {
                 .flat_map(|(name, of)| ["--scale".to_owned(), format!("{name}={}", of.value)])
                 .collect(),
             disks: BTreeMap::new(),
+            sdk: None,
         };
         let mut root = stack.merge_files(scenario).await?;
         stack.adapt(&mut root, plan, owner)?;
         check_container_names(docker, &mut root).await?;
         for service in preflight::services_with_full_disk(scenario, plan) {
             stack.attach_loop_disks(&mut root, service)?;
+        }
+        if scenario_plan.provides_sdk() {
+            let directory = stack.directory.join("sdk");
+            let sdk = SdkMounts::install(&directory, entries(&mut root, "services"));
+            stack.sdk = Some(Arc::new(sdk.map_err(StackError::for_path(directory))?));
         }
         stack.write(&stack.file, &root)?;
         Ok(stack)
@@ -559,6 +576,7 @@ volumes: {data: {name: precious}}
             _lock: lock,
             scale: vec![],
             disks: BTreeMap::new(),
+            sdk: None,
         };
         let text = FILES.replace("OWN", &own.display().to_string());
         let mut root = Value::from(&squall_yaml::parse("x", &text).unwrap());

@@ -55,8 +55,8 @@ async fn load_image(context: &str, image: &str) -> Result<(), String> {
     for command in commands {
         if !succeeds(&command).await {
             return Err(format!(
-                "cannot load the image {image} into the nodes: `{}` failed",
-                command.join(" ")
+                "cannot load the image {image} into the cluster's nodes: `{command}` failed",
+                command = command.join(" ")
             ));
         }
     }

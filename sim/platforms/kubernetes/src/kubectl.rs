@@ -150,6 +150,14 @@ impl PodShell {
         Ok(output)
     }
 
+    /// Starts a command without stdin or a time limit. Dropping the child kills only `kubectl`.
+    pub(crate) fn spawn(&self, args: &[String]) -> io::Result<Child> {
+        let mut command = Command::new("kubectl");
+        command.args(["--context", &self.kubectl.context, "exec"]).args(&self.into);
+        command.arg("--").args(args).process_group(0).kill_on_drop(true);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+    }
+
     /// Runs a command in the container. Returns its stdout, or a user-facing error message.
     pub(crate) async fn run(
         &self,

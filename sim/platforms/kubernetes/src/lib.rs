@@ -14,6 +14,7 @@
 //! | `images` | loads local Docker images into the nodes |
 //! | `claims` | provisions volumes if the cluster cannot |
 //! | `platform` | clients, steps and pod watches |
+//! | `wrapper` | the shell script that runs a command and reports its SDK messages |
 //! | `pods` | pod status from the API server |
 //! | `forward` | `kubectl port-forward` for clients that connect to `localhost` |
 //! | `nodes` | access to pod processes, locally or through a helper pod on each node |
@@ -41,6 +42,7 @@ mod power;
 mod preflight;
 mod processes;
 pub mod run;
+mod wrapper;
 
 pub use clean::clean;
 pub use context::ClusterContext;

@@ -167,7 +167,10 @@ impl NodeAccess {
         let process = running.iter().find_map(|container| processes::first(&container.id));
         let is_here = || pod.node.as_deref().is_some_and(|node| processes::kubelet(node).is_some());
         if process.is_none() && !is_here() {
-            return Err(format!("{} is not on this machine", pod.name));
+            return Err(format!(
+                "the node of the pod {pod} does not run on this machine",
+                pod = pod.name
+            ));
         }
         Ok(process.map(ContainerNetwork::Local))
     }
@@ -236,7 +239,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn container_id_pattern_is_never_empty() {
+    fn grep_pattern_for_container_ids_omits_empty_ids() {
         let container = |id: &str| PodContainer { id: id.to_owned(), ..PodContainer::default() };
         let (one, other, none) = (container("a1"), container("b2"), container(""));
         assert_eq!(ids(&[&one, &none, &other]).as_deref(), Some(r"a1\|b2"));

@@ -206,7 +206,11 @@ fn rejection(object: &SourceObject, output: &str) -> Diagnostic {
     };
     let place = object.field_origin(words.find(is_path).unwrap_or_default());
     let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
-    let message = format!("{} {}: rejected by the cluster: {output}", object.kind, object.name);
+    let message = format!(
+        "{kind} {name}: rejected by the cluster: {output}",
+        kind = object.kind,
+        name = object.name
+    );
     Diagnostic::at(place, message)
 }
 

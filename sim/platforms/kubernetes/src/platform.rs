@@ -3,6 +3,7 @@
 //! One value is both the platform and the system under test. It caches pod state from the API
 //! server, and performs each step with the `kubectl` command that a user would run.
 
+mod commands;
 mod watchers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,28 +17,30 @@ use rustix::process::Signal;
 use serde_json::Value;
 use squall_container::machine::{MachineExit, NodeId};
 use squall_fault::{Link, MachineFault, SeededRandom};
-use squall_host::command::CommandOutput;
 use squall_host::{Mutex, Program};
 use squall_kubernetes::KubePlan;
 use squall_kubernetes::plan::{KubeService, WorkloadKind, WorkloadPlan};
+use squall_platform_common::commands::CommandTasks;
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::packets;
 use squall_platform_common::path::ClientPath;
 use squall_platform_common::{ClientView, LABEL, RealPlatform, RunOwner, RunStart, RunningClient};
 use squall_record::{Event, Name};
 use squall_runner::journal::Journal;
-use squall_runner::platform::{Platform, PodHosts, SystemFuture, SystemUnderTest};
+use squall_runner::platform::{
+    CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
+};
 use squall_scenario::file::{KubectlCommand, KubectlVerb, KubernetesManifests, ProcessAction};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::TaskTracker;
 
-use crate::kubectl::{Kubectl, PodShell};
+use crate::kubectl::Kubectl;
 use crate::links::{AppliedPodFaults, PodFaults};
 use crate::nodes::NodeAccess;
 use crate::objects::{create, namespace};
 use crate::pods::{ClusterPod, PodContainer};
-use crate::{claims, power};
+use crate::{claims, power, wrapper};
 
 /// Interval for polling whether a pod is stuck or has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -65,6 +68,8 @@ pub(crate) struct ClusterSystem {
     pub(crate) startup_timeout: Duration,
     /// The address of one node, used to reach NodePorts.
     pub(crate) node: Option<IpAddr>,
+    /// True if commands get the variables of the Antithesis SDKs.
+    pub(crate) provides_sdk: bool,
 }
 
 struct Inner {
@@ -82,6 +87,7 @@ struct Inner {
     losses: Mutex<SeededRandom>,
     /// Pending operations on pods.
     pending: TaskTracker,
+    commands: CommandTasks,
     applied: tokio::sync::Mutex<AppliedPodFaults>,
     state: Mutex<State>,
 }
@@ -102,6 +108,8 @@ struct State {
     followed_logs: BTreeSet<String>,
     /// Uids of the Kubernetes events that have been recorded.
     recorded_events: BTreeSet<String>,
+    /// The containers that are known to have `sh`, by host name.
+    hosts_with_shell: BTreeSet<String>,
 }
 
 /// Messages for operations that failed. A separate type, so that proxy threads can report failures
@@ -128,6 +136,9 @@ impl State {
 
 impl ClusterPlatform {
     pub(crate) fn new(system: ClusterSystem, run: &RunStart) -> Self {
+        if system.provides_sdk {
+            run.journal.add_note(wrapper::SDK_NOTE.to_owned());
+        }
         let namespaces = system.namespaces.clone();
         let (journal, began) = (run.journal.clone(), run.at);
         let losses = SeededRandom::new(system.seed, "ways of clients");
@@ -141,6 +152,7 @@ impl ClusterPlatform {
             paths_changed: watch::Sender::new(()),
             losses: Mutex::new(losses),
             pending: TaskTracker::new(),
+            commands: CommandTasks::default(),
             applied: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         }));
@@ -296,7 +308,11 @@ impl ClusterPlatform {
             access.signal(pod, &containers.collect::<Vec<_>>(), signal).await
         });
         let sent = try_join_all(sent).await?;
-        if sent.contains(&true) { Ok(()) } else { Err(format!("{target} has no process")) }
+        if sent.contains(&true) {
+            Ok(())
+        } else {
+            Err(format!("{target} has no running container"))
+        }
     }
 
     /// Returns the command that labels a node, so that cleanup restores it.
@@ -343,7 +359,10 @@ impl ClusterPlatform {
             let pods =
                 self.pods().into_iter().filter(|pod| !pod.is_ready() && !pod.has_terminated());
             let missing = pods.map(|pod| format!("{} ({})", pod.name, pod.status)).join(", ");
-            Err(format!("not ready after {:?}: {missing}", system.startup_timeout))
+            Err(format!(
+                "the workloads are not ready after {:?}: {missing}",
+                system.startup_timeout
+            ))
         })?;
         for one in system.manifests.forward.clone() {
             let (open, is_open) = oneshot::channel();
@@ -430,6 +449,7 @@ impl RealPlatform for ClusterPlatform {
             if let Some(why) = squall_platform_common::wait_for_pending(&self.0.pending).await {
                 self.fail(why);
             }
+            self.0.commands.wait_for_kills().await;
             self.0.failures.all.lock().clone()
         })
     }
@@ -467,6 +487,14 @@ impl Platform for ClusterPlatform {
             Some(running) => running.exit(),
             None => Box::pin(ready(MachineExit::Killed)),
         }
+    }
+
+    fn collects_all_messages(&self) -> bool {
+        false
+    }
+
+    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
+        self.0.commands.spawn(|dropped| self.clone().execute(node, command, dropped))
     }
 
     fn machines_changed(&self) -> BoxFuture<'static, ()> {
@@ -586,18 +614,6 @@ impl SystemUnderTest for ClusterPlatform {
 
     fn stop_without_restart(&self, _: &str) -> SystemFuture {
         Box::pin(ready(Err(UNSUPPORTED.to_owned())))
-    }
-
-    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
-        let (real, target) = (self.clone(), target.to_owned());
-        Box::pin(async move {
-            let pods = real.targets(&target);
-            let running = pods.iter().find_map(|pod| Some((pod, pod.running().next()?)));
-            let (pod, container) = running.ok_or_else(|| format!("{target} is not running"))?;
-            let kubectl = &real.system().kubectl;
-            let shell = PodShell::new(kubectl, &pod.namespace, &pod.name, &container.name);
-            shell.output(&command, "").await
-        })
     }
 
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {

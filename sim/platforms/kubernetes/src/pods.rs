@@ -43,6 +43,8 @@ pub(crate) struct PodContainer {
     pub(crate) exit: Option<i32>,
     /// The exit code of the previous instance.
     pub(crate) last_exit: Option<i32>,
+    /// The id of the current or previous instance, if it was killed for exceeding its memory limit.
+    pub(crate) oom_killed_id: Option<String>,
     /// Why the container is waiting, such as `ImagePullBackOff: Back-off pulling image "x"`.
     pub(crate) waiting: Option<String>,
 }
@@ -189,6 +191,10 @@ impl PodContainer {
                 .unwrap_or(u32::MAX),
             exit: ended(state),
             last_exit: ended(&status["lastState"]),
+            oom_killed_id: [&state["terminated"], &status["lastState"]["terminated"]]
+                .into_iter()
+                .find(|terminated| terminated["reason"] == "OOMKilled")
+                .map(|terminated| text(&terminated["containerID"])),
             waiting: (!why.is_empty()).then(|| why.join(": ")),
         }
     }
@@ -226,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn pod_workload_and_readiness_are_parsed() {
+    fn owning_workload_and_readiness_are_parsed_from_pod_json() {
         let pod = pod(json!({
             "phase": "Running", "podIP": "10.42.1.7", "conditions": [{"type": "Ready", "status": "True"}],
             "containerStatuses": [{

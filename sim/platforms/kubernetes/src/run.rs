@@ -158,5 +158,6 @@ async fn prepare(
         has_disturbed_clients: steps.affects_client_links(),
         startup_timeout: plan.scenario.system.startup_timeout,
         node: address(nodes),
+        provides_sdk: plan.provides_sdk(),
     })
 }

@@ -10,7 +10,7 @@ use squall_host::command::{CommandDriver, CommandLine, CommandOutput};
 use crate::ContainerExec;
 
 /// A shell's exit status for "command not found".
-const STATUS_NOT_FOUND: i32 = 127;
+pub(super) const STATUS_NOT_FOUND: i32 = 127;
 
 /// Runs commands like `docker exec`, with the calling process's environment.
 pub(super) struct ContainerCommands {

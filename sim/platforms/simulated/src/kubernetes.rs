@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use squall_chaos::ServiceRef;
 use squall_container::machine::{MachineSignal, NodeId};
-use squall_host::command::CommandOutput;
 use squall_kubernetes::{Kube, PodPhase};
 
 use squall_runner::platform::{PodHosts, ServiceBackend, SystemFuture, SystemUnderTest};
@@ -126,11 +125,6 @@ impl SystemUnderTest for KubernetesSystem {
     fn stop_without_restart(&self, target: &str) -> SystemFuture {
         let done = self.kube.set_pod_failure(&self.target(target), true);
         Box::pin(async move { done })
-    }
-
-    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
-        let (kube, target) = (self.kube.clone(), self.target(target));
-        Box::pin(async move { kube.exec(&target, command).await })
     }
 
     fn scale(&self, workload: &str, replicas: u32) -> SystemFuture {

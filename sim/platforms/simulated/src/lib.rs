@@ -3,11 +3,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `programs` | the program registry, including guests from the local machine |
+//! | `package` | versions of locally installed programs |
 //! | `platform` | hosts, links and DNS, on top of the engine's `Control` |
 //! | `system` | the system under test on Compose |
 //! | `kubernetes` | the system under test on Kubernetes |
 //! | `pods` | pod faults applied to Compose containers |
 //! | `commands` | commands that a process spawns |
+//! | `run_command` | workload commands and `exec` steps |
 //! | `shell` | an interactive shell on a simulated host |
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
@@ -19,10 +21,12 @@
 mod commands;
 mod http;
 mod kubernetes;
+mod package;
 mod platform;
 mod pods;
 mod programs;
 mod request_trace;
+mod run_command;
 mod shell;
 mod system;
 mod warm;
@@ -132,7 +136,7 @@ fn run_plan(
         prefix,
         epoch: usual.epoch + Duration::from_nanos(fraction),
         link: plan.scenario.network,
-        virtual_limit: plan.timeline.end + slack,
+        virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
         stall_limit,
         trace: options.trace.as_deref().map(open_trace).transpose()?,
         observer,
@@ -142,13 +146,20 @@ fn run_plan(
             LineStream::Panic => {
                 written.record_panic(Duration::from_nanos(line.at_ns), host, &line.text)
             }
+            LineStream::Command(id) => {
+                written.record_output(Duration::from_nanos(line.at_ns), host, id, &line.text)
+            }
+            LineStream::Message(id) => {
+                written.record_message(Duration::from_nanos(line.at_ns), host, id, &line.text)
+            }
             _ => written.record_line(Duration::from_nanos(line.at_ns), host, &line.text),
         }),
         ..usual
     };
+    let has_sdk = plan.provides_sdk();
     let warm = match &plan.cluster {
         PlannedSystem::Compose(system) if plan.scenario.system.start == StartMode::Warm => {
-            Some(warm::cached_files(&plan.scenario, system, exec))
+            Some(warm::cached_files(&plan.scenario, system, exec, has_sdk))
         }
         _ => None,
     };
@@ -180,7 +191,7 @@ fn run_plan(
         };
         let warm = warm.map(|kept| WarmFiles::new(control.clone(), kept));
         let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
-        let platform = Arc::new(platform);
+        let platform = Arc::new(platform.with_sdk(has_sdk).with_commands(&scenario));
         let startup_timeout = scenario.system.startup_timeout;
         let system: Arc<dyn SystemUnderTest> = match cluster {
             PlannedSystem::Compose(plan) => {

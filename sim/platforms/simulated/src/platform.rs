@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
@@ -15,18 +16,18 @@ use squall_container::machine::{
 use squall_engine::{Control, HostId, HostMount, HostSpec, JoinSpec, SeededRandom};
 use squall_fault::cpu::CpuModel;
 use squall_fault::{Link, MachineFault, disk, dns as names, http};
-use squall_guest::Console;
+use squall_guest::{Console, GuestHandle};
 use squall_host::command::CommandOutput;
 use squall_host::launch::{chain, status};
 use squall_host::{Files, Mutex, ProcessSpec, Program};
 use squall_record::{Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
-use super::commands;
 use super::http::Interceptors;
+use super::{commands, run_command};
 use crate::ContainerExec;
 use squall_runner::journal::Journal;
-use squall_runner::platform::{HostUsage, Platform};
+use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, HostUsage, Platform};
 use squall_scenario::file;
 
 /// Address prefix of hosts outside the system: RFC 2544's range, which manifests should not use.
@@ -67,6 +68,9 @@ pub(super) struct SimulatedPlatform {
     interceptors: Interceptors,
     added: Arc<Notify>,
     seed: u64,
+    has_sdk: bool,
+    /// The programs that the scenario's commands run.
+    command_programs: Arc<[String]>,
 }
 
 #[derive(Default)]
@@ -92,6 +96,8 @@ struct Node {
     network: NodeId,
     /// The spec of the most recently started program, used for `exec` commands.
     launch: ProcessSpec,
+    /// The guest of the most recently started program.
+    guest: GuestHandle,
     /// True if the host mounts a shared volume.
     shares_files: bool,
     /// The ports on which the most recently started program listens.
@@ -113,6 +119,7 @@ impl Node {
             place: NetworkAttachment::Anywhere,
             network,
             launch: ProcessSpec { files: Files::none(), ..ProcessSpec::default() },
+            guest: GuestHandle::default(),
             shares_files: false,
             listens: Vec::new(),
             status: 0,
@@ -168,6 +175,8 @@ impl SimulatedPlatform {
             interceptors: Interceptors::new(control.clone(), seed),
             added: Arc::default(),
             seed,
+            has_sdk: false,
+            command_programs: Arc::default(),
             control,
             exec,
             journal,
@@ -176,6 +185,34 @@ impl SimulatedPlatform {
             nameserver: (names.server, nameserver),
             state: Arc::new(Mutex::new(state)),
         }
+    }
+
+    /// Makes the programs of a scenario's commands available to guests that have no image.
+    pub(super) fn with_commands(self, scenario: &file::Scenario) -> Self {
+        let properties =
+            scenario.properties.iter().filter_map(|property| match &property.condition {
+                file::PropertyCondition::Command { exec, .. } => Some(exec),
+                file::PropertyCondition::Log { .. } => None,
+            });
+        let commands = scenario.exec_commands().chain(properties);
+        // An absolute path refers to the container's file system.
+        let programs = commands.flat_map(|exec| match exec.script() {
+            Some(script) => {
+                let parts = script.split(['|', '&', ';', '\n']);
+                parts
+                    .filter_map(|part| part.split_whitespace().find(|word| !word.contains('=')))
+                    .map(str::to_owned)
+                    .collect()
+            }
+            None => exec.command.iter().take(1).cloned().collect::<Vec<_>>(),
+        });
+        let programs: BTreeSet<String> = programs.filter(|name| !name.starts_with('/')).collect();
+        Self { command_programs: programs.into_iter().collect(), ..self }
+    }
+
+    /// Sets whether guests get the Antithesis SDK protocol.
+    pub(super) fn with_sdk(self, has_sdk: bool) -> Self {
+        Self { has_sdk, ..self }
     }
 
     fn add_host(&self, spec: HostSpec, address: IpAddr) -> HostId {
@@ -368,6 +405,8 @@ impl Machine for SimulatedPlatform {
     }
 
     fn start(&self, node: NodeId, program: &Program, launch: &ProcessSpec) {
+        let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
+        let guest = GuestHandle::new(&launch, self.command_programs.clone());
         let files: Vec<_> = launch.files.all().collect();
         if !files.is_empty() {
             self.control.install_files(host(node), files);
@@ -378,20 +417,22 @@ impl Machine for SimulatedPlatform {
                 files: launch.files.clone(),
                 image: launch.image.clone(),
                 working_dir: launch.working_dir.clone(),
+                has_sdk: launch.has_sdk,
                 ..ProcessSpec::default()
             };
+            node.guest = guest.clone();
             let listens = program.info.listens.iter();
             node.listens = listens.map(|(address, _)| address.port()).collect();
         });
         self.apply_http_rules(node);
-        let (program, launch, exec) = (program.clone(), launch.clone(), self.exec);
+        let (program, exec) = (program.clone(), self.exec);
         let state = self.state.clone();
         self.control.start(host(node), move |host, shutdown| {
             let host = host.with_spec(&launch);
             let env = launch.env;
             let commands = commands::ContainerCommands { host: host.clone(), env, exec };
             let running = program.start(host.with_commands(commands), shutdown);
-            Box::pin(running.inspect_err(move |error| {
+            Box::pin(guest.scope(running).inspect_err(move |error| {
                 if let Some(node) = state.lock().nodes.get_mut(&node) {
                     node.status = status(&**error);
                 }
@@ -434,11 +475,11 @@ impl Machine for SimulatedPlatform {
     }
 
     fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_command(node, self.last_spec(node), command)
+        self.run_check(node, self.last_spec(node), command)
     }
 
     fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_command(node, ProcessSpec { image: None, ..self.last_spec(node) }, command)
+        self.run_check(node, ProcessSpec { image: None, ..self.last_spec(node) }, command)
     }
 
     fn plug(&self, node: NodeId, plugged: bool) {
@@ -530,6 +571,31 @@ impl Platform for SimulatedPlatform {
         self.exit(client)
     }
 
+    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
+        let (spec, exec) = (self.last_spec(node), self.exec);
+        let guest = self.lock().nodes.get(&node).map(|it| it.guest.clone()).unwrap_or_default();
+        let has_started = Arc::new(AtomicBool::new(false));
+        let started = has_started.clone();
+        let result = self.control.exec(host(node), move |host| {
+            started.store(true, Ordering::Relaxed);
+            Box::pin(async move {
+                let host = host.with_spec(&spec);
+                if guest.is_attached() {
+                    run_command::in_guest(&host, &guest, spec.image.is_some(), command).await
+                } else {
+                    run_command::in_emulated_shell(&host, exec, &spec.env, command).await
+                }
+            })
+        });
+        Box::pin(async move {
+            match result.await {
+                Some(result) => result,
+                None if has_started.load(Ordering::Relaxed) => Err(CommandError::ContainerStopped),
+                None => Err(CommandError::NotRunning),
+            }
+        })
+    }
+
     fn machines_changed(&self) -> BoxFuture<'static, ()> {
         let added = self.added.clone();
         Box::pin(async move { added.notified().await })
@@ -559,8 +625,8 @@ impl Platform for SimulatedPlatform {
             self.control.set_link(host(from), host(to), link);
         } else if link.is_cut {
             let message = format!(
-                "cannot partition this host from {}: no network link connects them",
-                self.name(to)
+                "cannot partition this host from {peer}: no network link connects them",
+                peer = self.name(to)
             );
             self.note(from, Event::Note(message));
         }
@@ -648,8 +714,8 @@ impl SimulatedPlatform {
         })
     }
 
-    /// Runs a command alongside a host's program.
-    fn run_command(
+    /// Runs a health check, probe or hook alongside a host's program. Its output is not logged.
+    fn run_check(
         &self,
         node: NodeId,
         launch: ProcessSpec,

@@ -10,6 +10,8 @@ use squall_host::{ProcessSpec, Program};
 use squall_record::{ContainerInfo, Implementation};
 use squall_scenario::ProgramRegistry;
 
+use crate::package::InstalledPackages;
+
 /// The exit status of a Rust process whose main task panicked.
 const PANICKED: i32 = 101;
 
@@ -51,7 +53,7 @@ fn panicked() -> BoxError {
 
 /// Returns `cast` with the versions of its guests, looked up on the local machine.
 pub fn with_versions(cast: &[ContainerInfo]) -> Vec<ContainerInfo> {
-    let packages = LazyCell::new(squall_guest::InstalledPackages::read);
+    let packages = LazyCell::new(InstalledPackages::read);
     let versioned = cast.iter().cloned().map(|info| match info.implementation {
         Implementation::RealProgram => {
             ContainerInfo { version: packages.version(&info.program), ..info }

@@ -113,7 +113,9 @@ impl ShellSession {
         let opened = match (system.nodes(&host).first(), platform.client(&host)) {
             (Some(node), _) => platform.shell_in_container(*node, console),
             (None, Some(client)) => platform.shell_on_client(client, console),
-            (None, None) => return Err(format!("no host matches `{host}` at this time")),
+            (None, None) => {
+                return Err(format!("no host matches `{host}` at this time in the simulation"));
+            }
         };
         squall_container::Machine::record_message(platform, &host, OPENED.to_owned());
         opened.await.map_err(|why| format!("{host}: {why}"))

@@ -7,7 +7,6 @@ use std::time::Duration;
 use squall_compose::daemon::Compose;
 use squall_container::machine::NodeId;
 use squall_host::Mutex;
-use squall_host::command::CommandOutput;
 use tokio::time::Instant;
 
 use super::pods::{self, Kubelet};
@@ -107,11 +106,6 @@ impl SystemUnderTest for ComposeSystem {
     fn stop_without_restart(&self, target: &str) -> SystemFuture {
         let (compose, target) = (self.compose.clone(), target.to_owned());
         Box::pin(async move { compose.kill_process_only(&target).await })
-    }
-
-    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
-        let (compose, target) = (self.compose.clone(), target.to_owned());
-        Box::pin(async move { compose.exec(&target, command).await })
     }
 
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture {

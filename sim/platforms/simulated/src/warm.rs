@@ -45,20 +45,22 @@ pub(crate) fn cached_files(
     scenario: &Scenario,
     plan: &ComposePlan,
     exec: ContainerExec,
+    has_sdk: bool,
 ) -> Result<UnpackedImage, Box<dyn Error>> {
     let store = ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)?;
     let name = format!("files of {}", plan.project);
-    store.add(&key(plan)?, &name, "", |root| boot(scenario, plan, exec, root))
+    store.add(&key(plan, has_sdk)?, &name, "", |root| boot(scenario, plan, exec, has_sdk, root))
 }
 
 /// Returns the warm-start cache key: a hash of all inputs that determine the containers' files.
-fn key(plan: &ComposePlan) -> io::Result<String> {
+fn key(plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
     let own = fs::metadata(std::env::current_exe()?)?;
     let squall = (own.len(), own.modified()?); // emulators have their own file formats
     let containers =
         plan.containers.iter().map(|one| (&one.name, &one.service.program, &one.launch));
     let containers: Vec<_> = containers.collect();
-    let text = format!("{squall:?} {:?} {containers:?}", with_versions(&plan.container_info));
+    let text =
+        format!("{squall:?} {has_sdk} {:?} {containers:?}", with_versions(&plan.container_info));
     Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
 }
 
@@ -68,6 +70,7 @@ fn boot(
     scenario: &Scenario,
     plan: &ComposePlan,
     exec: ContainerExec,
+    has_sdk: bool,
     root: &Path,
 ) -> Result<u64, Box<dyn Error>> {
     let usual = Config::default();
@@ -79,7 +82,8 @@ fn boot(
     let outcome = squall_engine::run(config, async move |control| {
         let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
         let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, 0);
-        let compose = Compose::new(plan, Arc::new(platform), DaemonTiming::new(startup_timeout, 0));
+        let platform = Arc::new(platform.with_sdk(has_sdk));
+        let compose = Compose::new(plan, platform, DaemonTiming::new(startup_timeout, 0));
         compose.up().await?;
         sleep(SETTLE).await;
         let containers = compose.containers();

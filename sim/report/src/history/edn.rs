@@ -41,6 +41,16 @@ impl Display for Map<'_> {
             f.write_str(", :error ")?;
             text(error, f)?;
         }
+        if let Some(key) = it.key {
+            f.write_str(", :key ")?;
+            value(key, f)?;
+        }
+        for (keyword, name) in [("node", it.node), ("source", it.source.as_deref())] {
+            if let Some(name) = name {
+                write!(f, ", :{keyword} ")?;
+                text(name, f)?;
+            }
+        }
         f.write_char('}')
     }
 }

@@ -12,6 +12,7 @@ use squall_record::{Name, PlatformKind, Pod, RequestRecord, RunRecord};
 
 use super::selection::{self, NotableRequest};
 use super::served::ServedCounts;
+use crate::operation;
 use crate::watch::Watch;
 
 /// Maximum number of pods or containers shown in the state timeline chart.
@@ -27,6 +28,8 @@ pub(super) struct PageContent<'a> {
     /// The `squall why` command line, without the request number. `None` on real platforms, where
     /// packets are not recorded.
     why: Option<String>,
+    /// `request` or `operation`.
+    noun: &'static str,
     /// String table. Each chart [`Point`] refers to its strings by index.
     names: Vec<String>,
     ok: Vec<Point>,
@@ -42,14 +45,17 @@ pub(super) struct PageContent<'a> {
 }
 
 /// One request in the chart: its index, send time and latency, then the string table indices (or
-/// -1) of its result, client, backend and database.
-type Point = [i64; 7];
+/// -1) of its result, client, backend, database and operation label, and 1 if a program reported
+/// it.
+type Point = [i64; 9];
 
 #[derive(Debug, Serialize)]
 struct Details {
     why: String,
     request: Option<String>,
     response: Option<String>,
+    /// The operation as JSON.
+    operation: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -123,6 +129,7 @@ impl<'a> PageContent<'a> {
         Self {
             end,
             why: replay.map(|it| it.command("why")),
+            noun: operation::noun(&record.requests),
             names: names.list,
             ok,
             failed,
@@ -165,7 +172,16 @@ fn details(one: &NotableRequest, record: &RunRecord) -> Details {
         let text = text.as_ref()?.as_str();
         Some(text.chars().take(TEXT_MAX).collect())
     };
-    Details { why: one.why.clone(), request: text(&sample.request), response: text(&sample.body) }
+    let operation = sample.operation.as_ref().map(|one| {
+        let json = serde_json::to_string(one).unwrap_or_default();
+        json.chars().take(TEXT_MAX).collect()
+    });
+    Details {
+        why: one.why.clone(),
+        request: text(&sample.request),
+        response: text(&sample.body),
+        operation,
+    }
 }
 
 impl<'a> Lane<'a> {
@@ -212,15 +228,19 @@ impl Names {
             None => -1,
         };
         let served = [name(&sample.backend), name(&sample.database)];
+        let label =
+            sample.operation.as_ref().map(|one| operation::label(one, operation::LABEL_MAX));
         let number = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
         [
             number(place as u64),
             number(sample.sent_us),
             number(sample.latency_us),
             self.intern(&sample.outcome.to_string()),
-            self.intern(sample.client.as_str()),
+            self.intern(&operation::process(sample)),
             served[0],
             served[1],
+            label.map_or(-1, |label| self.intern(&label)),
+            i64::from(operation::is_reported(sample)),
         ]
     }
 

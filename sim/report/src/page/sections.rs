@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use squall_record::{Cause, HttpResult, Latency, Name, PlatformKind, RunRecord, Summary, Verdict};
+use squall_record::{
+    Cause, Latency, Name, PlatformKind, RequestRecord, RunRecord, Summary, Verdict,
+};
 
 use super::selection::NotableRequest;
 use crate::checks::{self, CheckRow};
 use crate::escape::{HtmlEscaped, HtmlWithCode};
 use crate::time::{clock, millis, span};
-use crate::{containers, headline, outages};
+use crate::{containers, headline, operation, outages, reasons};
 
 /// Maximum number of rows in the event table.
 const EVENTS_MAX: usize = 300;
@@ -49,17 +51,18 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         }
         writeln!(out, "</ul>")?;
     }
-    let phases = &summary.phases;
-    let requests: u64 = phases.iter().map(|phase| phase.requests).sum();
-    let failed: u64 = phases.iter().map(|phase| phase.failed).sum();
-    let stall = phases.iter().map(|phase| phase.max_latency_ms);
+    let requests = &record.requests;
+    let mut metrics = match requests.iter().map(|one| one.latency_us).max() {
+        Some(max_us) => vec![
+            (format!("{}s", operation::noun(requests)), requests.len().to_string()),
+            ("failed".to_owned(), requests.iter().filter(|one| !one.is_ok()).count().to_string()),
+            ("max latency".to_owned(), span(max_us)),
+        ],
+        None => Vec::new(),
+    };
+    metrics.push(("duration".to_owned(), span(summary.virtual_ms * 1000)));
     writeln!(out, "<dl class=\"metrics\">")?;
-    for (what, value) in [
-        ("requests", requests.to_string()),
-        ("failed", failed.to_string()),
-        ("max latency", millis(stall.fold(0.0, f64::max))),
-        ("duration", span(summary.virtual_ms * 1000)),
-    ] {
+    for (what, value) in metrics {
         writeln!(out, "<div><dt>{what}</dt><dd>{value}</dd></div>")?;
     }
     writeln!(out, "</dl>")?;
@@ -104,7 +107,7 @@ pub(super) fn command(out: &mut impl Write, what: &str, command: &str) -> io::Re
 }
 
 /// Returns the CSS class and label of a check result.
-fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
+pub(super) fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
     match holds {
         Some(true) => ("good", "PASS"),
         Some(false) => ("bad", "FAIL"),
@@ -115,9 +118,10 @@ fn mark(holds: Option<bool>) -> (&'static str, &'static str) {
 /// Writes the list of failed and inconclusive checks, which appears next to the verdict.
 fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     let all = checks::all_checks(summary).filter(|one| one.passed != Some(true));
-    let all: Vec<CheckRow<'_>> = all.collect();
+    let mut all: Vec<CheckRow<'_>> = all.collect();
+    all.sort_by_key(|one| one.passed.is_none());
     let nothing_of = checks::untested_faults(summary);
-    if all.is_empty() && nothing_of.is_empty() {
+    if all.is_empty() && nothing_of.is_empty() && !summary.faults_had_no_effect {
         return Ok(());
     }
     writeln!(out, "<ul class=\"why\">")?;
@@ -142,6 +146,8 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
             out,
             "<li><span class=\"open\">INCONCLUSIVE</span> Faults without effect: {names}.</li>"
         )?;
+    } else if summary.faults_had_no_effect {
+        writeln!(out, "<li><span class=\"open\">NOTE</span> {}</li>", checks::NO_EFFECT)?;
     }
     writeln!(out, "</ul>")
 }
@@ -149,14 +155,15 @@ fn write_not_passed(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
 /// Adds a note if the charts plot only a sample of the requests.
 pub(super) fn write_sampling_note(
     out: &mut impl Write,
-    all: usize,
+    requests: &[RequestRecord],
     shown: usize,
 ) -> io::Result<()> {
+    let (all, noun) = (requests.len(), operation::noun(requests));
     if all > shown {
         writeln!(
             out,
-            "<p class=\"note\">The chart plots {shown} of {all} requests: the slowest of each interval and a sample of \
-             the rest. All other numbers include every request.</p>"
+            "<p class=\"note\">The chart plots {shown} of {all} {noun}s: the slowest of each interval and a sample of \
+             the rest. All other numbers include every {noun}.</p>"
         )
     } else {
         Ok(())
@@ -173,20 +180,30 @@ pub(super) fn notable(
     if notable.is_empty() {
         return Ok(());
     }
-    let columns = ["request", "why", "(sent)", "outcome", "latency", "(served by)"];
-    section(out, "Notable requests", &columns)?;
+    let noun = operation::noun(&record.requests);
+    let last = if noun == "operation" { "(process)" } else { "(served by)" };
+    section(
+        out,
+        &format!("Notable {noun}s"),
+        &[noun, "why", "(sent)", "outcome", "latency", last],
+    )?;
     for NotableRequest { index: place, why } in notable {
         let sample = &record.requests[*place];
         let served = [&sample.backend, &sample.database];
-        let served: Vec<&str> = served.into_iter().flatten().map(Name::as_str).collect();
-        let (class, outcome) = match sample.outcome {
-            HttpResult::Status(status) if sample.is_ok() => ("", format!("✓ {status}")),
-            outcome => (" class=\"bad\"", format!("✗ {outcome}")),
+        let mut served: Vec<String> = served.into_iter().flatten().map(Name::to_string).collect();
+        served.extend(operation::is_reported(sample).then(|| operation::process(sample)));
+        let (class, symbol) = if sample.is_ok() { ("", "✓") } else { (" class=\"bad\"", "✗") };
+        let outcome = match &sample.operation {
+            Some(one) if operation::is_reported(sample) => {
+                operation::label(one, operation::LABEL_MAX)
+            }
+            _ => sample.outcome.to_string(),
         };
+        let outcome = HtmlEscaped(&outcome);
         writeln!(
             out,
             "<tr><td><a class=\"button\" href=\"{here}request={place}\">{place}</a></td><td class=\"text\">{}</td>\
-             <td class=\"less\">{}</td><td{class}>{outcome}</td><td>{}</td><td class=\"less text\">{}</td></tr>",
+             <td class=\"less\">{}</td><td{class}>{symbol} {outcome}</td><td>{}</td><td class=\"less text\">{}</td></tr>",
             HtmlEscaped(why),
             clock(sample.sent_us),
             span(sample.latency_us),
@@ -212,8 +229,14 @@ pub(super) fn end_section(out: &mut impl Write) -> io::Result<()> {
     writeln!(out, "</tbody>\n</table></div>\n</section>")
 }
 
-pub(super) fn phases(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
-    let columns = ["phase", "(from)", "requests", "failed", "(p50)", "(p99)", "max latency"];
+pub(super) fn phases(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
+    let summary = &record.summary;
+    // Without requests, the chart of phases and faults has all the information.
+    if summary.phases.iter().all(|phase| phase.requests == 0) {
+        return Ok(());
+    }
+    let requests = format!("{}s", operation::noun(&record.requests));
+    let columns = ["phase", "(from)", &requests, "failed", "(p50)", "(p99)", "max latency"];
     section(out, "Phases", &columns)?;
     for phase in &summary.phases {
         let latency = |of: fn(&Latency) -> f64| {
@@ -240,11 +263,24 @@ pub(super) fn phases(out: &mut impl Write, summary: &Summary) -> io::Result<()> 
     end_section(out)
 }
 
+/// Writes the reasons why clients rejected responses.
+pub(super) fn write_reasons(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+    let all = reasons::first(summary);
+    if all.is_empty() {
+        return Ok(());
+    }
+    writeln!(out, "<section>\n<h2>Request errors</h2>\n<ul>")?;
+    for reason in &all {
+        writeln!(out, "<li>{}</li>", HtmlEscaped(reason))?;
+    }
+    writeln!(out, "</ul>\n</section>")
+}
+
 pub(super) fn write_outages(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     // Inconclusive outages are listed next to the verdict instead.
     let mut all = outages::impacts(record);
     all.retain(|one| one.is_conclusive);
-    if all.is_empty() {
+    if all.is_empty() || record.requests.is_empty() {
         return Ok(());
     }
     section(out, "Outage impact", &["outage", "impact on clients"])?;
@@ -283,17 +319,19 @@ pub(super) fn write_events(out: &mut impl Write, record: &RunRecord, here: &str)
     end_section(out)
 }
 
-/// Writes the results of the invariants and of each phase's expectations.
+/// Writes the results of the invariants, of each phase's expectations and of the properties.
 pub(super) fn write_checks(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
     writeln!(out, "<section class=\"checks\">\n<h2>Checks</h2>")?;
     let phases = summary.phases.iter();
     let phases =
         phases.map(|phase| (phase.name.as_str(), checks::expectations(phase).collect::<Vec<_>>()));
-    let whole = ("Invariants", checks::invariants(summary).collect());
-    let all = [whole].into_iter().chain(phases);
+    let (properties, invariants): (Vec<_>, Vec<_>) =
+        checks::invariants(summary).partition(CheckRow::is_property);
+    let has_properties = !properties.is_empty() || !summary.unmet.is_empty();
+    let all = [("Invariants", invariants)].into_iter().chain(phases);
     let all: Vec<(&str, Vec<CheckRow<'_>>)> =
         all.filter(|(_, results)| !results.is_empty()).collect();
-    let is_empty = all.is_empty();
+    let is_empty = all.is_empty() && !has_properties;
     // Groups with a check that did not pass come first, then others up to the limit.
     let (mut shown, mut rest): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|(_, all)| all.iter().any(|one| one.passed != Some(true)));
@@ -306,6 +344,9 @@ pub(super) fn write_checks(out: &mut impl Write, summary: &Summary) -> io::Resul
         write_check_groups(out, rest)?;
         writeln!(out, "</details>")?;
     }
+    if has_properties {
+        write_properties(out, properties, summary)?;
+    }
     if is_empty {
         writeln!(out, "<p class=\"note\">The scenario has no checks.</p>")?;
     }
@@ -317,16 +358,61 @@ fn write_check_groups(
     phases: Vec<(&str, Vec<CheckRow<'_>>)>,
 ) -> io::Result<()> {
     for (heading, all) in phases {
-        writeln!(out, "<h3>{}</h3>\n<ul class=\"check-list\">", HtmlEscaped(heading))?;
-        for one in all {
-            let (class, mark) = mark(one.passed);
-            let (what, detail) = (HtmlEscaped(one.what), HtmlEscaped(&one.detail));
-            writeln!(
-                out,
-                "<li><b>{what}</b> <span class=\"{class}\">{mark}</span><small>{detail}</small></li>"
-            )?;
+        writeln!(out, "<h3>{}</h3>", HtmlEscaped(heading))?;
+        write_check_list(out, &all)?;
+    }
+    Ok(())
+}
+
+fn write_check_list(out: &mut impl Write, all: &[CheckRow<'_>]) -> io::Result<()> {
+    writeln!(out, "<ul class=\"check-list\">")?;
+    for one in all {
+        write_check(out, one.what, mark(one.passed), &one.detail)?;
+    }
+    writeln!(out, "</ul>")
+}
+
+fn write_check(
+    out: &mut impl Write,
+    name: &str,
+    (class, mark): (&str, &str),
+    detail: &str,
+) -> io::Result<()> {
+    let (name, detail) = (HtmlEscaped(name), HtmlEscaped(detail));
+    writeln!(
+        out,
+        "<li><b>{name}</b> <span class=\"{class}\">{mark}</span><small>{detail}</small></li>"
+    )
+}
+
+/// Writes the properties, failed ones first. Long lists of passed or unmet ones are collapsed.
+fn write_properties(
+    out: &mut impl Write,
+    mut all: Vec<CheckRow<'_>>,
+    summary: &Summary,
+) -> io::Result<()> {
+    all.sort_by_key(|one| (one.passed != Some(false), one.passed.is_some()));
+    let (others, passed) = all.split_at(all.partition_point(|one| one.passed != Some(true)));
+    let open = |count: usize| if count <= EXPANDED_MAX { " open" } else { "" };
+    writeln!(out, "<h3>Properties</h3>")?;
+    write_check_list(out, others)?;
+    if let count @ 1.. = passed.len() {
+        writeln!(out, "<details{}>\n<summary>{count} passed</summary>", open(count))?;
+        write_check_list(out, passed)?;
+        writeln!(out, "</details>")?;
+    }
+    if let count @ 1.. = summary.unmet.len() {
+        writeln!(
+            out,
+            "<details{}>\n<summary>{count} not satisfied in this run</summary>\n<ul class=\"check-list\">",
+            open(count)
+        )?;
+        for one in &summary.unmet {
+            let location = one.location.as_ref().map(|location| format!(" ({location})"));
+            let detail = format!("{}{}", one.detail, location.unwrap_or_default());
+            write_check(out, &one.name, ("note", "UNMET"), &detail)?;
         }
-        writeln!(out, "</ul>")?;
+        writeln!(out, "</ul>\n</details>")?;
     }
     Ok(())
 }

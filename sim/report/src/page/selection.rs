@@ -111,6 +111,8 @@ mod tests {
             value: None,
             request: None,
             body: None,
+            operation: None,
+            effect: None,
         }
     }
 

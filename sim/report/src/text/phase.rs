@@ -5,8 +5,9 @@ use std::io::{self, Write};
 use squall_record::{Cause, Latency, Name, PhaseView, Summary};
 
 use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, mark};
-use crate::sparkline;
 use crate::time::{clock, millis, span};
+use crate::untrusted::printable;
+use crate::{operation, sparkline};
 
 /// Maximum number of events listed per phase.
 const EVENTS_MAX: usize = 30;
@@ -32,7 +33,10 @@ pub(super) fn write(
         writeln!(out, "  {client}: off since \"{since}\"; `load: on` in a phase restarts it")?;
     }
     if phase.requests == 0 {
-        writeln!(out, "  no client sent a request")?;
+        // The absence of requests matters only if something is expected of them.
+        if !phase.expectations.is_empty() {
+            writeln!(out, "  no client sent a request")?;
+        }
     } else {
         write_metrics(out, view)?;
         requests(out, view)?;
@@ -57,11 +61,18 @@ pub(super) fn write(
     Ok(())
 }
 
-/// Writes a table with one row per phase.
-pub(super) fn write_overview(out: &mut impl Write, summary: &Summary) -> io::Result<()> {
+/// Writes a table with one row per phase, if any phase has requests or expectations.
+pub(super) fn write_overview(
+    out: &mut impl Write,
+    summary: &Summary,
+    noun: &str,
+) -> io::Result<()> {
+    if summary.phases.iter().all(|phase| phase.requests == 0 && phase.expectations.is_empty()) {
+        return Ok(());
+    }
     let mut table = TextTable::new();
-    let head = "phase,requests,ok,failed,p50,max latency,expectations".split(',');
-    table.add(QUIET, head.map(str::to_owned).collect());
+    let head = format!("phase,{noun}s,ok,failed,p50,max latency,expectations");
+    table.add(QUIET, head.split(',').map(str::to_owned).collect());
     for phase in &summary.phases {
         let holds = phase.expectations.iter().map(|one| one.passed);
         let (kept, not_held): (Vec<_>, Vec<_>) = holds.partition(|it| *it == Some(true));
@@ -97,7 +108,7 @@ fn write_events(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
             Cause::Repair => GOOD,
             Cause::Note => QUIET,
         };
-        let (at, host, what) = (clock(one.at_us), &one.host, &one.event);
+        let (at, host, what) = (clock(one.at_us), &one.host, printable(&one.event.to_string()));
         writeln!(out, "  {at} {style}{host}: {what}{style:#}")?;
     }
     match view.events.len().saturating_sub(EVENTS_MAX) {
@@ -116,7 +127,10 @@ fn write_metrics(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
     let mut table = TextTable::new();
     let mut row = |what: &str, text: &str| table.row(PLAIN, [what, text]);
     let (all, ok, failed) = (phase.requests, phase.ok, phase.failed);
-    row("requests", &format!("{all} ({rate:.1}/s): {ok} ok, {failed} failed"));
+    row(
+        &format!("{}s", operation::noun(view.requests)),
+        &format!("{all} ({rate:.1}/s): {ok} ok, {failed} failed"),
+    );
     for (what, counts) in [
         ("status", &phase.by_status),
         ("backend", &phase.by_backend),
@@ -140,7 +154,7 @@ fn write_metrics(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
     }
     let latency = phase.latency_ms.map_or("no response".to_owned(), latency);
     let stall = millis(phase.max_latency_ms);
-    row("latency", &format!("{latency}   max latency {stall}"));
+    row("latency", &format!("{latency}   max with failures {stall}"));
     table.write(out)
 }
 
@@ -176,6 +190,9 @@ fn requests(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {
         cells.extend(has_backend.then(|| format!("backend={}", name(&sample.backend))));
         cells.extend(has_database.then(|| format!("db={}", name(&sample.database))));
         cells.extend([sample.outcome.to_string(), span(sample.latency_us)]);
+        if let Some(one) = &sample.operation {
+            cells.extend([operation::process(sample), operation::label(one, operation::LABEL_MAX)]);
+        }
         table.add(if sample.is_ok() { PLAIN } else { BAD }, cells);
     }
     table.write(out)

@@ -7,14 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use squall_record::{
-    ContainerInfo, HttpResult, IgnoredSetting, Implementation, RunRecord, Summary,
+    ContainerInfo, HttpResult, IgnoredSetting, Implementation, Outcome, RunRecord, Summary,
 };
 
-use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, mark};
+use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
 use crate::time::{clock, span};
-use crate::{containers, outages, sparkline};
+use crate::untrusted::printable;
+use crate::{containers, operation, outages, reasons, sparkline};
 
-/// Maximum number of faults, and of checks, in a report that is not verbose.
+/// Maximum number of faults in a report that is not verbose.
 const ROWS_MAX: usize = 8;
 
 /// Maximum number of distinct stub configurations that are described.
@@ -63,13 +64,23 @@ pub(super) fn write_requests(
         0 => "0 failed".to_owned(),
         _ => format!("{BAD}{failed} failed{BAD:#} ({})", outages::percent(failed, all)),
     };
-    let ok = all - failed;
+    let indeterminate = HttpResult::Reported(Outcome::Indeterminate);
+    let failures = match requests.iter().filter(|one| one.outcome == indeterminate).count() {
+        0 => failures,
+        count => format!("{failures}, {count} of them indeterminate"),
+    };
+    let (ok, noun) = (all - failed, operation::noun(requests));
     table.row(
         PLAIN,
         ["total", &format!("{VALUE}{all}{VALUE:#}   {GOOD}{ok} ok{GOOD:#}   {failures}")],
     );
+    for (index, reason) in reasons::first(&record.summary).iter().enumerate() {
+        table.row(PLAIN, [if index == 0 { "errors" } else { "" }, reason]);
+    }
 
-    let responses = requests.iter().filter(|one| matches!(one.outcome, HttpResult::Status(_)));
+    let responses = requests.iter().filter(|one| {
+        !matches!(one.outcome, HttpResult::Failure(_)) && one.outcome != indeterminate
+    });
     let mut latencies: Vec<u64> = responses.map(|one| one.latency_us).collect();
     latencies.sort_unstable();
     let percentiles =
@@ -88,10 +99,10 @@ pub(super) fn write_requests(
         let line = line.replace('x', &format!("{BAD}x{BAD:#}"));
         table.row(PLAIN, ["timeline", &line]);
         let seconds = slice_ms / 1000;
-        let legend = format!("max latency per {seconds} s (x: failed requests, .: no requests)");
+        let legend = format!("max latency per {seconds} s (x: failed {noun}s, .: no {noun}s)");
         table.row(QUIET, ["", &legend]);
     }
-    write_section(out, "REQUESTS", &table)
+    write_section(out, &format!("{noun}s").to_uppercase(), &table)
 }
 
 /// Writes the impact of each fault in time order. If there are too many, keeps those with the most
@@ -118,50 +129,12 @@ pub(super) fn write_faults(
     write_omitted(out, count - all.len())
 }
 
-/// Writes the failed checks, then the inconclusive ones, then those that passed.
 pub(super) fn write_checks(
     out: &mut impl Write,
-    summary: &Summary,
+    record: &RunRecord,
     is_verbose: bool,
 ) -> io::Result<()> {
-    let invariants = summary.invariants.iter();
-    let mut rows: Vec<_> =
-        invariants.map(|one| (one.passed, one.name.clone(), one.detail.clone())).collect();
-    let (mut met, mut expected) = (0, 0);
-    for phase in &summary.phases {
-        for one in &phase.expectations {
-            expected += 1;
-            if one.passed == Some(true) {
-                met += 1;
-            } else {
-                let name = format!("{} in \"{}\"", one.what, phase.name);
-                rows.push((one.passed, name, format!("expected {}: {}", one.expected, one.actual)));
-            }
-        }
-    }
-    rows.sort_by_key(|(passed, ..)| (*passed != Some(false), passed.is_some()));
-    let mut omitted = 0;
-    if !is_verbose {
-        let not_passed = rows.partition_point(|(passed, ..)| *passed != Some(true));
-        if rows.len() > ROWS_MAX {
-            let passed: Vec<String> = rows.drain(not_passed..).map(|(_, name, _)| name).collect();
-            omitted = not_passed.saturating_sub(ROWS_MAX);
-            rows.truncate(ROWS_MAX);
-            if !passed.is_empty() {
-                rows.push((Some(true), "invariants".to_owned(), passed.join(", ")));
-            }
-        }
-        if met > 0 {
-            rows.push((Some(true), "expectations".to_owned(), format!("{met} of {expected} met")));
-        }
-    }
-    let mut table = TextTable::new();
-    for (passed, name, detail) in &rows {
-        let (style, mark) = mark(*passed);
-        let detail_style = if *passed == Some(true) { QUIET } else { PLAIN };
-        let detail = format!("{detail_style}{detail}{detail_style:#}");
-        table.row(PLAIN, [&format!("{style}{mark}{style:#}"), name, &detail]);
-    }
+    let (table, omitted) = checks::table(record, is_verbose);
     write_section(out, "CHECKS", &table)?;
     write_omitted(out, omitted)
 }
@@ -180,7 +153,7 @@ pub(super) fn write_notes(
     }
     write_heading(out, "NOTES")?;
     for note in notes {
-        writeln!(out, "  {OPEN}{note}{OPEN:#}")?;
+        writeln!(out, "  {OPEN}{}{OPEN:#}", printable(note))?;
     }
     let names = summary.ignored.iter().filter_map(|one| one.what.split(": ").next());
     let names = Vec::from_iter(names.collect::<BTreeSet<_>>());

@@ -1,5 +1,6 @@
 //! A text table with padded columns, for the terminal or Markdown.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use anstyle::Style;
@@ -10,6 +11,8 @@ use super::wrap::visible_width;
 pub struct TextTable {
     widths: Vec<usize>,
     rows: Vec<(Style, Vec<String>)>,
+    /// Lines that are not divided into columns, by the number of rows above them.
+    lines: BTreeMap<usize, Vec<String>>,
     indent: &'static str,
     separator: &'static str,
 }
@@ -23,7 +26,13 @@ impl Default for TextTable {
 impl TextTable {
     /// Creates a table that is indented by two spaces, with three spaces between columns.
     pub fn new() -> Self {
-        Self { widths: Vec::new(), rows: Vec::new(), indent: "  ", separator: "   " }
+        Self {
+            widths: Vec::new(),
+            rows: Vec::new(),
+            lines: BTreeMap::new(),
+            indent: "  ",
+            separator: "   ",
+        }
     }
 
     #[must_use]
@@ -48,20 +57,30 @@ impl TextTable {
         self.rows.push((style, cells));
     }
 
+    /// Adds a line that does not affect the column widths. Markdown output omits it.
+    pub fn line(&mut self, text: String) {
+        self.lines.entry(self.rows.len()).or_default().push(text);
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.rows.is_empty()
+        self.rows.is_empty() && self.lines.is_empty()
     }
 
     /// Returns all rows without trailing spaces.
     pub fn render(&self) -> String {
-        let mut text = String::new();
-        for (style, cells) in &self.rows {
+        let lines_below = |rows: usize| -> String {
+            let lines = self.lines.get(&rows).into_iter().flatten();
+            lines.map(|line| format!("{}{}\n", self.indent, line.trim_end())).collect()
+        };
+        let mut text = lines_below(0);
+        for (index, (style, cells)) in self.rows.iter().enumerate() {
             let cells = cells.iter().zip(&self.widths);
             let cells =
                 cells.map(|(cell, width)| cell.clone() + &" ".repeat(width - visible_width(cell)));
             let line = cells.collect::<Vec<_>>().join(self.separator);
             text +=
                 &format!("{}{style}{}{style:#}\n", self.indent, line.trim_end_matches([' ', '|']));
+            text += &lines_below(index + 1);
         }
         text
     }

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn table_row_continues_below_its_last_cell() {
+    fn wrapped_table_row_is_indented_to_its_last_column() {
         let row = format!("  \u{1b}[31mFAIL\u{1b}[0m   {}", ["word"; 8].join(" "));
         let expected =
             "  \u{1b}[31mFAIL\u{1b}[0m   word word word word word word\n         word word";
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn code_is_kept_together_and_long_words_are_split() {
+    fn wrapping_keeps_code_spans_on_one_line_and_splits_overlong_words() {
         assert_eq!(wrap("try `a b c` now", 9), "try\n  `a b c`\n  now");
         assert_eq!(wrap("▁▂▃▄▅▆▇█", 6), "▁▂▃▄▅▆\n  ▇█");
     }

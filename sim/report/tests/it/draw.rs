@@ -22,6 +22,8 @@ fn sample(client: &str, sent_us: u64, latency_us: u64, value: Option<i64>) -> Re
         value,
         request: None,
         body: None,
+        operation: None,
+        effect: None,
     }
 }
 
@@ -40,6 +42,8 @@ fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> 
         detail: "2 increments answered 13, sent at 12.340 s and 12.341 s".to_owned(),
         metrics: BTreeMap::new(),
         blames,
+        cycle: Vec::new(),
+        property: None,
     };
     RunRecord {
         summary: Summary {
@@ -53,6 +57,8 @@ fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> 
             trace_hash: String::new(),
             phases: vec![],
             invariants: vec![broken],
+            unmet: Vec::new(),
+            faults_had_no_effect: false,
             ignored: vec![],
             notes: vec![],
         },
@@ -147,7 +153,7 @@ fn svg_marks_violations_and_escapes_labels() {
 }
 
 #[test]
-fn overflowing_bars_are_counted_and_marked_bars_kept() {
+fn crowded_diagram_keeps_violating_requests_and_counts_those_it_omits() {
     let mut samples: Vec<RequestRecord> =
         (0..200).map(|at| sample("increments", 1000 + at, 500, Some(at as i64))).collect();
     samples.push(sample("increments", 1100, 500, Some(7)));
@@ -175,7 +181,7 @@ proptest! {
 
     /// Text lines fit a terminal, and all text in the SVG is escaped.
     #[test]
-    fn diagram_renders_arbitrary_records(
+    fn diagram_of_any_run_fits_the_width_limit_and_has_balanced_svg_tags(
         samples in samples(),
         lines in vec((any::<u64>(), 0..3_u8, any::<bool>(), any::<i64>()), 0..20),
         blames in vec(0..50_usize, 0..3),

@@ -26,7 +26,7 @@ fn hostile() -> RunRecord {
 }
 
 #[test]
-fn every_report_lists_implementations_and_date() {
+fn every_report_format_shows_the_date_and_how_each_container_was_run() {
     let mut record = crate::text::record();
     record.origin.containers = vec![ContainerInfo {
         name: "cache".to_owned(),
@@ -77,7 +77,7 @@ fn html_page_escapes_all_record_text() {
 }
 
 #[test]
-fn docker_run_page_has_no_why_command() {
+fn html_report_of_a_docker_run_does_not_suggest_the_why_command() {
     let mut record = hostile();
     record.summary.platform = squall_record::PlatformKind::Docker;
     assert!(written(page::write, &record).contains("\"why\":null"));
@@ -112,7 +112,7 @@ fn junit_reports_error_for_run_without_checks() {
 }
 
 #[test]
-fn perfetto_has_lane_per_host_without_overlapping_slices() {
+fn perfetto_trace_has_one_track_per_host_and_no_overlapping_slices() {
     let trace: Value = serde_json::from_str(&written(perfetto::write, &hostile())).unwrap();
     let events = trace["traceEvents"].as_array().unwrap();
     let of = |ph: &'static str| events.iter().filter(move |event| event["ph"] == ph);

@@ -19,6 +19,8 @@ fn sample(client: &str, sent_us: u64, latency_us: u64, outcome: HttpResult) -> R
         value: None,
         request: None,
         body: None,
+        operation: None,
+        effect: None,
     }
 }
 
@@ -160,7 +162,7 @@ fn samples() -> impl Strategy<Value = Vec<RequestRecord>> {
 
 proptest! {
     #[test]
-    fn process_is_sequential_and_retired_after_info(samples in samples()) {
+    fn process_id_has_one_open_operation_and_is_not_reused_after_an_unknown_outcome(samples in samples()) {
         let history = history(&samples);
         prop_assert_eq!(history.len(), samples.len() * 2);
         let mut open: BTreeMap<usize, u64> = BTreeMap::new();

@@ -7,3 +7,4 @@ mod history;
 mod request_trace;
 mod text;
 mod watch;
+mod workload;

@@ -36,7 +36,7 @@ fn example_trace() -> RequestTrace {
 }
 
 #[test]
-fn text_trace_starts_with_explanation() {
+fn request_trace_text_starts_with_the_cause_of_the_failure() {
     let expected = "\
 Request 812 got 504 after 3.001 s: nginx called \"backend2\", which was killed at 12.000 s
 
@@ -52,7 +52,7 @@ fault  backend2: killed, 00:12.0000
 }
 
 #[test]
-fn svg_has_lane_per_host_and_cross_per_lost_message() {
+fn svg_draws_a_lane_for_each_host_and_a_cross_for_each_lost_message() {
     let svg = svg(&example_trace());
     let count = |what: &str| svg.matches(what).count();
     assert_eq!(count("<line class=\"quiet\""), 3, "lanes");

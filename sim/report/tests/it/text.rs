@@ -12,6 +12,8 @@ fn sample(sent_ms: u64, latency_ms: u64, status: Option<u16>, number: usize) -> 
     let served = |names: [&str; 2]| status.map(|_| names[number % 2].into());
     RequestRecord {
         request: None,
+        operation: None,
+        effect: None,
         client: "load".into(),
         sent_us: sent_ms * 1000,
         latency_us: latency_ms * 1000,
@@ -98,6 +100,8 @@ pub(crate) fn record() -> RunRecord {
             events: 4321,
             trace_hash: "00c0ffee".to_owned(),
             phases,
+            unmet: vec![],
+            faults_had_no_effect: false,
             ignored: vec![
                 ignored_setting(3, "logging"),
                 ignored_setting(7, "logging"),
@@ -109,6 +113,8 @@ pub(crate) fn record() -> RunRecord {
             invariants: vec![Invariant {
                 metrics: std::collections::BTreeMap::new(),
                 blames: Vec::new(),
+                cycle: Vec::new(),
+                property: None,
                 name: "every-request-answered".to_owned(),
                 passed: Some(false),
                 detail: "1 of 7 not answered".to_owned(),
@@ -155,7 +161,7 @@ fn one_screen(record: &RunRecord) -> String {
 }
 
 #[test]
-fn long_lists_keep_failed_checks_and_harmful_faults() {
+fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     let mut record = record();
     let failed = record.summary.invariants[0].clone();
     let passed = |n| Invariant { name: format!("ok-{n}"), passed: Some(true), ..failed.clone() };
@@ -184,7 +190,7 @@ fn inconclusive_headline_gives_the_reason() {
 }
 
 #[test]
-fn outage_ends_at_the_step_that_undoes_it() {
+fn outage_is_measured_until_the_step_that_reverses_its_fault() {
     // The only failing request is sent after 6.5 s.
     let reported = |steps: &[(u64, Event)]| {
         let mut record = record();

@@ -32,6 +32,8 @@ fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
 fn sample(sent_ms: u64, latency_ms: u64, backend: Option<&str>) -> RequestRecord {
     RequestRecord {
         request: None,
+        operation: None,
+        effect: None,
         client: "load".into(),
         sent_us: sent_ms * 1000,
         latency_us: latency_ms * 1000,
@@ -88,6 +90,8 @@ fn record() -> RunRecord {
             trace_hash: String::new(),
             phases: vec![phase("calm", 5, 20), phase("storm", 20, 60)],
             invariants: vec![],
+            unmet: Vec::new(),
+            faults_had_no_effect: false,
             ignored: vec![],
             notes: vec![],
         },
@@ -104,7 +108,7 @@ fn record() -> RunRecord {
 const S: u64 = 1_000_000;
 
 #[test]
-fn frame_has_current_phase() {
+fn frame_shows_the_phase_that_is_active_at_its_time() {
     let record = record();
     let watch = Watch::new(&record);
     let of = |at_us| watch.at(at_us).phase.map(|at| (at.phase.name.clone(), at.number));
@@ -119,7 +123,7 @@ fn frame_has_current_phase() {
 }
 
 #[test]
-fn frame_tracks_pod_and_endpoint_changes() {
+fn frame_shows_pods_and_endpoints_as_they_were_at_its_time() {
     let mut record = record();
     record.changes = vec![
         pod(0, "b-2", "Pending", false),
@@ -152,7 +156,7 @@ fn frame_tracks_pod_and_endpoint_changes() {
 }
 
 #[test]
-fn fault_is_active_until_event_ends_its_id() {
+fn fault_is_shown_as_active_until_it_is_healed() {
     let mut record = record();
     let fault = |words: &str| Event::Fault(words.to_owned());
     let repair = |words: &str| Event::Healed(words.to_owned());
@@ -184,7 +188,7 @@ fn fault_is_active_until_event_ends_its_id() {
 }
 
 #[test]
-fn kill_is_shown_until_target_is_ready() {
+fn kill_is_shown_as_active_until_the_killed_container_is_ready_again() {
     let mut record = record();
     record.changes = vec![
         pod(0, "p-backend-1", "running", true),
@@ -209,7 +213,7 @@ fn kill_is_shown_until_target_is_ready() {
 }
 
 #[test]
-fn served_counts_use_response_time() {
+fn request_counts_as_served_at_the_time_its_response_arrives() {
     let mut record = record();
     record.changes = vec![pod(0, "b-3", "Running", true)];
     record.requests = vec![

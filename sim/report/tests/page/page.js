@@ -1,13 +1,13 @@
 // Browser tests of the HTML report, in Chromium. See run.sh.
 // Arguments: a screenshot directory, then the pages of a passed run, a failed run, a run with many
-// requests, a comparison and a sweep.
+// requests, a comparison, a sweep and a run with properties and operations.
 'use strict';
 
 const assert = require('node:assert/strict');
 const {pathToFileURL} = require('node:url');
 const {chromium} = require('playwright-core');
 
-const [pictures, passed, failed, many, compared, swept] = process.argv.slice(2);
+const [pictures, passed, failed, many, compared, swept, workload] = process.argv.slice(2);
 const DESK = {width: 1280, height: 900};
 const PHONE = {width: 360, height: 740};
 
@@ -187,6 +187,22 @@ const tests = {
     assert.equal(await page.locator('dialog').isVisible(), true);
     await page.keyboard.press('Escape');
     await page.screenshot({path: `${pictures}/failed.png`, fullPage: true});
+  },
+
+  async 'a violation links to the log, and an operation has no trace'(page) {
+    await page.goto(pathToFileURL(workload).href);
+    await page.screenshot({path: `${pictures}/workload.png`, fullPage: true});
+    await page.locator('.violation', {hasText: 'every order is paid'}).getByText('open the log').click();
+    await page.getByText('charging order 17').waitFor();
+    await page.keyboard.press('Escape');
+    await page.waitForURL((url) => !url.hash.includes('log='));
+    await page.evaluate(() => { location.hash = 'request=2'; });
+    await page.getByRole('heading', {name: 'Operation 2'}).waitFor();
+    const text = await page.locator('dialog').innerText();
+    assert.ok(text.includes('read → 3') && !text.includes('squall why'), text);
+    await page.keyboard.press('Escape');
+    await page.setViewportSize(PHONE);
+    await page.waitForFunction(() => document.documentElement.scrollWidth === innerWidth);
   },
 
   async 'a large run loads quickly and notes the downsampling'(page) {

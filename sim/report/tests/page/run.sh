@@ -50,6 +50,7 @@ fs.writeFileSync(1, JSON.stringify(record));' <"$reports/run.json" >"$reports/ma
 "$squall" run "$system/kill-follower.yaml" --seed 2 --record "$reports/other.json" >/dev/null
 "$squall" compare "$reports/run.json" "$reports/other.json" --html "$reports/compared.html" >/dev/null || [ $? -eq 1 ]
 "$squall" sweep "$system/shrunk-restless.yaml" --seeds 1 --html "$reports/swept.html" >/dev/null 2>&1 || [ $? -eq 1 ]
+"$squall" report sim/report/tests/it/workload.json --html "$reports/workload.html"
 
-NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept}.html
+NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload}.html
 [ "${1:-}" != --picture ] || cp "$reports/picture.png" docs/src/report.png

@@ -1,4 +1,4 @@
-//! Sends one HTTP request over the host's network and extracts values from the response.
+//! Sends one HTTP request over the host's network, with cookies and redirects.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -7,145 +7,160 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderValue, Request, header};
-use regex::Regex;
+use http::{HeaderValue, Request, Response, header};
 use squall_clients::http::{Error as CallError, IdlePool};
-use squall_host::Host;
-use squall_record::{Failure, HttpResult};
+use squall_host::net::Net;
+use squall_host::{Host, Mutex};
+use squall_record::Failure;
+use squall_scenario::file::client::{ResponseCheck, StatusRange};
+use squall_scenario::file::{HttpUrl, ScenarioClient};
 
-use crate::client::generate::RequestDraft;
-use crate::client::metric;
-use crate::recorder::ExtractedValues;
-use squall_scenario::file::{ResponseExtractor, ScenarioClient};
+use crate::client::cookies::CookieJar;
+use crate::client::redirect::{self, REDIRECTS_MAX};
+use crate::client::template::RequestDraft;
+#[cfg(feature = "tls")]
+use crate::client::tls::with_tls;
 
 /// Maximum response body size in bytes. A larger response counts as malformed.
 const BODY_BYTES_MAX: usize = 64 << 20;
 
-/// Maximum length in bytes of an example response body.
-const START_BYTES_MAX: usize = 200;
-
-/// Maximum number of idle connections in the pool.
+/// Maximum number of idle connections to one origin.
 const IDLE_MAX: usize = 256;
+
+/// Maximum number of origins whose connections are reused.
+const ORIGINS_MAX: usize = 64;
 
 /// Sends the requests of one client.
 pub(super) struct RequestSender {
     host: Host,
-    pub(super) client: Arc<ScenarioClient>,
-    /// The client's compiled regular expressions, by pattern.
-    patterns: BTreeMap<String, Regex>,
-    /// The pool of idle connections.
-    idle: IdlePool,
+    client: Arc<ScenarioClient>,
+    /// The network and the idle connections of each origin.
+    origins: Mutex<BTreeMap<String, Arc<(Net, IdlePool)>>>,
 }
+
+/// The final response to a request.
+pub(super) struct Exchange {
+    /// The request after all redirects.
+    pub(super) last: RequestDraft,
+    pub(super) response: Response<Bytes>,
+    /// The number of redirects that were followed.
+    pub(super) redirects: u32,
+}
+
+impl Exchange {
+    pub(super) fn is_redirect_loop(&self) -> bool {
+        self.redirects == REDIRECTS_MAX
+    }
+}
+
+/// A request that got no final response.
+pub(super) struct CallFailure {
+    pub(super) failure: Failure,
+    /// The number of redirects that were followed.
+    pub(super) redirects: u32,
+    pub(super) detail: Option<String>,
+}
+
+/// The cause of an [`io::Error`] from a failed TLS handshake.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct HandshakeError(pub(super) String);
 
 impl RequestSender {
     pub(super) fn new(host: Host, client: Arc<ScenarioClient>) -> Self {
-        let places = [&client.backend, &client.database, &client.value].into_iter();
-        let patterns = places.filter_map(|place| match place {
-            // The scenario parser has validated the pattern.
-            Some(ResponseExtractor::Text(text)) => Some((text.clone(), Regex::new(text).ok()?)),
-            _ => None,
-        });
-        Self {
-            patterns: patterns.collect(),
-            idle: IdlePool::new(if client.keep_alive { IDLE_MAX } else { 0 }, Duration::MAX),
-            host,
-            client,
-        }
+        Self { host, client, origins: Mutex::default() }
     }
 
-    /// Sends one request. Returns within the client's timeout.
-    pub(super) async fn call(&self, draft: RequestDraft) -> (HttpResult, ExtractedValues) {
-        let failed = |failure| (HttpResult::Failure(failure), ExtractedValues::default());
-        match tokio::time::timeout(self.client.timeout, self.exchange(draft)).await {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(error)) => failed(failure(&error)),
-            Err(_) => failed(Failure::Timeout),
-        }
-    }
-
-    async fn exchange(
+    /// Sends one request, and follows the redirects whose status `expect` does not list. Returns
+    /// within the client's timeout.
+    pub(super) async fn call(
         &self,
-        draft: RequestDraft,
-    ) -> Result<(HttpResult, ExtractedValues), CallError> {
-        let request = self.request(draft);
-        let url = &self.client.url.value;
-        let to = (&self.host.net, url.host.as_str(), url.port);
-        let answer = self.idle.send(to, &request, BODY_BYTES_MAX).await?;
-        let mut servers = self.extract_values(answer.headers(), answer.body());
-        if self.client.backend.is_none() || !answer.status().is_success() {
-            // Copy the prefix, so that the rest of a long body can be freed.
-            let start = &answer.body()[..answer.body().len().min(START_BYTES_MAX)];
-            servers.start = Bytes::copy_from_slice(start);
-        }
-        Ok((HttpResult::Status(answer.status().as_u16()), servers))
+        mut draft: RequestDraft,
+        expect: &ResponseCheck,
+        cookies: &mut CookieJar,
+    ) -> Result<Exchange, CallFailure> {
+        let mut redirects = 0;
+        let exchange = async {
+            loop {
+                let response = self.send(&draft, cookies).await?;
+                let status = response.status().as_u16();
+                let follows = self.client.follow_redirects
+                    && redirects < REDIRECTS_MAX
+                    && !StatusRange::any_contains(&expect.status, status);
+                match redirect::location(&draft.url, &response).filter(|_| follows) {
+                    Some(to) => redirect::follow(&mut draft, status, to),
+                    None => return Ok(response),
+                }
+                redirects += 1;
+            }
+        };
+        let (failure, detail) = match tokio::time::timeout(self.client.timeout, exchange).await {
+            Ok(Ok(response)) => return Ok(Exchange { last: draft, response, redirects }),
+            Ok(Err(CallError::Connect(error))) if is_handshake_error(&error) => {
+                (Failure::Tls, Some(error.to_string()))
+            }
+            Ok(Err(error)) => (failure(&error), None),
+            Err(_) => (Failure::Timeout, None),
+        };
+        let after_redirect = || format!("after a redirect to {}", draft.url.origin());
+        let detail = detail.or_else(|| (redirects > 0).then(after_redirect));
+        Err(CallFailure { failure, redirects, detail })
     }
 
-    fn request(&self, draft: RequestDraft) -> Request<Bytes> {
-        let client = &self.client;
-        let mut request = Request::new(draft.body);
-        *request.method_mut() = client.method.clone();
+    async fn send(
+        &self,
+        draft: &RequestDraft,
+        cookies: &mut CookieJar,
+    ) -> Result<Response<Bytes>, CallError> {
+        let url = &draft.url;
+        let mut request = Request::new(draft.body.clone());
+        *request.method_mut() = draft.method.clone();
+        *request.uri_mut() =
+            url.path.parse().map_err(|_| CallError::Address(Default::default()))?;
         let headers = request.headers_mut();
-        let url = &client.url.value;
-        let host = match url.port {
-            80 => url.host.clone(),
-            port => format!("{}:{port}", url.host),
-        };
-        // The scenario parser has validated the URL, so its parts are valid in a request.
-        headers.extend(HeaderValue::try_from(host).ok().map(|host| (header::HOST, host)));
+        headers
+            .extend(HeaderValue::try_from(url.authority()).ok().map(|host| (header::HOST, host)));
         headers.insert(header::USER_AGENT, HeaderValue::from_static("squall"));
         headers.insert(header::ACCEPT, HeaderValue::from_static("*/*"));
-        for (name, value) in draft.headers {
-            headers.insert(name, value);
+        for (name, value) in &draft.headers {
+            headers.insert(name, value.clone());
         }
-        *request.uri_mut() = draft.path.parse().unwrap_or_default();
-        request
+        if let Some(stored) = cookies.header(url) {
+            let own = headers.get(header::COOKIE).and_then(|own| own.to_str().ok());
+            let all = own.map_or(stored.clone(), |own| format!("{own}; {stored}"));
+            headers.extend(HeaderValue::try_from(all).ok().map(|all| (header::COOKIE, all)));
+        }
+        let origin = self.origin(url).map_err(CallError::Connect)?;
+        let (net, idle) = &*origin;
+        let response = idle.send((net, &url.host, url.port), &request, BODY_BYTES_MAX).await?;
+        cookies.store(url, response.headers());
+        Ok(response)
     }
 
-    fn extract_values(&self, headers: &HeaderMap, body: &[u8]) -> ExtractedValues {
-        let client = &self.client;
-        let places = [&client.backend, &client.database, &client.value];
-        let is_json =
-            |place: &&Option<ResponseExtractor>| matches!(place, Some(ResponseExtractor::Json(_)));
-        let json: Option<serde_json::Value> =
-            if places.iter().any(is_json) { serde_json::from_slice(body).ok() } else { None };
-        let read = |extract: &Option<ResponseExtractor>| match extract.as_ref()? {
-            ResponseExtractor::Header(name) => Some(headers.get(name)?.to_str().ok()?.to_owned()),
-            ResponseExtractor::Json(path) => at_path(json.as_ref()?, path),
-            // The expectation check reads this from the proxy's log.
-            ResponseExtractor::Log { .. } => None,
-            ResponseExtractor::Metric(name) => {
-                let sum = metric::sum(std::str::from_utf8(body).ok()?, name)?;
-                Some(sum.to_string())
-            }
-            ResponseExtractor::Text(pattern) => {
-                let text = std::str::from_utf8(body).ok()?;
-                let found = self.patterns.get(pattern)?.captures(text)?;
-                Some(found.get(1)?.as_str().to_owned())
-            }
-        };
-        ExtractedValues {
-            backend: read(&client.backend),
-            database: read(&client.database),
-            value: read(&client.value).and_then(|text| text.parse().ok()),
-            body: client.keep_body.then(|| complete_body(body)).flatten(),
-            start: Bytes::new(),
+    fn origin(&self, url: &HttpUrl) -> io::Result<Arc<(Net, IdlePool)>> {
+        let (key, mut origins) = (url.origin(), self.origins.lock());
+        if let Some(origin) = origins.get(&key) {
+            return Ok(origin.clone());
         }
+        let net = self.host.net.clone();
+        let net =
+            if url.is_https { with_tls(net, &url.host).map_err(io::Error::other)? } else { net };
+        let idle = IdlePool::new(if self.client.keep_alive { IDLE_MAX } else { 0 }, Duration::MAX);
+        let origin = Arc::new((net, idle));
+        if origins.len() < ORIGINS_MAX {
+            origins.insert(key, origin.clone());
+        }
+        Ok(origin)
     }
 }
 
-fn at_path(json: &serde_json::Value, path: &[String]) -> Option<String> {
-    let mut at = json;
-    for step in path {
-        at = match at {
-            serde_json::Value::Array(list) => list.get(step.parse::<usize>().ok()?)?,
-            other => other.get(step)?,
-        };
-    }
-    match at {
-        serde_json::Value::String(text) => Some(text.clone()),
-        serde_json::Value::Number(_) | serde_json::Value::Bool(_) => Some(at.to_string()),
-        _ => None,
-    }
+#[cfg(not(feature = "tls"))]
+fn with_tls(_: Net, _: &str) -> Result<Net, HandshakeError> {
+    Err(HandshakeError("this build does not support `https://`; use `--features tls`".to_owned()))
+}
+
+fn is_handshake_error(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| cause.is::<HandshakeError>())
 }
 
 fn failure(error: &CallError) -> Failure {
@@ -193,13 +208,4 @@ fn classify_io_error(error: &io::Error) -> Failure {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionAborted => Failure::Closed,
         _ => Failure::Other,
     }
-}
-
-/// Maximum size in bytes of a stored response body: enough for more than a thousand user accounts.
-const KEPT_BYTES_MAX: usize = 64 << 10;
-
-/// Returns the body as text, or `None` if it is too long. A truncated body could be misread as
-/// complete.
-fn complete_body(body: &[u8]) -> Option<String> {
-    (body.len() <= KEPT_BYTES_MAX).then(|| String::from_utf8_lossy(body).into_owned())
 }

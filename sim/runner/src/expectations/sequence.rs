@@ -89,6 +89,8 @@ mod tests {
     fn sample(status: u16) -> RequestRecord {
         RequestRecord {
             request: None,
+            operation: None,
+            effect: None,
             client: "load".into(),
             sent_us: 0,
             latency_us: 0,

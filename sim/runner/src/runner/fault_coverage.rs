@@ -2,8 +2,9 @@
 //!
 //! A host is in use if it receives requests shortly before or after the fault starts. A host that
 //! initiates connections, such as a standby or a consumer, is in use if it received responses
-//! shortly before. Link, disk, HTTP and DNS faults count the operations that they affect.
+//! shortly before. So is a host on which a command is running. Link, disk, HTTP and DNS faults count the operations that they affect.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use squall_container::machine::NodeId;
@@ -22,6 +23,8 @@ pub(super) const INSTANT_ID: usize = 0;
 pub(super) struct FaultCoverage {
     may_miss: bool,
     all: Vec<TrackedFault>,
+    /// The number of running commands per host.
+    pub(super) commands: BTreeMap<NodeId, u32>,
 }
 
 struct TrackedFault {
@@ -49,7 +52,7 @@ impl FaultCoverage {
     /// Creates an empty tracker. With `may_miss`, ineffective faults do not make the run
     /// inconclusive.
     pub(super) fn new(may_miss: bool) -> Self {
-        Self { may_miss, all: Vec::new() }
+        Self { may_miss, all: Vec::new(), commands: BTreeMap::new() }
     }
 
     pub(super) fn track_fault(&mut self, fault: &ActiveFault, from: Duration) {
@@ -66,7 +69,10 @@ impl FaultCoverage {
         platform: &dyn Platform,
     ) {
         let from = platform.now();
-        let is_busy = |node: &NodeId| is_recent(platform.last_use(*node).last_response, from);
+        let is_busy = |node: &NodeId| {
+            self.commands.get(node).is_some_and(|count| *count > 0)
+                || is_recent(platform.last_use(*node).last_response, from)
+        };
         let of = FaultSubject::Hosts {
             name: name.to_owned(),
             is_busy: nodes.iter().any(is_busy),
@@ -117,6 +123,14 @@ impl FaultCoverage {
         for trial in open.filter(|trial| is_meant(trial)) {
             trial.to = Some(now);
         }
+    }
+
+    /// Returns true if faults were expected, but none had any effect or none was injected.
+    pub(super) fn had_no_effect(&self, platform: &dyn Platform) -> bool {
+        let mut faults = self.all.iter();
+        platform.tracks_fault_coverage()
+            && (self.may_miss || !self.all.is_empty())
+            && faults.all(|fault| fault.ineffectiveness(platform).is_some())
     }
 
     /// Returns the faults between two times that had no effect, and a flag that is true if no fault

@@ -21,10 +21,9 @@ use super::roles::RoleBindings;
 use crate::journal::micros;
 use crate::platform::SystemFuture;
 use squall_scenario::file::{
-    ExecStep, HealScope, LinkEnd, Links, LoadChange, Located, ProcessAction, RequestPace,
-    StepAction, texts,
+    HealScope, LinkEnd, Links, LoadChange, Located, ProcessAction, RequestPace, StepAction, texts,
 };
-use squall_scenario::file::{KubectlCommand, KubectlVerb};
+use squall_scenario::file::{KubectlCommand, KubectlVerb, ScenarioStep};
 use squall_scenario::timeline::{self, TimelineAction};
 
 /// Delay between power-on and the container start, so that the control plane observes the previous
@@ -36,12 +35,6 @@ const NO_POWER: &str = "the host is powered off; use `power_on` first";
 
 /// The host name under which link faults are recorded.
 const NETWORK: &str = "network";
-
-/// The host name under which the output of `exec` steps is logged.
-const COMMANDS: &str = "scenario";
-
-/// Maximum number of lines recorded from each of a command's stdout and stderr.
-const LINES_MAX: usize = 200;
 
 /// An asynchronous step: its description and its future.
 pub(super) type RunningStep = (String, SystemFuture);
@@ -59,6 +52,8 @@ pub(super) struct FaultInjector<'a> {
     numbers: u32,
     /// The event ids and targets of steps whose target had no running process.
     missed: BTreeSet<(usize, String)>,
+    /// The targets that a step killed or stopped, and that none has started since.
+    stopped: BTreeSet<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +82,7 @@ impl<'a> FaultInjector<'a> {
             conditions: BTreeMap::new(),
             numbers: 0,
             missed: BTreeSet::new(),
+            stopped: BTreeSet::new(),
         };
         faults.machines_changed();
         faults
@@ -130,6 +126,41 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
+    /// Ends the faults that no step is going to end: heals links and hosts, and resumes, powers on
+    /// and starts containers.
+    pub(super) fn heal_remaining(&mut self) -> Vec<RunningStep> {
+        let mut steps = if self.active.all.is_empty() { vec![] } else { self.heal(HealScope::All) };
+        let (mut paused, mut powered_off) = (Vec::new(), Vec::new());
+        for condition in self.conditions.keys() {
+            match condition {
+                Condition::Paused(name) => paused.push(name.clone().into()),
+                Condition::PoweredOff(name) => powered_off.push(name.clone().into()),
+                Condition::Fault(_) => {}
+            }
+        }
+        let stopped: Vec<_> =
+            std::mem::take(&mut self.stopped).into_iter().map(Into::into).collect();
+        steps.extend(self.process(INSTANT_ID, ProcessAction::Pause, true, &paused));
+        steps.extend(self.process(INSTANT_ID, ProcessAction::Kill, true, &stopped));
+        steps.extend(self.power(&powered_off, true));
+        steps
+    }
+
+    /// Records that a fault was not injected, and why.
+    pub(super) fn skip(&self, action: &TimelineAction, reason: &str) {
+        let what = match action.clone() {
+            TimelineAction::Act(action) => {
+                format!(
+                    "`{}`",
+                    ScenarioStep { line: 0, at: Duration::ZERO, action, duration: None }
+                )
+            }
+            TimelineAction::Inject(_) => "a `chaos` step".to_owned(),
+        };
+        let now = self.runner.platform.now().saturating_sub(Duration::from_micros(1));
+        self.coverage.lock().track_missing_target(&what, reason, now);
+    }
+
     fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {
         match act {
             StepAction::Process(process, services) => {
@@ -145,7 +176,11 @@ impl<'a> FaultInjector<'a> {
             }
             // For the remaining actions, an active fault was already ended in `apply`.
             _ if undo => {}
-            StepAction::Exec(exec) => return vec![self.exec(exec)],
+            // Recorded like a restart: a change to the system, not a fault. The caller runs it.
+            StepAction::Exec(exec) if exec.driver.is_none() => {
+                self.record_event(&exec.target, Event::Ran(exec.command_line()));
+            }
+            StepAction::Exec(_) => {}
             // The timeline has expanded this into separate injections.
             StepAction::Chaos(_) => {}
             StepAction::Link(links, fault) => {
@@ -347,6 +382,11 @@ impl<'a> FaultInjector<'a> {
             let paused = Condition::Paused(service.value.clone());
             self.record_condition(service, event.clone(), paused, process == ProcessAction::Pause);
             self.track_process_action(service, process);
+            if matches!(process, ProcessAction::Kill | ProcessAction::Stop) {
+                self.stopped.insert(service.value.clone());
+            } else if starts {
+                self.stopped.remove(&service.value);
+            }
             let done = self.runner.system.act(service, process);
             // A container that was killed or restarted in the meantime is no longer paused.
             let may_be_over = undo && process == ProcessAction::Unpause;
@@ -479,7 +519,7 @@ impl<'a> FaultInjector<'a> {
         for pod in self.runner.system.members().iter().filter(|pod| is_on_both(&pod.node)) {
             let (name, sides) = (&pod.name, describe(links));
             let what = format!(
-                "{name} is on both sides of the partition between {sides}, so it can reach neither"
+                "{name} is on both sides of the partition between {sides}, so the partition cuts it off from the hosts on both"
             );
             self.runner.journal.add_note(what);
         }
@@ -525,36 +565,6 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// Runs a command in a container and records its status and output.
-    fn exec(&self, exec: &ExecStep) -> RunningStep {
-        // Recorded like a restart: a change to the system, not a fault.
-        self.record_event(&exec.target, Event::Ran(exec.command_line()));
-        let run = self.runner.system.exec(&exec.target, exec.command.clone());
-        let (platform, journal) = (self.runner.platform.clone(), self.runner.journal.clone());
-        let exec = exec.clone();
-        let what = format!("exec `{}` in {}", exec.command_line(), exec.target.value);
-        let done = async move {
-            let output = run.await?;
-            let (now, of, status) = (platform.now(), &exec.target.value, output.status);
-            let text = format!("`{}` ended with status {status}", exec.command_line());
-            journal.record_event(now, of, Event::Note(text.clone()));
-            journal.record_line(now, COMMANDS, &format!("{of}: {text}"));
-            for (mark, text) in [("", &output.stdout), ("stderr: ", &output.stderr)] {
-                for line in truncate_lines(text) {
-                    journal.record_line(now, COMMANDS, &format!("{mark}{line}"));
-                }
-            }
-            if exec.status.is_none_or(|wanted| wanted == status) {
-                return Ok(());
-            }
-            let last = |text: &String| text.lines().last().unwrap_or("").to_owned();
-            let mut message = [&output.stderr, &output.stdout].into_iter().map(last);
-            let why = message.find(|message| !message.is_empty()).unwrap_or_default();
-            Err(format!("the command exited with status {status}: {why}"))
-        };
-        (what, done.boxed())
-    }
-
     /// Returns the names at both ends of links, for the record.
     fn ends(&self, links: &Links) -> AffectedHosts {
         let [from, towards] = [&links.from, &links.to]
@@ -595,16 +605,6 @@ impl<'a> FaultInjector<'a> {
     }
 }
 
-/// Returns the first lines of a command's output, followed by the number of omitted lines.
-fn truncate_lines(text: &str) -> Vec<String> {
-    let mut lines: Vec<String> = text.lines().take(LINES_MAX).map(str::to_owned).collect();
-    let more = text.lines().skip(LINES_MAX).count();
-    if more > 0 {
-        lines.push(format!("… and {more} more lines omitted"));
-    }
-    lines
-}
-
 /// The targets of a fault and, for a link fault, the hosts at the other end.
 type AffectedHosts = (Vec<Name>, Vec<Name>);
 
@@ -625,18 +625,5 @@ fn describe_load(load: LoadChange) -> String {
         LoadChange::Pace(RequestPace::Closed { pause }) => {
             format!("a request {pause:?} after each response")
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn truncated_output_reports_omitted_lines() {
-        assert_eq!(truncate_lines("a\nb\n"), ["a", "b"]);
-        let lines = truncate_lines(&"a\n".repeat(LINES_MAX + 3));
-        assert_eq!(lines.len(), LINES_MAX + 1);
-        assert!(lines[LINES_MAX].contains("3 more lines"));
     }
 }

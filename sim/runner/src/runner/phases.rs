@@ -120,7 +120,9 @@ impl Runner {
                 proxy_log::attribute(samples, range, asks, &sessions)
             });
             if open > 0 {
-                let what = format!("cannot determine the database of {open} requests from its log");
+                let what = format!(
+                    "the log of the proxy {of} does not show which database served {open} requests"
+                );
                 let now = self.platform.now();
                 self.journal.record_event(now, of, Event::Note(what));
             }

@@ -44,6 +44,14 @@ impl RoleBindings {
     }
 }
 
+/// Returns the container that currently has the role `name`, or `name` itself if it is not a role.
+pub(super) fn resolve_name(name: &str, runner: &Runner) -> Result<String, String> {
+    match role(&runner.scenario.roles, name) {
+        Some(role) => resolve_role(role, runner),
+        None => Ok(name.to_owned()),
+    }
+}
+
 fn role<'a>(roles: &'a [ScenarioRole], name: &str) -> Option<&'a ScenarioRole> {
     roles.iter().find(|role| role.name.value == name)
 }

@@ -3,6 +3,8 @@
 //!
 //! Out of scope: checking the results, which `phases` does.
 
+mod ending;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::time::Duration;
@@ -13,14 +15,15 @@ use futures::stream::FuturesUnordered;
 use squall_container::machine::NodeId;
 use squall_record::{Expectation, Invariant};
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::time::{sleep_until, timeout, timeout_at};
+use tokio::time::{sleep, sleep_until, timeout, timeout_at};
 
+use super::commands::CommandRunner;
 use super::faults::{FaultInjector, RunningStep};
 use super::{Runner, run_check};
 use crate::client;
 use crate::recorder::Recorder;
-use squall_scenario::file::{KubectlVerb, PhaseLength, StepAction};
-use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
+use squall_scenario::file::{KubectlVerb, PhaseLength, PropertySchedule, StepAction};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineAction, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 
 /// How long a step such as `stop` may continue after the scenario ends.
@@ -30,6 +33,10 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// have observed its effect.
 const UNSEEN_MAX: Duration = Duration::from_secs(1);
 const EVERY_STEP_IS_SEEN: &str = "every-step-is-seen";
+
+/// Interval for polling whether a program has requested a quiet period. Programs run on other
+/// hosts, so they cannot wake this task.
+const QUIET_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The bounds of a phase, relative to the start of the scenario. Its end may be in the future.
 pub(super) struct PhaseBounds {
@@ -50,8 +57,12 @@ pub(super) struct ScenarioRun<'a> {
     runner: &'a Runner,
     recorder: &'a Recorder,
     faults: FaultInjector<'a>,
+    commands: &'a CommandRunner<'a>,
+    /// The commands that are running or waiting for their turn.
+    command_futures: FuturesUnordered<BoxFuture<'a, ()>>,
     /// The hosts of the scenario's clients.
     clients: &'a [NodeId],
+    pub(super) sessions: client::ClientSessions,
     /// The futures of the steps in progress, each with its key in `in_progress`.
     step_futures: FuturesUnordered<BoxFuture<'static, (u32, Result<(), String>)>>,
     in_progress: BTreeMap<u32, StepInProgress>,
@@ -66,13 +77,17 @@ impl<'a> ScenarioRun<'a> {
         runner: &'a Runner,
         recorder: &'a Recorder,
         faults: FaultInjector<'a>,
+        commands: &'a CommandRunner<'a>,
         clients: &'a [NodeId],
     ) -> Self {
         Self {
             runner,
             recorder,
             faults,
+            commands,
+            command_futures: FuturesUnordered::new(),
             clients,
+            sessions: client::ClientSessions::default(),
             step_futures: FuturesUnordered::new(),
             in_progress: BTreeMap::new(),
             begun: 0,
@@ -88,12 +103,28 @@ impl<'a> ScenarioRun<'a> {
         timeline: &Timeline,
         known: UnboundedSender<PhaseBounds>,
     ) -> Vec<Invariant> {
+        for property in &self.runner.scenario.properties {
+            if let Some(PropertySchedule::Every(_)) = property.schedule() {
+                self.command_futures.push(Box::pin(self.commands.run_property(property)));
+            }
+        }
         let last = timeline.parts.len().saturating_sub(1);
         for (number, part) in timeline.parts.iter().enumerate() {
             self.part(part, number == last, &known).await;
         }
         drop(known);
         let scenario_end = self.now();
+        self.prepare_ending().await;
+        let mut commands = std::mem::take(&mut self.command_futures);
+        futures::join!(self.finish_steps(scenario_end), async {
+            while commands.next().await.is_some() {}
+        });
+        self.run_ending().await;
+        self.run_errors
+    }
+
+    /// Waits for the steps that are still in progress after the last phase.
+    async fn finish_steps(&mut self, scenario_end: Duration) {
         self.run_errors.extend(unfinished_rollouts(self.runner).await);
         let end = tokio::time::Instant::now() + STEP_TIMEOUT;
         while let Ok(Some(done)) = timeout_at(end, self.step_futures.next()).await {
@@ -111,10 +142,10 @@ impl<'a> ScenarioRun<'a> {
             self.done(done);
         }
         for StepInProgress { what, .. } in std::mem::take(&mut self.in_progress).into_values() {
-            let why = format!("still running {STEP_TIMEOUT:?} after the scenario ended");
+            let why =
+                format!("the step was still running {STEP_TIMEOUT:?} after the scenario ended");
             self.run_errors.extend(self.runner.step_error((what, Err(why))));
         }
-        self.run_errors
     }
 
     fn begin(&mut self, all: Vec<RunningStep>) {
@@ -156,8 +187,19 @@ impl<'a> ScenarioRun<'a> {
                 send_bounds(phase, from + *start, from + *end, None);
             }
         }
-        let end = wait_for_part_end(self.runner, part, self.recorder, from, is_last, started);
+        let end = wait_for_part_end(
+            self.runner,
+            self.commands,
+            part,
+            self.recorder,
+            from,
+            is_last,
+            started,
+        );
         let (rollout, silent) = self.run_until(end).await;
+        if let PartEnd::Workload(_) = part.ends {
+            self.cancel_steps(part);
+        }
         let to = self.now();
         if !matches!(part.ends, PartEnd::On(_)) {
             send_bounds(part.phases.start, from, to, rollout);
@@ -176,7 +218,7 @@ impl<'a> ScenarioRun<'a> {
         let mut started = Vec::new();
         for ((client, turn), node) in clients.iter().zip(&part.schedules).zip(self.clients) {
             if !turn.is_empty() {
-                let program = client::program(client, turn, began, self.recorder);
+                let program = client::program(client, turn, began, self.recorder, &self.sessions);
                 self.runner.platform.start_client(*node, &program);
                 started.push(*node);
             }
@@ -187,7 +229,11 @@ impl<'a> ScenarioRun<'a> {
     /// Executes due events and collects finished steps until `until` completes.
     async fn run_until<T>(&mut self, until: impl Future<Output = T>) -> T {
         tokio::pin!(until);
+        let polls_quiet = self.runner.scenario.provides_sdk();
         loop {
+            if polls_quiet && self.is_quiet() {
+                self.heal_all();
+            }
             let next = self.pending.front().map(|event| event.at);
             let at = self.recorder.scenario_start() + next.unwrap_or_default();
             // `until` may depend on an event that is due now.
@@ -200,19 +246,65 @@ impl<'a> ScenarioRun<'a> {
                     self.done(done);
                 }
                 () = self.runner.platform.machines_changed() => self.faults.machines_changed(),
+                Some(()) = self.command_futures.next() => {}
                 () = sleep_until(at), if next.is_some() => self.execute_next(),
                 value = &mut until, if !is_due => return value,
+                () = sleep(QUIET_POLL_INTERVAL), if polls_quiet => {}
             }
         }
     }
 
+    /// Returns true during a quiet period that a program requested.
+    fn is_quiet(&self) -> bool {
+        self.runner.journal.reports().quiet_until > self.runner.platform.now()
+    }
+
     /// Executes the next pending event.
     fn execute_next(&mut self) {
-        if let Some(event) = self.pending.pop_front() {
-            self.recorder.addresses_changed();
-            let doing = self.faults.apply(&event);
-            self.begin(doing);
+        let Some(event) = self.pending.pop_front() else {
+            return;
+        };
+        if !event.undo && event.action.is_fault() && self.is_quiet() {
+            self.pending.retain(|other| other.id != event.id);
+            return self
+                .faults
+                .skip(&event.action, "skipped, because a program had requested a quiet period");
         }
+        self.execute(&event);
+    }
+
+    fn execute(&mut self, event: &TimelineEvent) {
+        self.recorder.addresses_changed();
+        let steps = self.faults.apply(event);
+        self.begin(steps);
+        if let TimelineAction::Act(StepAction::Exec(exec)) = &event.action {
+            self.command_futures.push(Box::pin(self.commands.run_step(exec.clone())));
+        }
+    }
+
+    /// Executes the selected undo events now, if their steps have started.
+    fn undo_started(&mut self, select: impl Fn(&TimelineEvent) -> bool) {
+        let waiting = self.pending.iter().filter(|event| !event.undo);
+        let waiting: BTreeSet<usize> = waiting.map(|event| event.id).collect();
+        let (due, later): (VecDeque<_>, _) = std::mem::take(&mut self.pending)
+            .into_iter()
+            .partition(|event| select(event) && !waiting.contains(&event.id));
+        self.pending = later;
+        due.iter().for_each(|event| self.execute(event));
+    }
+
+    /// Undoes the started steps of a phase whose workload has ended, and skips its other steps.
+    fn cancel_steps(&mut self, part: &TimelinePart) {
+        let is_own = |event: &TimelineEvent| part.events.iter().any(|own| own.id == event.id);
+        self.undo_started(is_own);
+        for event in self.pending.iter().filter(|event| is_own(event) && !event.undo) {
+            if event.action.is_fault() {
+                self.faults.skip(&event.action, "skipped, because the workload had already ended");
+            } else if let TimelineAction::Act(StepAction::Exec(exec)) = &event.action {
+                self.commands.cancel(exec);
+            }
+        }
+        self.pending.retain(|event| !is_own(event));
     }
 
     /// Ends a timeline segment. Its steps that are not yet due are executed now.
@@ -265,6 +357,7 @@ async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
 /// a flag that is true if a client did not exit in time.
 async fn wait_for_part_end(
     runner: &Runner,
+    commands: &CommandRunner<'_>,
     part: &TimelinePart,
     recorder: &Recorder,
     from: Duration,
@@ -284,6 +377,11 @@ async fn wait_for_part_end(
             // The phase check waits for the scenario's last requests.
             let silent = !is_last && !settled(time_limit).await;
             (None, silent)
+        }
+        PartEnd::Workload(exec) => {
+            commands.run_step(exec.clone()).await;
+            started.iter().for_each(|node| runner.platform.stop_client(*node));
+            (None, !settled(time_limit).await)
         }
         PartEnd::Sent(at_most) => (None, !settled(*at_most + time_limit).await),
         PartEnd::RolledOut { of, within } => {

@@ -103,14 +103,15 @@ async fn run_schedule(
     };
     let recorder = Recorder::new(Duration::from_secs(7), Arc::new(service));
     let turn = turn(client.pace);
-    let program = client::program(client, &turn, recorder.scenario_start(), &recorder);
+    let sessions = client::ClientSessions::default();
+    let program = client::program(client, &turn, recorder.scenario_start(), &recorder, &sessions);
     let run = program.start(Host::real(), Shutdown::never());
     tokio::time::timeout(Duration::from_secs(30), run).await.unwrap().unwrap();
     recorder.take()
 }
 
 #[tokio::test]
-async fn open_loop_sends_at_its_rate_and_extracts_the_backend() {
+async fn open_loop_client_sends_at_its_rate_and_records_which_backend_responded() {
     let (address, connections) = server().await;
     let samples = run_client(&format!(
         "get: 'http://{address}/data', rate: 100/s, backend: $.backend_id, database: '$.db[0].ip'"
@@ -143,7 +144,7 @@ async fn closed_loop_waits_for_responses_and_reuses_its_connection() {
 }
 
 #[tokio::test]
-async fn users_run_concurrent_closed_loops() {
+async fn each_virtual_user_sends_its_own_requests_concurrently() {
     let (address, _) = server().await;
     let samples =
         run_client(&format!("get: 'http://{address}/data', think_time: 1s, users: 3")).await;
@@ -162,7 +163,7 @@ async fn headers_and_body_are_sent() {
 }
 
 #[tokio::test]
-async fn timeouts_and_refusals_are_classified() {
+async fn timeout_and_refused_connection_are_recorded_as_different_failures() {
     let (address, _) = server().await;
     let first = async |fields: String| run_client(&fields).await[0].outcome;
     let slow = first(format!("get: 'http://{address}/slow', think_time: 1s, timeout: 50ms")).await;
@@ -306,7 +307,7 @@ async fn distinct_request_variables_get_different_values_in_all_combinations() {
 }
 
 #[tokio::test]
-async fn request_without_generated_values_is_not_stored() {
+async fn request_text_is_not_recorded_if_it_has_no_generated_values() {
     let samples =
         sent("post: 'http://ADDRESS/x', body: a$b, think_time: 1s, keep_body: true").await;
     assert_eq!(samples[0].request, None);

@@ -70,7 +70,7 @@ async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn scenario_phases_and_invariants_are_checked() {
+async fn runner_executes_each_phase_and_checks_expectations_and_invariants() {
     let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
@@ -365,7 +365,7 @@ fn pod_chaos(at: u32, name: &str, spec: &str) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pod_chaos_kills_fails_and_restarts_pods() {
+async fn chaos_mesh_pod_actions_kill_stop_and_restart_the_selected_pods() {
     let fake = Arc::new(Fake::new());
     let of_a = "mode: all, selector: {labelSelectors: {app: a}}";
     let text = [
@@ -399,7 +399,7 @@ async fn pod_chaos_kills_fails_and_restarts_pods() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fault_target_selection_follows_the_seed() {
+async fn randomly_selected_fault_target_is_determined_by_the_seed() {
     let one = "action: pod-kill, mode: one, selector: {namespaces: [default]}";
     let text: String = (0..8).map(|at| pod_chaos(at, "one", one)).collect();
     let mut seen = Vec::new();
@@ -423,7 +423,7 @@ async fn fault_target_selection_follows_the_seed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn link_baseline_is_restored_after_a_fault() {
+async fn link_returns_to_its_configured_latency_and_rate_after_a_fault() {
     let fake = Arc::new(Fake::new());
     let more = "links:\n  - {between: a, and: b, latency: 20ms, rate: 100mbit}\n  - {from: a, to: b, mtu: 1400}\n";
     steps(&fake, more, "      - {at: 1s, partition: {from: b, to: a}, for: 1s}\n").await;
@@ -656,7 +656,7 @@ phases:
 }
 
 #[tokio::test(start_paused = true)]
-async fn role_is_resolved_when_the_step_starts() {
+async fn step_that_targets_a_role_affects_the_container_that_has_it_at_that_time() {
     let fake = Arc::new(Fake::new());
     let text = format!(
         "{HEAD}
@@ -749,7 +749,7 @@ phases: [{{phase: one, for: 3s, steps: [{{at: 1s, kill: leader, for: 1s}}]}}]
 }
 
 #[tokio::test(start_paused = true)]
-async fn automatic_unpause_ignores_a_killed_container() {
+async fn end_of_a_timed_pause_is_not_an_error_if_the_container_was_killed() {
     let fake = Arc::new(Fake::new());
     let record = steps(
         &fake,
@@ -771,7 +771,7 @@ async fn automatic_unpause_ignores_a_killed_container() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn exec_step_output_is_recorded() {
+async fn exec_step_is_reported_as_a_check_of_its_exit_status() {
     let fake = Arc::new(Fake::new());
     let head = "roles: {leader: {among: [a, b], last_logged: I lead}}\n";
     let record = steps(
@@ -789,21 +789,14 @@ async fn exec_step_output_is_recorded() {
     let ran: Vec<_> = ran.map(|one| (one.event.clone(), one.targets[0].as_str())).collect();
     assert_eq!(ran[0], (Event::Ran("patronictl list".to_owned()), "b"));
     assert_eq!(ran.len(), 4);
-    let lines = record.log.lines.iter();
-    let lines = lines.filter(|line| line.host.as_str() == "scenario");
-    let lines: Vec<&str> = lines.map(|line| line.text.as_str()).collect();
-    assert_eq!(
-        lines[..4],
-        [
-            "b: `patronictl list` ended with status 0",
-            "patronictl list in b",
-            "and more",
-            "stderr: an error"
-        ]
-    );
-    let undone = record.summary.invariants.iter();
-    let undone: Vec<&str> = undone.map(|one| one.detail.as_str()).collect();
-    assert_eq!(undone, ["exec `false` in a: the command exited with status 1: an error"]);
+    let results = record.summary.invariants.iter();
+    let results: Vec<_> = results.map(|one| (one.name.as_str(), one.passed)).collect();
+    let expected = [
+        ("patronictl list exits with 0", Some(true)),
+        ("false exits with 1", Some(true)),
+        ("false exits with 0", Some(false)),
+    ];
+    assert_eq!(results, expected);
 }
 
 #[tokio::test(start_paused = true)]

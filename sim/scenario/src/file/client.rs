@@ -1,36 +1,45 @@
 //! `clients`: the HTTP requests that a scenario sends, and their rate.
 
+mod environment;
 mod extract;
+mod flow;
+mod operation;
+mod response;
 mod url;
 
 use std::time::Duration;
 
-use http::{HeaderName, HeaderValue, Method};
+use http::{HeaderName, Method};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_yaml::{FileProblems, InvalidValue, OrderedMap};
+use squall_yaml::{Either, FileProblems, InvalidValue, OrderedMap, SingleOrMany, YamlNode};
 
 use super::Located;
-use super::generate::{self, RequestVariables, TemplateScope, TemplateSource, VariableValues};
+use super::generate::{self, RequestVariables, TemplateSource, VariableValues};
 use super::values::{self, BoundedInteger, NonEmptyList, RawNames, non_default, usual};
 use crate::units::{Every, Time};
+use flow::{RawFlowStep, RawRequest, RawTexts};
+use operation::RawOperation;
+use response::RawResponseCheck;
 
+pub use environment::{ClientEnvironment, encode_form_value, encode_url, is_environment_name};
 pub use extract::ResponseExtractor;
+pub use flow::{BodyTemplate, FlowRequest, FlowStep};
+pub use operation::{OperationTemplate, OperationValue};
+pub use response::{ResponseCapture, ResponseCheck, StatusRange};
 pub use url::HttpUrl;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScenarioClient {
     /// Client name, used in `load:` and in reports.
     pub name: Located<String>,
-    pub method: Method,
-    pub url: Located<HttpUrl>,
-    /// Request headers in addition to `host` and `user-agent`.
-    pub headers: Vec<(HeaderName, HeaderValue)>,
-    /// Request body. May be empty.
-    pub body: String,
-    /// Variables generated for each request and substituted for `${NAME}` in the path, headers and
-    /// body.
+    /// The steps of one iteration. At least one is a request.
+    pub flow: Vec<FlowStep>,
+    /// The steps that start a user's session. May be empty.
+    pub login: Vec<FlowStep>,
+    /// Variables generated for each iteration and substituted for `${NAME}`.
     pub generated: RequestVariables,
+    pub environment: ClientEnvironment,
     pub pace: RequestPace,
     /// Number of concurrent closed loops. Always 1 for an open loop.
     pub users: u32,
@@ -38,6 +47,9 @@ pub struct ScenarioClient {
     pub timeout: Duration,
     /// Maximum number of retries of a failed request.
     pub retries: u32,
+    pub follow_redirects: bool,
+    /// The statuses which guarantee that a request had no effect.
+    pub no_effect: Vec<StatusRange>,
     /// Whether connections are reused across requests.
     pub keep_alive: bool,
     /// Whether response bodies are stored in the run record, up to a size limit.
@@ -75,14 +87,72 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 /// advancing virtual time.
 pub const PAUSE_MIN: Duration = Duration::from_millis(1);
 
-/// An HTTP client that sends one kind of request throughout the scenario.
+/// Default for [`ScenarioClient::no_effect`]. A 503 is excluded, because many servers and proxies
+/// return it after a write was applied.
+const NO_EFFECT: [StatusRange; 1] = [StatusRange(400, 499)];
+
+impl ScenarioClient {
+    /// Creates a client that repeats one request, with default settings.
+    pub fn new(name: Located<String>, request: FlowRequest, pace: RequestPace) -> Self {
+        Self {
+            name,
+            flow: vec![FlowStep::Request(Box::new(request))],
+            login: Vec::new(),
+            generated: RequestVariables::default(),
+            environment: ClientEnvironment::default(),
+            pace,
+            users: 1,
+            timeout: TIMEOUT,
+            retries: 0,
+            follow_redirects: true,
+            no_effect: NO_EFFECT.to_vec(),
+            keep_alive: false,
+            keep_body: false,
+            backend: None,
+            database: None,
+            value: None,
+        }
+    }
+
+    /// Returns the requests of `login` and `flow`, in order.
+    pub fn requests(&self) -> impl Iterator<Item = &FlowRequest> {
+        self.login.iter().chain(&self.flow).filter_map(|step| match step {
+            FlowStep::Request(request) => Some(&**request),
+            FlowStep::Think(_) => None,
+        })
+    }
+
+    /// Returns the requests of `login` and `flow` for modification.
+    pub fn requests_mut(&mut self) -> impl Iterator<Item = &mut FlowRequest> {
+        self.login.iter_mut().chain(&mut self.flow).filter_map(|step| match step {
+            FlowStep::Request(request) => Some(&mut **request),
+            FlowStep::Think(_) => None,
+        })
+    }
+
+    /// Returns the duration of an iteration that logs in and whose attempts all time out.
+    pub fn max_iteration_duration(&self) -> Duration {
+        let durations = self.login.iter().chain(&self.flow).map(|step| match step {
+            FlowStep::Request(_) => self.timeout.saturating_mul(1 + self.retries),
+            FlowStep::Think(pause) => *pause,
+        });
+        durations.fold(Duration::ZERO, Duration::saturating_add)
+    }
+
+    /// Returns the strings that may contain `${NAME}`.
+    pub(super) fn templates(&self) -> Vec<TemplateSource> {
+        templates(&self.requests().map(RawRequest::from).collect::<Vec<_>>())
+    }
+}
+
+/// An HTTP client that repeats one request, or a flow of requests, throughout the scenario.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[schemars(rename = "Client")]
 pub(super) struct RawClient {
     /// Name of the client, used in reports, `load` and invariants.
     name: Located<String>,
     /// URL for GET requests: `http://HOST:PORT/PATH`. Set exactly one of `get`, `post`, `put`,
-    /// `delete`, `patch` and `head`.
+    /// `delete`, `patch`, `head` and `flow`.
     get: Option<Located<HttpUrl>>,
     /// URL for POST requests. Alternative to `get`.
     post: Option<Located<HttpUrl>>,
@@ -94,14 +164,33 @@ pub(super) struct RawClient {
     patch: Option<Located<HttpUrl>>,
     /// URL for HEAD requests. Alternative to `get`.
     head: Option<Located<HttpUrl>>,
-    /// Request headers in addition to `host` and `user-agent`. Values may contain `${NAME}` (see
-    /// `generate`). Default: none.
+    /// Steps that each user runs in order, once per iteration. Alternative to `get`.
+    flow: Option<Vec<RawFlowStep>>,
+    /// Steps that each user runs before its first iteration, and again after a 401, a 403 or an
+    /// unexpected redirect. Takes the same steps as `flow`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    login: Vec<RawFlowStep>,
+    /// Prefix for the URLs in `flow` and `login` that start with `/`. Default: none.
+    base_url: Option<HttpUrl>,
+    /// Request headers in addition to `host` and `user-agent`, for all requests except those of
+    /// `login`. Values may contain `${NAME}` (see `generate`). Default: none.
     #[serde(default, skip_serializing_if = "usual")]
-    headers: OrderedMap<Located<String>, Located<String>>,
+    headers: RawTexts,
     /// Request body. May contain `${NAME}` (see `generate`). Default: empty.
     body: Option<Located<String>>,
-    /// Variables that get a random value for each request, from an integer range or a list: `{a:
-    /// 1..20, b: [x, y]}`. Use them as `${NAME}` in the path, headers or body. Default: none.
+    /// Request body, sent as JSON. Alternative to `body`.
+    json: Option<YamlNode>,
+    /// Request body, sent as a URL-encoded form. Alternative to `body`.
+    form: Option<RawTexts>,
+    /// Checks on the response, as in a step of `flow`. Default: the status is 2xx, and the request
+    /// is not redirected to another resource.
+    expect: Option<RawResponseCheck>,
+    /// Records each request and its retries as one operation, as in a step of `flow`. Default:
+    /// none.
+    operation: Option<RawOperation>,
+    /// Variables that get a random value for each iteration, from an integer range or a list: `{a:
+    /// 1..20, b: [x, y]}`. Use them as `${NAME}` in the path, headers or body. `${id}`, `${user}`
+    /// and upper-case environment variables need no definition. Default: none.
     #[serde(default, skip_serializing_if = "usual")]
     pub(super) generate: OrderedMap<Located<String>, VariableValues>,
     /// Variables from `generate` that must have different values within a request: `[a, b]`.
@@ -119,10 +208,15 @@ pub(super) struct RawClient {
     /// Maximum number of immediate retries after no response or a 5xx status. Each retry counts as
     /// a request. Default: 0.
     retries: Option<BoundedInteger<0, 100>>,
+    /// Follow up to 10 redirects per request. Default: true.
+    follow_redirects: Option<bool>,
+    /// Statuses which guarantee that a request had no effect: `[400-499, 503]`. Any other error
+    /// status makes its outcome indeterminate. Default: `[400-499]`.
+    no_effect: Option<Located<SingleOrMany<StatusRange>>>,
     /// Reuse connections across requests. Default: false.
     #[serde(default, skip_serializing_if = "usual")]
     keep_alive: bool,
-    /// Store each response body up to 64 KiB, for invariants and `squall load --record`. Default:
+    /// Store each response body up to 64 KiB, for invariants and `squall-load --record`. Default:
     /// false.
     #[serde(default, skip_serializing_if = "usual")]
     keep_body: bool,
@@ -161,23 +255,32 @@ pub(super) fn read_all(forms: Vec<RawClient>, problems: &mut FileProblems) -> Ve
 impl RawClient {
     fn read(self, problems: &mut FileProblems) -> Option<ScenarioClient> {
         let line = self.name.line;
-        let draws = generate::read(&self, problems);
         let pace = problems.check(line, self.pace());
-        let targets: Vec<(Method, &Located<HttpUrl>)> = self.targets().collect();
-        let target = match &targets[..] {
-            [(method, url)] => Some((method.clone(), (*url).clone())),
-            all => {
-                let count = all.len();
-                let message = format!("a client needs exactly one method key, found {count}");
-                let help = "write for example `get: http://localhost:8080/data`";
-                problems.add_with_help(line, message, help);
-                None
-            }
+        let steps = problems.check(line, self.steps());
+        let login: Vec<RawStep> = self.login.iter().cloned().map(RawFlowStep::split).collect();
+        let requests = login.iter().chain(steps.iter().flatten()).filter_map(|step| match step {
+            Either::Left((_, request)) => Some(request.clone()),
+            Either::Right(_) => None,
+        });
+        let templates = templates(&requests.collect::<Vec<_>>());
+        let generated = steps.as_ref().map(|_| generate::read(&self, &templates, problems));
+        let mut read_steps = |steps: Vec<RawStep>| -> Vec<FlowStep> {
+            let steps = steps.into_iter().filter_map(|step| match step {
+                Either::Left((method, request)) => {
+                    let request = request.read(method, self.base_url.as_ref(), problems)?;
+                    Some(FlowStep::Request(Box::new(request)))
+                }
+                Either::Right(pause) => Some(FlowStep::Think(pause)),
+            });
+            steps.collect()
         };
-        let headers = self.headers.0.into_iter();
-        let headers =
-            headers.filter_map(|(name, value)| problems.check(name.line, header(&name, &value)));
-        let headers = headers.collect();
+        let (login, flow) = (read_steps(login), steps.map(read_steps));
+        if let Some(list) =
+            self.no_effect.as_ref().filter(|list| list.0.iter().any(|one| one.0 < 400))
+        {
+            let help = "write for example `no_effect: [400-499, 503]`";
+            problems.add_with_help(list.line, "`no_effect` takes statuses from 400 to 599", help);
+        }
         if let Some(timeout) = self.timeout
             && (timeout.0.is_zero() || timeout.0 > TIMEOUT_MAX)
         {
@@ -205,18 +308,18 @@ impl RawClient {
             let message = "`users` requires `think_time`; it cannot be used with `rate`";
             problems.add_with_help(users.line, message, "remove `users`, or raise the rate");
         }
-        let (method, url) = target?;
         Some(ScenarioClient {
             name: self.name,
-            method,
-            url,
-            headers,
-            body: self.body.map(|body| body.value).unwrap_or_default(),
-            generated: draws,
+            flow: flow?,
+            login,
+            generated: generated?,
+            environment: ClientEnvironment::default(),
             pace: pace?,
             users: self.users.map_or(1, |users| users.0),
             timeout: self.timeout.map_or(TIMEOUT, |timeout| timeout.value.0),
             retries: self.retries.map_or(0, |retries| retries.0),
+            follow_redirects: self.follow_redirects.unwrap_or(true),
+            no_effect: self.no_effect.map_or(NO_EFFECT.to_vec(), |list| list.value.0),
             keep_alive: self.keep_alive,
             keep_body: self.keep_body,
             backend: self.backend,
@@ -252,24 +355,69 @@ impl RawClient {
         targets.filter_map(|(method, url)| Some((method, url.as_ref()?)))
     }
 
-    /// Returns the strings that may contain `${NAME}`.
-    pub(super) fn templates(&self) -> Vec<TemplateSource<'_>> {
-        let urls = self.targets().map(|(_, url)| (url.line, TemplateScope::Path, &url.path));
-        let headers = self.headers.0.iter();
-        let headers = headers.map(|(_, value)| (value.line, TemplateScope::Header, &value.value));
-        let body = self.body.iter();
-        let body = body.map(|body| (body.line, TemplateScope::Body, &body.value));
-        let places = urls.chain(headers).chain(body);
-        places.map(|(line, part, text)| TemplateSource { line, part, text }).collect()
+    /// Returns the steps of one iteration. A client with a method key is a flow of one step.
+    fn steps(&self) -> Result<Vec<RawStep>, InvalidValue> {
+        let targets: Vec<(Method, &Located<HttpUrl>)> = self.targets().collect();
+        let Some(flow) = &self.flow else {
+            let [(method, url)] = &targets[..] else {
+                return Err(InvalidValue::new(
+                    format!("a client needs exactly one method key, found {}", targets.len()),
+                    "write for example `get: http://localhost:8080/data`",
+                ));
+            };
+            let request = RawRequest {
+                url: Located { line: url.line, value: url.to_string() },
+                headers: self.headers.clone(),
+                body: self.body.clone(),
+                json: self.json.clone(),
+                form: self.form.clone(),
+                capture: None,
+                expect: self.expect.clone(),
+                operation: self.operation.clone(),
+            };
+            return Ok(vec![Either::Left((method.clone(), request))]);
+        };
+        let request_keys = [
+            ("a method key", !targets.is_empty()),
+            ("`body`", self.body.is_some()),
+            ("`json`", self.json.is_some()),
+            ("`form`", self.form.is_some()),
+            ("`expect`", self.expect.is_some()),
+            ("`operation`", self.operation.is_some()),
+        ];
+        if let Some((key, _)) = request_keys.iter().find(|(_, is_set)| *is_set) {
+            let message = format!("a client with `flow` cannot have {key}");
+            return Err(InvalidValue::new(message, "move it into a step of the flow"));
+        }
+        let mut steps: Vec<RawStep> = flow.iter().cloned().map(RawFlowStep::split).collect();
+        if steps.iter().all(|step| matches!(step, Either::Right(_))) {
+            let help = "add a step such as `- get: http://localhost:8080/data`";
+            return Err(InvalidValue::new("`flow` contains no request", help));
+        }
+        for step in &mut steps {
+            let Either::Left((_, RawRequest { headers: OrderedMap(own), .. })) = step else {
+                continue;
+            };
+            let mut shared = self.headers.0.clone();
+            shared.retain(|(name, _)| !own.iter().any(|(own, _)| own.eq_ignore_ascii_case(name)));
+            own.splice(0..0, shared);
+        }
+        Ok(steps)
     }
 }
 
-fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), InvalidValue> {
-    let name = header_name(name)?;
-    HeaderValue::try_from(value).map(|value| (name.clone(), value)).map_err(|_| {
-        let help = "a header value must be one line of visible characters";
-        InvalidValue::new(format!("invalid value for header `{name}`"), help)
-    })
+/// A request with its method, or the duration of a pause.
+type RawStep = Either<(Method, RawRequest), Duration>;
+
+/// Returns the strings of consecutive requests that may contain `${NAME}`.
+fn templates(requests: &[RawRequest]) -> Vec<TemplateSource> {
+    let (mut templates, mut captured) = (Vec::new(), Vec::new());
+    for request in requests {
+        templates.extend(request.templates(&captured));
+        let captures = request.capture.iter().flat_map(|list| &list.0);
+        captured.extend(captures.map(|capture| capture.name.value.clone()));
+    }
+    templates
 }
 
 fn header_name(name: &str) -> Result<HeaderName, InvalidValue> {
@@ -288,11 +436,12 @@ pub(super) fn closed_loop(pause: Duration) -> Result<RequestPace, InvalidValue> 
 }
 
 pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
-    let url = |method| (client.method == method).then(|| client.url.clone());
-    let headers = client.headers.iter().map(|(name, value)| {
-        let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-        (name.to_string().into(), value.into())
-    });
+    let single = match &client.flow[..] {
+        [FlowStep::Request(request)] if request.capture.is_empty() => Some(&**request),
+        _ => None,
+    };
+    let url = |method| single.filter(|one| one.method == method).map(|one| one.url.clone());
+    let request = single.map(RawRequest::from).unwrap_or_default();
     let draw = client.generated.variables.iter();
     let draw = draw.map(|one| (one.name.clone().into(), one.values.clone()));
     let (rate, every) = match client.pace {
@@ -307,8 +456,15 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         delete: url(Method::DELETE),
         patch: url(Method::PATCH),
         head: url(Method::HEAD),
-        headers: OrderedMap(headers.collect()),
-        body: (!client.body.is_empty()).then(|| client.body.clone().into()),
+        flow: single.is_none().then(|| client.flow.iter().map(Into::into).collect()),
+        login: client.login.iter().map(Into::into).collect(),
+        base_url: None,
+        headers: request.headers,
+        body: request.body,
+        json: request.json,
+        form: request.form,
+        expect: request.expect,
+        operation: request.operation,
         generate: OrderedMap(draw.collect()),
         distinct: NonEmptyList::new(values::located(&client.generated.distinct)).map(Into::into),
         rate,
@@ -316,6 +472,10 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         users: non_default(1, client.users, |users| BoundedInteger(users).into()),
         timeout: non_default(TIMEOUT, client.timeout, |time| Time(time).into()),
         retries: non_default(0, client.retries, BoundedInteger),
+        follow_redirects: (!client.follow_redirects).then_some(false),
+        no_effect: non_default(&NO_EFFECT[..], &client.no_effect, |list| {
+            SingleOrMany(list.to_vec()).into()
+        }),
         keep_alive: client.keep_alive,
         keep_body: client.keep_body,
         backend: client.backend.clone(),

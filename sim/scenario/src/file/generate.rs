@@ -2,13 +2,15 @@
 //!
 //! This module parses and validates the keys. The client generates the values at run time.
 
+use std::collections::BTreeSet;
+
 use http::HeaderValue;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_yaml::{Either, FileProblems, InvalidValue, scalar, suggestion};
 
 use super::Located;
-use super::client::{RawClient, ScenarioClient};
+use super::client::{RawClient, ScenarioClient, is_environment_name};
 use super::template::{self, TemplatePiece};
 use super::values::RawNames;
 
@@ -43,10 +45,18 @@ pub enum VariableValues {
 /// eight variables, this is fast even for the smallest valid ranges.
 const DISTINCT_MAX: usize = 8;
 
-pub(super) struct TemplateSource<'a> {
+/// The variable that is unique to each iteration of a run. Retries share it.
+pub const ID_VARIABLE: &str = "id";
+
+/// The variable that holds the number of the user, starting at 1.
+pub const USER_VARIABLE: &str = "user";
+
+pub(super) struct TemplateSource {
     pub(super) line: u32,
     pub(super) part: TemplateScope,
-    pub(super) text: &'a str,
+    pub(super) text: String,
+    /// The variables that earlier requests capture.
+    pub(super) captured: Vec<String>,
 }
 
 /// The part of a request that contains a template. Each part allows different characters.
@@ -77,10 +87,32 @@ impl RequestVariables {
 impl ScenarioClient {
     /// Removes generated variables that the request does not use.
     pub fn remove_unused_variables(&mut self) {
-        let mut texts = vec![self.url.value.path.as_str(), self.body.as_str()];
-        let headers = self.headers.iter();
-        texts.extend(headers.filter_map(|(_, value)| std::str::from_utf8(value.as_bytes()).ok()));
+        let templates = self.templates();
+        let texts: Vec<&str> = templates.iter().map(|one| one.text.as_str()).collect();
         self.generated.retain_used_by(&texts);
+    }
+
+    /// Returns true if a request contains a placeholder.
+    pub fn has_placeholders(&self) -> bool {
+        self.templates().iter().any(|one| one.text.contains("${"))
+    }
+
+    /// Returns the names of the environment variables that the requests use.
+    pub fn environment_names(&self) -> BTreeSet<String> {
+        let generated = variable_names(&self.generated.variables);
+        let mut names = BTreeSet::new();
+        for source in self.templates() {
+            for piece in template::pieces(&source.text).unwrap_or_default() {
+                if let TemplatePiece::Name(name) = piece
+                    && is_environment_name(name)
+                    && !generated.contains(&name)
+                    && !source.captured.iter().any(|captured| captured == name)
+                {
+                    names.insert(name.to_owned());
+                }
+            }
+        }
+        names
     }
 }
 
@@ -95,8 +127,12 @@ fn uses(text: &str, name: &str) -> bool {
 }
 
 /// Parses `generate` and `distinct`, and validates them against the request's templates.
-pub(super) fn read(form: &RawClient, problems: &mut FileProblems) -> RequestVariables {
-    let (draw, places) = (&form.generate.0, form.templates());
+pub(super) fn read(
+    form: &RawClient,
+    places: &[TemplateSource],
+    problems: &mut FileProblems,
+) -> RequestVariables {
+    let draw = &form.generate.0;
     if let Some((name, _)) = draw.iter().find(|(name, _)| !is_name(name)) {
         // Stop here, or every use of the invalid name would be reported again.
         let message = format!("`{}` is not a valid variable name", name.value);
@@ -109,13 +145,14 @@ pub(super) fn read(form: &RawClient, problems: &mut FileProblems) -> RequestVari
         values: values.clone(),
     });
     let variables: Vec<GeneratedVariable> = variables.collect();
-    for place in &places {
+    for place in places {
         check_template(place, &variables, problems);
     }
     for (name, _) in draw {
-        if !places.iter().any(|place| uses(place.text, name)) {
+        if !places.iter().any(|place| uses(&place.text, name)) {
             let name_of = &name.value;
-            let message = format!("`{name_of}` is generated but not used in the request");
+            let message =
+                format!("the variable `{name_of}` is generated but not used in the request");
             let help = format!(
                 "write `${{{name_of}}}` in the body, the path or a header, or remove the variable"
             );
@@ -174,11 +211,11 @@ fn range(text: &str) -> Option<(i64, i64)> {
 }
 
 fn check_template(
-    place: &TemplateSource<'_>,
+    place: &TemplateSource,
     variables: &[GeneratedVariable],
     problems: &mut FileProblems,
 ) {
-    let pieces = match template::pieces(place.text) {
+    let pieces = match template::pieces(&place.text) {
         Ok(pieces) => pieces,
         Err(reference) => {
             let message = format!("`{reference}` is not a valid placeholder");
@@ -193,12 +230,19 @@ fn check_template(
             continue;
         };
         let Some(variable) = variables.iter().find(|variable| variable.name == name) else {
-            let help = if variables.is_empty() {
+            let mut known = variable_names(variables);
+            known.extend(place.captured.iter().map(String::as_str));
+            let is_built_in = [ID_VARIABLE, USER_VARIABLE].contains(&name);
+            if is_built_in || is_environment_name(name) || known.contains(&name) {
+                continue;
+            }
+            let help = if known.is_empty() {
                 format!("define it: `generate: {{{name}: 1..100}}`")
             } else {
-                suggestion(name, &variable_names(variables))
+                suggestion(name, &known)
             };
-            let message = format!("`${{{name}}}` is not defined in `generate`");
+            let message =
+                format!("`${{{name}}}` is not defined in `generate` or by an earlier `capture`");
             problems.add_with_help(place.line, message, help);
             continue;
         };
@@ -240,7 +284,10 @@ fn read_distinct(
     let mut chosen: Vec<&GeneratedVariable> = Vec::new();
     for name in &names.0 {
         let Some(variable) = variables.iter().find(|one| one.name == name.value) else {
-            let message = format!("`{}` is in `distinct` but not in `generate`", name.value);
+            let message = format!(
+                "the variable `{variable}` is in `distinct` but not in `generate`",
+                variable = name.value
+            );
             let help = suggestion(name, &variable_names(variables));
             problems.add_with_help(name.line, message, help);
             return Vec::new();
@@ -258,7 +305,8 @@ fn read_distinct(
         problems.add_with_help(names.line, message, help);
     } else if !can_differ(&chosen, &mut Vec::new()) {
         let all: Vec<String> = chosen.iter().map(|one| format!("`{}`", one.name)).collect();
-        let message = format!("cannot generate distinct values for {}", all.join(", "));
+        let message =
+            format!("cannot generate distinct values for {variables}", variables = all.join(", "));
         let help = "allow more values, and list each variable once";
         problems.add_with_help(names.line, message, help);
     }

@@ -1,4 +1,4 @@
-//! The length of a phase: a duration, a number of requests, or until a rollout completes.
+//! The length of a phase: a duration, a number of requests, or until a rollout or a workload ends.
 
 use std::time::Duration;
 
@@ -8,8 +8,9 @@ use squall_yaml::{FileProblems, InvalidValue};
 
 use super::client::{RequestPace, ScenarioClient};
 use super::load::ClientPaces;
+use super::step::exec::RawWorkload;
 use super::values::BoundedInteger;
-use super::{Located, ScenarioPhase, StepAction};
+use super::{ExecStep, Located, ScenarioPhase, StepAction, WORKLOAD_TIMEOUT};
 use crate::units::Time;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -23,6 +24,8 @@ pub enum PhaseLength {
         of: Located<String>,
         within: Duration,
     },
+    /// The phase lasts until this command exits.
+    Workload(ExecStep),
 }
 
 /// Minimum phase duration. Request records have microsecond resolution, and timers fire up to a
@@ -38,7 +41,15 @@ impl PhaseLength {
     pub fn fixed(&self) -> Option<Duration> {
         match self {
             Self::For(lasts) => Some(*lasts),
-            Self::Requests(_) | Self::Rollout { .. } => None,
+            Self::Requests(_) | Self::Rollout { .. } | Self::Workload(_) => None,
+        }
+    }
+
+    /// Returns the command that ends the phase, if any.
+    pub fn workload(&self) -> Option<&ExecStep> {
+        match self {
+            Self::Workload(exec) => Some(exec),
+            _ => None,
         }
     }
 
@@ -56,14 +67,14 @@ impl PhaseLength {
         match self {
             Self::For(lasts) => *lasts,
             Self::Rollout { within, .. } => *within,
+            Self::Workload(exec) => exec.within.map_or(WORKLOAD_TIMEOUT, |time| time.0),
             Self::Requests(count) => {
                 let one = clients.iter().zip(paces).filter_map(|(client, pace)| {
                     let pause = match (*pace)? {
                         RequestPace::Closed { pause } => pause,
                         RequestPace::Open { period } => period,
                     };
-                    let tries = client.timeout.saturating_mul(1 + client.retries);
-                    Some(tries + TIMEOUT_SLACK + pause)
+                    Some(client.max_iteration_duration().saturating_add(TIMEOUT_SLACK + pause))
                 });
                 let longest = one.max().unwrap_or_default();
                 longest.saturating_mul(*count).min(DURATION_MAX)
@@ -95,25 +106,36 @@ pub(super) struct RawWait {
     within: Time,
 }
 
-/// The `for`, `requests` and `wait` keys of a phase.
-pub(super) type Lengths = (Option<Time>, Option<BoundedInteger<1, 100_000>>, Option<RawWait>);
+/// The `for`, `requests`, `wait` and `workload` keys of a phase.
+pub(super) type Lengths =
+    (Option<Time>, Option<BoundedInteger<1, 100_000>>, Option<RawWait>, Option<RawWorkload>);
 
 pub(super) fn one_of(lengths: Lengths) -> Result<PhaseLength, InvalidValue> {
     let (length, lasts) = match lengths {
-        (Some(Time(lasts)), None, None) => (PhaseLength::For(lasts), lasts),
-        (None, Some(BoundedInteger(count)), None) => return Ok(PhaseLength::Requests(count)),
-        (None, None, Some(wait)) => {
+        (Some(Time(lasts)), None, None, None) => (PhaseLength::For(lasts), lasts),
+        (None, Some(BoundedInteger(count)), None, None) => return Ok(PhaseLength::Requests(count)),
+        (None, None, Some(wait), None) => {
             let (of, within) = (wait.rollout, wait.within.0);
             (PhaseLength::Rollout { of, within }, within)
         }
-        (None, None, None) => {
+        (None, None, None, Some(workload)) => {
+            let length = PhaseLength::Workload(workload.into());
+            let within = length.max_duration(&[], &[]);
+            (length, within)
+        }
+        (Some(_), None, None, Some(_)) => {
+            let message = "a phase with a `workload` ends with it, so it cannot have `for`";
+            let help = "remove `for`, or limit the workload: `workload: {…, within: 5m}`";
+            return Err(InvalidValue::new(message, help));
+        }
+        (None, None, None, None) => {
             return Err(InvalidValue::new(
-                "`for`, `requests` or `wait` is missing",
-                "set the length of the phase: `for: 20s`, `requests: 20`, or `wait: {rollout: backend, within: 60s}`",
+                "the phase has no length: `for`, `requests`, `wait` or `workload` is missing",
+                "set the length of the phase: `for: 20s`, `requests: 20`, or `workload: {service: tests, command: pytest}`",
             ));
         }
         _ => {
-            let message = "a phase can have only one of `for`, `requests` and `wait`";
+            let message = "a phase can have only one of `for`, `requests`, `wait` and `workload`";
             return Err(InvalidValue::new(message, "remove the others"));
         }
     };
@@ -126,11 +148,12 @@ pub(super) fn one_of(lengths: Lengths) -> Result<PhaseLength, InvalidValue> {
 
 pub(super) fn to_raw(length: &PhaseLength) -> Lengths {
     match length {
-        PhaseLength::For(lasts) => (Some(Time(*lasts)), None, None),
-        PhaseLength::Requests(count) => (None, Some(BoundedInteger(*count)), None),
+        PhaseLength::For(lasts) => (Some(Time(*lasts)), None, None, None),
+        PhaseLength::Requests(count) => (None, Some(BoundedInteger(*count)), None, None),
+        PhaseLength::Workload(exec) => (None, None, None, Some(exec.clone().into())),
         PhaseLength::Rollout { of, within } => {
             let (rollout, within) = (of.clone(), Time(*within));
-            (None, None, Some(RawWait { rollout, within }))
+            (None, None, Some(RawWait { rollout, within }), None)
         }
     }
 }

@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stopped_client_records_the_phase_that_stopped_it() {
+    fn disabled_client_is_listed_with_the_phase_that_disabled_it() {
         let text = "
 scenario: off
 system: {compose: c}

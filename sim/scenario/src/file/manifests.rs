@@ -260,9 +260,12 @@ pub(super) fn read(
     match (forms.compose, forms.kubernetes) {
         (Some(file), None) => match of_kubernetes.into_iter().find(|(_, is_there)| *is_there) {
             None => Ok(SystemManifests::Compose(file.0)),
-            Some((key, _)) => {
-                Err(InvalidValue::new(format!("`{key}` requires `kubernetes`"), "remove it"))
-            }
+            Some((key, _)) => Err(InvalidValue::new(
+                format!(
+                    "the key `{key}` requires `kubernetes`; it does not apply to a Compose system"
+                ),
+                "remove it",
+            )),
         },
         (None, Some(paths)) => {
             let forward = forms.forward.unwrap_or_default().0.into_iter();

@@ -12,7 +12,8 @@ use super::expect::{PhaseExpectation, RawExpect};
 use super::explore::ExploreBudget;
 use super::length::{self, PhaseLength, RawWait};
 use super::load::{self, LoadChange, RawLoad};
-use super::step::{self, ScenarioStep};
+use super::step::exec::RawWorkload;
+use super::step::{self, ExecStep, ScenarioStep, StepAction, WORKLOAD_TIMEOUT};
 use super::values::{BoundedInteger, changes, usual};
 use crate::units::Time;
 
@@ -29,18 +30,29 @@ pub struct ScenarioPhase {
     pub expect: Vec<PhaseExpectation>,
 }
 
+impl ScenarioPhase {
+    /// Creates a phase without steps or expectations.
+    pub fn new(name: &str, length: PhaseLength) -> Self {
+        let (load, steps, expect) = (Vec::new(), Vec::new(), Vec::new());
+        Self { name: name.to_owned().into(), length, load, steps, explore: None, expect }
+    }
+}
+
 /// A stage of the scenario, with its length, steps and expectations.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[schemars(rename = "Phase")]
 pub(super) struct RawPhase {
     /// Name of the phase, used in reports.
     phase: Located<String>,
-    /// Duration of the phase. Set exactly one of `for`, `requests` and `wait`.
+    /// Duration of the phase. Set exactly one of `for`, `requests`, `wait` and `workload`.
     r#for: Option<Time>,
     /// End the phase when each active client has sent this many requests. Alternative to `for`.
     requests: Option<BoundedInteger<1, 100_000>>,
     /// End the phase when a Kubernetes rollout completes. Alternative to `for`.
     wait: Option<RawWait>,
+    /// Run a command and end the phase when it exits. Steps that are not yet due are then skipped,
+    /// and those with `for` are undone. Alternative to `for`.
+    workload: Option<RawWorkload>,
     /// Load from the start of this phase until the next change: `off`, `on`, a rate (`100/s`), a
     /// think time (`500ms`), or a mapping from client name to one of these. Default: unchanged.
     load: Option<RawLoad>,
@@ -55,25 +67,38 @@ pub(super) struct RawPhase {
     expect: RawExpect,
 }
 
-/// Returns the phases of a scenario that defines none: baseline, random faults, recovery.
-pub(super) fn default_phases() -> Located<Vec<RawPhase>> {
+/// Returns the phases of a scenario that defines none: one for its workload or, without a workload,
+/// baseline, random faults and recovery.
+pub(super) fn default_phases(workload: Option<RawWorkload>) -> Located<Vec<RawPhase>> {
     let phase = |name: &str, lasts_s, explore| RawPhase {
         phase: name.to_owned().into(),
         r#for: Some(Time(Duration::from_secs(lasts_s))),
         requests: None,
         wait: None,
+        workload: None,
         load: None,
         explore,
         steps: Vec::new(),
         expect: RawExpect::default(),
     };
-    let anything = ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() };
-    let phases = vec![
-        phase("baseline", 10, None),
-        phase("random faults", 60, Some(anything.into())),
-        phase("recovery", 30, None),
-    ];
+    let anything = Some(ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() }.into());
+    let phases = match workload {
+        Some(_) => vec![RawPhase { r#for: None, workload, ..phase("workload", 0, anything) }],
+        None => vec![
+            phase("baseline", 10, None),
+            phase("random faults", 60, anything),
+            phase("recovery", 30, None),
+        ],
+    };
     phases.into()
+}
+
+/// Returns the step that starts a top-level workload alongside the scenario's own phases.
+pub(super) fn workload_step(workload: RawWorkload) -> ScenarioStep {
+    let mut exec = ExecStep::from(workload);
+    exec.within.get_or_insert(Time(WORKLOAD_TIMEOUT));
+    let line = exec.target.line;
+    ScenarioStep { line, at: Duration::ZERO, action: StepAction::Exec(exec), duration: None }
 }
 
 /// Maximum number of phases in a scenario.
@@ -103,6 +128,7 @@ pub(super) fn read_all(
     let mut start = Duration::ZERO;
     for (phase, length) in phases.iter().zip(lengths) {
         let is_counted = matches!(phase.length, PhaseLength::Requests(_));
+        let has_workload = phase.length.workload().is_some();
         for step in &phase.steps {
             let (at, lasts) = (step.at, step.duration.unwrap_or_default());
             if !is_counted && at >= length {
@@ -110,9 +136,10 @@ pub(super) fn read_all(
                     format!("the step starts at {at:?}, but the phase ends at {length:?}");
                 let help = "move the step to a later phase, or extend this phase";
                 problems.add_with_help(step.line, message, help);
-            } else if step.duration.is_some() && start + at + lasts > total {
-                let message =
-                    format!("the step lasts {lasts:?}, past the end of the scenario at {total:?}");
+            } else if step.duration.is_some() && !has_workload && start + at + lasts > total {
+                let message = format!(
+                    "the step lasts {lasts:?}, which extends past the end of the scenario at {total:?}"
+                );
                 let help = "shorten it, or extend the last phase";
                 problems.add_with_help(step.line, message, help);
             }
@@ -128,11 +155,11 @@ fn read(
     clients: &[ScenarioClient],
     problems: &mut FileProblems,
 ) -> Option<ScenarioPhase> {
-    let length = length::one_of((form.r#for, form.requests, form.wait));
+    let length = length::one_of((form.r#for, form.requests, form.wait, form.workload));
     let length = problems.check(form.phase.line, length)?;
     if let Some(explore) = &form.explore {
-        if length.fixed().is_none() {
-            let message = "`explore` requires a phase with a fixed duration";
+        if length.fixed().is_none() && length.workload().is_none() {
+            let message = "`explore` requires a phase with a fixed duration or a workload";
             problems.add_with_help(explore.line, message, "write `for: 20s`");
         }
         if explore.duration.0.is_zero() {
@@ -153,13 +180,14 @@ fn read(
 }
 
 pub(super) fn to_raw(phase: &ScenarioPhase, clients: &[ScenarioClient]) -> RawPhase {
-    let (r#for, requests, wait) = length::to_raw(&phase.length);
+    let (r#for, requests, wait, workload) = length::to_raw(&phase.length);
     let steps = phase.steps.iter().map(|one| step::to_raw(one, clients));
     RawPhase {
         phase: phase.name.clone(),
         r#for,
         requests,
         wait,
+        workload,
         load: (!phase.load.is_empty()).then(|| load::to_raw(&phase.load, clients)),
         explore: phase.explore.clone().map(Into::into),
         steps: steps.collect(),

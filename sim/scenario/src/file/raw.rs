@@ -13,8 +13,11 @@ use super::allow_failure::{self, KnownFailure};
 use super::client::{self, ScenarioClient};
 use super::link::{self, LinkBaseline, RawLink};
 use super::phase::{self, ScenarioPhase};
+use super::property::{self, DefaultProperties, RawProperty};
+use super::step::exec::RawWorkload;
 use super::step::links::RawLinkEnds;
-use super::values::{non_default, usual};
+use super::test_template::{AntithesisSettings, RawTestCommand};
+use super::values::{changes, non_default, usual};
 use super::{CpuSettings, Scenario, ToleranceSettings, program, role, system};
 
 /// A scenario: a system under test, its clients, and the faults to inject in each phase.
@@ -56,6 +59,16 @@ pub(super) struct RawScenario {
     /// HTTP clients that send requests to the system. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clients: Vec<client::RawClient>,
+    /// A command whose exit status is a property. Without `phases`, the scenario has one phase that
+    /// ends with it and in which `--explore` may inject any fault. With `phases`, it starts with the
+    /// first one. Default: none.
+    workload: Option<RawWorkload>,
+    /// A test template: commands that the seed schedules by their type. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    commands: Vec<RawTestCommand>,
+    /// Settings for Antithesis SDKs and for test templates in images. Default: detected.
+    #[serde(default, skip_serializing_if = "usual")]
+    antithesis: AntithesisSettings,
     /// Named roles, such as the current leader. Steps can target a role, which resolves to a
     /// container or pod when the step runs. Default: none.
     roles: Option<role::RawRoles>,
@@ -65,6 +78,12 @@ pub(super) struct RawScenario {
     /// Invariants that are checked over the whole run. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     invariants: Vec<YamlNode>, // parsed by an `InvariantRegistry`
+    /// Named checks on log lines and on the results of commands. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    properties: Vec<Located<RawProperty>>,
+    /// Turns off properties that every run checks. Default: all are on.
+    #[serde(serialize_with = "changes")]
+    default_properties: Option<Located<DefaultProperties>>,
 }
 
 /// The expected result of a run.
@@ -136,8 +155,14 @@ pub(super) fn read(
     if !problems.is_empty() {
         return None;
     }
-    let phases = form.phases.unwrap_or_else(phase::default_phases);
-    let phases = phase::read_all(phases, &clients, problems);
+    let (phases, workload) = match form.phases {
+        Some(phases) => (phases, form.workload),
+        None => (phase::default_phases(form.workload), None),
+    };
+    let mut phases = phase::read_all(phases, &clients, problems);
+    if let (Some(first), Some(workload)) = (phases.first_mut(), workload) {
+        first.steps.insert(0, phase::workload_step(workload));
+    }
     let invariants = invariants(parsed_invariants, &clients, &phases, problems);
     let mut scenario = Scenario {
         name: form.scenario.trim().to_owned(),
@@ -162,6 +187,10 @@ pub(super) fn read(
         roles: roles.unwrap_or_default(),
         phases,
         invariants,
+        properties: property::read_all(form.properties, problems),
+        default_properties: form.default_properties.unwrap_or_default().value,
+        commands: form.commands.into_iter().map(Into::into).collect(),
+        antithesis: form.antithesis,
         file,
     };
     documents(&mut scenario, problems);
@@ -236,5 +265,14 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         roles: (!scenario.roles.is_empty()).then(|| role::to_raw(&scenario.roles)),
         phases: Some(phases.into()),
         invariants: invariants.map(Invariant::to_yaml).collect(),
+        workload: None,
+        commands: scenario.commands.iter().cloned().map(Into::into).collect(),
+        antithesis: scenario.antithesis.clone(),
+        properties: scenario.properties.iter().map(property::to_raw).collect(),
+        default_properties: non_default(
+            Default::default(),
+            scenario.default_properties,
+            Into::into,
+        ),
     }
 }

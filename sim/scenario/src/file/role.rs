@@ -62,8 +62,8 @@ pub(super) fn read_all(
             RoleRule::Not(SingleOrMany(others)) => {
                 for other in others.iter().filter(|other| !is_usable(&other.value)) {
                     let message = format!(
-                        "invalid role `{}`: expected a role that has `last_logged` or is defined earlier",
-                        other.value
+                        "invalid role `{role}` in `not`: expected a role that has `last_logged` or is defined earlier",
+                        role = other.value
                     );
                     problems.add_with_help(other.line, message, help);
                 }
@@ -91,7 +91,7 @@ mod tests {
     use crate::Scenario;
 
     #[test]
-    fn role_exclusion_rejects_empty_and_cyclic_references() {
+    fn role_that_excludes_nothing_or_itself_is_rejected() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("x.yaml");
         for (roles, diagnostic) in [

@@ -1,18 +1,28 @@
 //! Generates the default scenario for a Compose file: a client requests a published port while each
-//! service is killed in turn.
+//! service is killed in turn. Without such a port, or with a workload or a test harness, the
+//! scenario has no client and a single phase.
 //!
 //! The output is ordinary scenario text, so later stages need no special case. `squall init` prints
 //! it. Out of scope: Kubernetes manifests, which do not identify an entry point for requests.
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use squall_compose::{self as compose, ComposeOptions, ComposeProject, ComposeService};
 use squall_container::SKIPPED;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlValue, nearest, parse};
 
-use super::{FIRST_KEY, is_scenario};
+use super::{
+    ExecStep, ExploreBudget, FIRST_KEY, PhaseLength, Scenario, ScenarioPhase, ScenarioStep,
+    StepAction, WORKLOAD_TIMEOUT, is_scenario,
+};
+use crate::servers::may_be_one_shot;
+use crate::units::Time;
+
+/// Words in the names of services that run tests.
+const TEST_WORDS: [&str; 6] = ["test", "tests", "tester", "e2e", "pytest", "k6"];
 
 /// Well-known ports of protocols other than HTTP.
 const NOT_HTTP: [u16; 10] = [21, 22, 25, 3306, 5432, 5672, 6379, 9092, 11211, 27017];
@@ -21,6 +31,53 @@ const NOT_HTTP: [u16; 10] = [21, 22, 25, 3306, 5432, 5672, 6379, 9092, 11211, 27
 /// services' own config files.
 pub type HostPortLookup<'a> =
     &'a dyn Fn(&ComposeProject) -> Result<Vec<(String, u16)>, Diagnostics>;
+
+impl Scenario {
+    /// Replaces the clients, phases and invariants of a default scenario with one phase in which
+    /// `--explore` may inject any fault.
+    pub fn use_single_phase(&mut self, description: &str, name: &str, length: PhaseLength) {
+        let explore = Some(ExploreBudget { max_concurrent: 2, ..ExploreBudget::default() });
+        self.phases = vec![ScenarioPhase { explore, ..ScenarioPhase::new(name, length) }];
+        self.description = Some(description.to_owned());
+        self.clients.clear();
+        self.invariants.clear();
+    }
+
+    /// Returns true if a phase has a workload, or a top-level workload runs alongside the phases.
+    pub fn has_workload(&self) -> bool {
+        self.phases.iter().any(|phase| phase.length.workload().is_some())
+            || self.exec_commands().any(ExecStep::is_top_level_workload)
+    }
+
+    /// Has the effect of a top-level `workload`, and replaces the scenario's first workload, if any.
+    pub(crate) fn set_workload(&mut self, workload: ExecStep) {
+        if self.is_generated() {
+            let description = "A test runs against the system.";
+            return self.use_single_phase(description, "workload", PhaseLength::Workload(workload));
+        }
+        let mut phases = self.phases.iter_mut();
+        if let Some(phase) = phases.find(|phase| phase.length.workload().is_some()) {
+            let within = phase.length.workload().and_then(|exec| exec.within);
+            phase.length = PhaseLength::Workload(ExecStep { within, ..workload });
+        } else if let Some(first) = self.phases.first_mut() {
+            first.steps.retain(
+                |step| !matches!(&step.action, StepAction::Exec(exec) if exec.is_top_level_workload()),
+            );
+            let exec = ExecStep { within: Some(Time(WORKLOAD_TIMEOUT)), ..workload };
+            let action = StepAction::Exec(exec);
+            first
+                .steps
+                .insert(0, ScenarioStep { line: 0, at: Duration::ZERO, action, duration: None });
+        }
+    }
+}
+
+impl ExecStep {
+    /// Returns true if this step is what a top-level `workload` next to `phases` becomes.
+    pub fn is_top_level_workload(&self) -> bool {
+        self.within.is_some() && self.driver.is_none()
+    }
+}
 
 /// Returns the default scenario text if `text` is a Compose file, an error if it is a Kubernetes
 /// manifest, and `None` otherwise.
@@ -53,12 +110,11 @@ pub(super) fn default_scenario(
         return None;
     }
     let project = compose::read(&file, &ComposeOptions::default());
-    Some(project.and_then(|project| scenario(path, file, &project, on_host)))
+    Some(project.and_then(|project| scenario(path, &project, on_host)))
 }
 
 fn scenario(
     path: &Path,
-    file: Arc<str>,
     project: &ComposeProject,
     on_host: HostPortLookup<'_>,
 ) -> Result<String, Diagnostics> {
@@ -67,13 +123,19 @@ fn scenario(
         let is_http = |(_, port): &(String, u16)| !NOT_HTTP.contains(port);
         listens.extend(on_host(project)?.into_iter().filter(is_http));
     }
-    let Some((asked, port)) = entry(project, listens) else {
-        let message = "no service publishes a port for HTTP, so no client can be generated";
-        let help = "write a scenario next to this file, with `system: {compose: …}` and clients";
-        return Err(file_error(file, message, help));
-    };
     let name = &project.name;
     let compose = path.file_name().unwrap_or_default().display();
+    let Some((asked, port)) = entry(project, listens) else {
+        return Ok(format!(
+            "{FIRST_KEY}: '{name}'
+description: The system runs without a client, because no service publishes a port for HTTP.
+system:
+  compose: '{compose}'
+phases:
+  - {{phase: run, for: 60s, explore: {{max_concurrent: 2}}}}
+"
+        ));
+    };
     let is_job = |service: &&ComposeService| service.is_job_among(&project.services);
     let programs = project.services.iter().map(ComposeService::known_program);
     let programs: Vec<Option<&str>> = programs.collect();
@@ -88,7 +150,13 @@ fn scenario(
     }
     // Auxiliary tools are skipped, unless the client sends its requests to one.
     let is_idle = |service: &&ComposeService| is_tool(service) && service.name != asked;
-    let stay = project.services.iter().filter(|service| !is_job(service) && !is_idle(service));
+    // Killing a test suite would hide its exit status.
+    let is_test = |service: &&ComposeService| {
+        service.name.split(['-', '_', '.']).any(|word| TEST_WORDS.contains(&word))
+            && may_be_one_shot(service, project.services.iter())
+    };
+    let stay = project.services.iter();
+    let stay = stay.filter(|service| !is_job(service) && !is_idle(service) && !is_test(service));
     let asks_tool = project.services.iter().any(|it| is_tool(it) && it.name == asked);
     let real = if asks_tool { format!("  real: ['{asked}']\n") } else { String::new() };
     // Kill between two requests. A request in flight would fail at once and reveal the failure
@@ -120,6 +188,7 @@ system:
   - name: load
     get: http://localhost:{port}/
     rate: 10/s
+    expect: {{status: 200-399}}
 {answers}phases:
   - phase: it starts
     for: 10s
@@ -169,7 +238,6 @@ fn is_needed(project: &ComposeProject, service: &ComposeService) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Scenario;
 
     fn made(services: &str) -> Result<Scenario, Diagnostics> {
         let directory = tempfile::tempdir().unwrap();
@@ -179,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn starter_scenario_kills_each_service_and_sends_load_to_entry_point() {
+    fn default_scenario_kills_each_service_and_sends_requests_to_the_front_proxy() {
         let scenario = made(
             "  db: {image: postgres, ports: ['5432:5432']}
   migrate: {image: shop, depends_on: [db]}
@@ -188,6 +256,7 @@ mod tests {
     ports: ['8080:8080']
     depends_on: {migrate: {condition: service_completed_successfully}}
   proxy: {image: nginx, ports: ['81:80'], depends_on: [api]}
+  e2e-tests: {image: shop}
 ",
         );
         let scenario = scenario.unwrap();
@@ -210,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn starter_scenario_kills_only_one_of_several_replicas() {
+    fn default_scenario_kills_only_one_of_several_replicas() {
         let scenario = made(
             "  api: {image: shop, ports: ['80'], scale: 2}\n  proxy: {image: nginx, ports: ['80:80']}\n",
         );
@@ -219,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn host_network_entry_point_uses_its_listening_port() {
+    fn requests_go_to_the_listening_port_of_a_proxy_on_the_host_network() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker-compose.yml");
         let services = "  db: {image: postgres, network_mode: host}
@@ -236,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn admin_tool_is_load_target_only_if_no_other_service_publishes_a_port() {
+    fn admin_ui_receives_the_requests_only_if_no_other_service_publishes_a_port() {
         let shown = |scenario: Scenario| format!("{scenario:?}");
         let tool = "  admin: {image: adminer, ports: ['8081:8080']}\n";
         let beside =
@@ -257,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn starter_scenario_extracts_response_fields_only_from_stubs() {
+    fn default_scenario_extracts_response_fields_only_from_stubs() {
         let of = |services: &str| format!("{:?}", made(services).unwrap().clients);
         let proxy = "  proxy: {image: nginx, ports: ['80:80']}\n";
         assert!(!of(proxy).contains("backend_id"));
@@ -267,8 +336,9 @@ mod tests {
     }
 
     #[test]
-    fn compose_file_without_http_port_is_rejected() {
-        let error = made("  db: {image: postgres, ports: ['5432:5432']}\n").unwrap_err();
-        assert!(error.to_string().contains("no service publishes a port"));
+    fn compose_file_without_http_port_runs_without_a_client() {
+        let scenario = made("  db: {image: postgres, ports: ['5432:5432']}\n").unwrap();
+        assert!(scenario.clients.is_empty() && scenario.phases.len() == 1);
+        assert!(scenario.phases[0].steps.is_empty());
     }
 }

@@ -29,7 +29,7 @@ use crate::units::Time;
 
 pub use chaos::{AppliedDocuments, DocumentSource};
 pub use disk::ERRORS;
-pub use exec::ExecStep;
+pub use exec::{DriverMode, ExecStep, WORKLOAD_TIMEOUT};
 pub use kubectl::{KubectlCommand, KubectlVerb};
 pub use links::{LinkEnd, Links};
 use links::{RawLinkEnds, RawLinks, all_links, selected_links};
@@ -116,6 +116,21 @@ impl StepAction {
         }
     }
 
+    /// Returns true if the action injects a fault or interrupts a process.
+    pub fn is_fault(&self) -> bool {
+        match self {
+            Self::Process(action, _) => {
+                !matches!(action, ProcessAction::Start | ProcessAction::Unpause)
+            }
+            Self::Link(..) | Self::Machine(..) | Self::Chaos(_) | Self::Reset(_) => true,
+            Self::Power(_, is_on) => !is_on,
+            Self::Kubectl(commands) => {
+                commands.iter().any(|command| command.verb != KubectlVerb::Uncordon)
+            }
+            Self::Scale(..) | Self::Exec(_) | Self::Heal(_) | Self::Load(_) => false,
+        }
+    }
+
     /// Returns true if the action can be undone, and so accepts `for`.
     pub fn can_be_undone(&self) -> bool {
         match self {
@@ -172,7 +187,7 @@ pub(super) enum RawAction {
     Unpause(RawNames),
     /// Set the number of containers of one service: `{SERVICE: 3}`.
     Scale(OrderedMap<Located<String>, u32>),
-    /// Run a command in a container.
+    /// Run a command in a container. Its exit status is a property.
     Exec(ExecStep),
     /// Delete the target's pods, like `kubectl delete pod`.
     DeletePod(RawNames),

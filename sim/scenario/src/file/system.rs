@@ -135,8 +135,9 @@ pub(super) fn read(
             let chosen = ScenarioProgram::named(name.line, program);
             if let Some(other) = programs.insert(name.value.clone(), chosen) {
                 let message = format!(
-                    "`{}` is in `{key}`, but is also assigned to `{}`",
-                    name.value, other.name.value
+                    "`{name}` is listed in `{key}`, but `programs` also assigns it the program `{program}`",
+                    name = name.value,
+                    program = other.name.value
                 );
                 let help = format!("`{key}: [{}]` is enough: remove the other entry", name.value);
                 problems.add_with_help(name.line, message, help);

@@ -36,7 +36,7 @@ pub fn pieces(text: &str) -> Result<Vec<TemplatePiece<'_>>, &str> {
 
 /// Substitutes each placeholder in a single pass, so `${` in a value is not expanded. Malformed
 /// templates and unknown names are left unchanged; the parser has already rejected both.
-pub fn fill<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> String {
+pub fn fill<T: AsRef<str>>(text: &str, value_of: impl Fn(&str) -> Option<T>) -> String {
     let Ok(pieces) = pieces(text) else {
         return text.to_owned();
     };
@@ -45,7 +45,7 @@ pub fn fill<'a>(text: &str, value_of: impl Fn(&str) -> Option<&'a str>) -> Strin
         match piece {
             TemplatePiece::Text(text) => filled.push_str(text),
             TemplatePiece::Name(name) => match value_of(name) {
-                Some(value) => filled.push_str(value),
+                Some(value) => filled.push_str(value.as_ref()),
                 None => filled.extend(["${", name, "}"]),
             },
         }

@@ -90,7 +90,30 @@ impl<T: JsonSchema> JsonSchema for NonEmptyList<T> {
     }
 }
 
-/// A program and its arguments, as a list or as a string that is split at whitespace.
+/// Splits a command line into arguments. A line that uses shell syntax, such as `&&`, a pipe or a
+/// variable, becomes `sh -c LINE`.
+///
+/// # Errors
+///
+/// A quote is not closed, or the line ends with a backslash.
+pub fn parse_command(line: &str) -> Result<Vec<String>, String> {
+    let (line, words) = (line.trim(), split_args(line)?);
+    let (mut quote, mut chars) = (None, line.chars());
+    let mut needs_shell = words.first().is_some_and(|program| program.contains('='));
+    while let Some(c) = chars.next() {
+        match (quote, c) {
+            (Some(open), c) if c == open => quote = None,
+            (Some('\''), _) => {}
+            (_, '\\') => drop(chars.next()),
+            (None, '\'' | '"') => quote = Some(c),
+            (_, '$' | '`') | (None, '|' | '&' | ';' | '<' | '>' | '*' | '\n') => needs_shell = true,
+            _ => {}
+        }
+    }
+    Ok(if needs_shell { ["sh", "-c", line].map(str::to_owned).into() } else { words })
+}
+
+/// A program and its arguments, as a list or as a string for [`parse_command`].
 #[derive(JsonSchema)]
 #[schemars(with = "Either<String, Vec<String>>", inline)]
 pub(super) struct CommandLine(Vec<String>);
@@ -110,7 +133,7 @@ impl From<Vec<String>> for CommandLine {
 impl<'de> Deserialize<'de> for CommandLine {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let words = match Either::<String, Vec<String>>::deserialize(deserializer)? {
-            Either::Left(line) => split_args(&line).map_err(D::Error::custom)?,
+            Either::Left(line) => parse_command(&line).map_err(D::Error::custom)?,
             Either::Right(words) => words,
         };
         if words.is_empty() {

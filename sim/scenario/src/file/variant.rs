@@ -74,7 +74,11 @@ fn merged(
     let mut wrong = Vec::new();
     for (key, _) in entries(overlay) {
         if FIXED.contains(&key.text.as_str()) {
-            let message = format!("`{}` is not allowed in the variant `{}`", key.text, name.text);
+            let message = format!(
+                "the key `{key}` is not allowed in the variant `{variant}`",
+                key = key.text,
+                variant = name.text
+            );
             let help = "a variant overrides parts of the scenario, and its key is its name";
             wrong.push((key.line, InvalidValue::new(message, help)));
         }
@@ -84,7 +88,8 @@ fn merged(
     // An empty variant is allowed: it gives a name to the base scenario.
     let is_empty = matches!(&overlay.value, YamlValue::Map(entries) if entries.is_empty());
     if wrong.is_empty() && !is_empty && is_same(root, &changed) {
-        let message = format!("the variant `{}` changes nothing", name.text);
+        let message =
+            format!("the variant `{variant}` changes nothing in the scenario", variant = name.text);
         let help = "override at least one value, or write `{}` to name the base scenario";
         wrong.push((name.line, InvalidValue::new(message, help)));
     }
@@ -114,7 +119,10 @@ fn merge(under: &mut YamlNode, over: &YamlNode, wrong: &mut Vec<(u32, InvalidVal
                     continue;
                 }
                 let names: Vec<&str> = items.iter().filter_map(name).collect();
-                let message = format!("the scenario has no `{}` for a variant to change", key.text);
+                let message = format!(
+                    "the scenario has no `{entry}` for a variant to change",
+                    entry = key.text
+                );
                 wrong.push((key.line, InvalidValue::new(message, suggestion(&key.text, &names))));
             }
         }

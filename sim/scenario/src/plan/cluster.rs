@@ -124,7 +124,7 @@ fn plan_compose(
 }
 
 /// Reads the scenario's Compose files.
-fn project(
+pub(super) fn project(
     files: &[Located<String>],
     scenario: &Scenario,
     directory: &Path,
@@ -212,7 +212,7 @@ fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -
     unknown
         .map(|(line, name)| {
             let origin = Origin::new(scenario.file.clone(), line);
-            let message = format!("no {unit} `{name}` in {manifests}");
+            let message = format!("no {unit} `{name}` is defined in {manifests}");
             Diagnostic::at(origin, message).help(squall_yaml::suggestion(name, names))
         })
         .collect()

@@ -5,15 +5,16 @@ mod chaos;
 use std::net::IpAddr;
 
 use crate::THE_SYSTEM_STARTS;
-use squall_check::Invariant;
 use squall_host::pattern;
-use squall_record::FailedCheck;
+use squall_record::{FailedCheck, Implementation};
 
+use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
+use crate::file::{ExecStep, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
-    ExploreBudget, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole, StepAction,
+    ExploreBudget, HttpUrl, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole,
+    StepAction,
 };
-use crate::file::{KubectlCommand, KubectlVerb};
-use crate::plan::{SystemOutline, WorkloadClient};
+use crate::plan::{OutlineUnit, SystemOutline, WorkloadClient};
 use squall_yaml::{FileProblems, suggestion};
 
 /// Reports every name that does not resolve.
@@ -41,8 +42,8 @@ pub(super) fn check(
         }
         clients.push(name.value.clone());
     }
-    for client in &scenario.clients {
-        check_url(client, outline, problems);
+    for request in scenario.clients.iter().flat_map(ScenarioClient::requests) {
+        check_url(&request.url, outline, problems);
     }
     check_failure_names(scenario, problems);
     for role in &scenario.roles {
@@ -66,7 +67,22 @@ pub(super) fn check(
     for pattern in scenario.roles.iter().flat_map(|role| &role.among) {
         lookup.pattern(pattern);
     }
+    for command in &scenario.commands {
+        lookup.command(&command.service, &command.command);
+    }
+    for property in &scenario.properties {
+        match &property.condition {
+            PropertyCondition::Command { exec, .. } => lookup.command(&exec.target, &exec.command),
+            PropertyCondition::Log { services, .. } => {
+                let patterns = services.iter().filter(|name| !outline.is_target(name));
+                patterns.for_each(|pattern| lookup.pattern(pattern));
+            }
+        }
+    }
     for phase in &scenario.phases {
+        if let Some(exec) = phase.length.workload() {
+            lookup.command(&exec.target, &exec.command);
+        }
         if let PhaseLength::Rollout { of, .. } = &phase.length {
             lookup.rollout(of);
         }
@@ -107,16 +123,27 @@ impl TargetLookup<'_> {
             StepAction::Kubectl(commands) => {
                 commands.iter().for_each(|command| self.kubectl(command))
             }
-            StepAction::Exec(exec) => {
-                self.target(&exec.target);
-                if !self.runs_image(&exec.target.value)
-                    && let Err(reason) = (self.knows)(&exec.command)
-                {
-                    let message = format!("the command `{}` is not supported", exec.command_line());
-                    self.problems.add_with_help(exec.target.line, message, reason);
-                }
-            }
+            StepAction::Exec(exec) => self.command(&exec.target, &exec.command),
             StepAction::Heal(_) | StepAction::Load(_) => {}
+        }
+    }
+
+    fn command(&mut self, target: &Located<String>, command: &[String]) {
+        self.target(target);
+        let is_known = self.is_role(target) || self.outline.is_target(&target.value);
+        if is_known
+            && !self.runs_guest(&target.value)
+            && let Err(reason) = (self.knows)(command)
+        {
+            let message = format!(
+                "the command `{command}` is not supported in an emulated container",
+                command = command.join(" ")
+            );
+            let help = format!(
+                "{reason}; `{}` is not a real container in this run: provide its image, or list it in `system.real`",
+                target.value
+            );
+            self.problems.add_with_help(target.line, message, help);
         }
     }
 
@@ -173,13 +200,21 @@ impl TargetLookup<'_> {
         self.roles.iter().any(|role| role.name.value == name.value)
     }
 
-    /// Returns true if commands in this container use the executables in its image, and so cannot
-    /// be validated before the run.
-    fn runs_image(&self, name: &str) -> bool {
+    /// Returns true if commands in this container are real programs, and so cannot be validated
+    /// before the run.
+    fn runs_guest(&self, name: &str) -> bool {
         let role = self.roles.iter().find(|role| role.name.value == name);
         let patterns: Vec<&String> =
             role.iter().flat_map(|role| &role.among).map(|of| &of.value).collect();
-        self.outline.units.iter().filter(|unit| unit.runs_images).any(|unit| {
+        let is_guest = |unit: &&OutlineUnit| {
+            let mut containers = self.outline.containers.iter();
+            unit.runs_images
+                || containers.any(|container| {
+                    container.implementation == Implementation::RealProgram
+                        && container.name.split('/').next() == Some(&unit.name)
+                })
+        };
+        self.outline.units.iter().filter(is_guest).any(|unit| {
             let has_role = patterns.iter().any(|pattern| pattern::text(pattern, &unit.name));
             has_role || unit.name == name || unit.pods.iter().any(|pod| pod == name)
         })
@@ -237,7 +272,8 @@ impl TargetLookup<'_> {
     fn unknown(&mut self, name: &Located<String>) {
         let known = self.outline.unit_names();
         let unit = self.outline.terms.unit;
-        let message = format!("no {unit} `{}` in the system", name.value);
+        let message =
+            format!("no {unit} `{name}` exists in the system under test", name = name.value);
         let mut help = format!("{unit}s: {}", known.join(", "));
         if self.clients.contains(&name.value) {
             help = format!("it is a client; {help}");
@@ -251,14 +287,19 @@ impl TargetLookup<'_> {
 /// Checks that every name in `expected.failures` and `allow_failure.checks` is a check of this
 /// scenario.
 fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
-    let names = scenario.invariants.iter().map(Invariant::name);
-    let invariants = names
-        .chain([THE_SYSTEM_STARTS])
-        .map(|name| FailedCheck { what: name.to_owned(), phase: None });
+    if scenario.provides_sdk() {
+        return; // the names of assertions are known only at run time
+    }
+    let names = scenario.invariants.iter().map(|invariant| -> &str { invariant.name() });
+    let names = names.chain([THE_SYSTEM_STARTS, NO_UNEXPECTED_EXIT, NO_CRASH, NO_OOM_KILL]);
+    let names = names.chain(scenario.properties.iter().map(|property| property.name.as_str()));
+    let commands = scenario.exec_commands().filter_map(ExecStep::property_name);
+    let invariants =
+        names.map(str::to_owned).chain(commands).map(|what| FailedCheck { what, phase: None });
     let expectations = scenario.phases.iter().flat_map(|phase| {
         let rollout = match &phase.length {
             PhaseLength::Rollout { of, .. } => Some(PhaseLength::rollout_check_name(&of.value)),
-            PhaseLength::For(_) | PhaseLength::Requests(_) => None,
+            _ => None,
         };
         let expected = phase.expect.iter().map(|one| one.quantity.name());
         rollout
@@ -278,8 +319,11 @@ fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
 }
 
 /// Checks that a client's URL refers to a published port or a resolvable name.
-fn check_url(client: &ScenarioClient, outline: &SystemOutline, problems: &mut FileProblems) {
-    let url = &client.url.value;
+fn check_url(url: &Located<HttpUrl>, outline: &SystemOutline, problems: &mut FileProblems) {
+    if url.is_https && !cfg!(feature = "tls") {
+        let help = "build Squall with `--features tls` or `--features all`";
+        problems.add_with_help(url.line, "this build does not support `https://` URLs", help);
+    }
     let ip: Option<IpAddr> = url.host.parse().ok();
     let is_outside = url.host == "localhost" || ip.is_some_and(|ip| ip.is_loopback());
     if is_outside {
@@ -287,7 +331,7 @@ fn check_url(client: &ScenarioClient, outline: &SystemOutline, problems: &mut Fi
         if !ports.contains(&url.port) {
             let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
             problems.add_with_help(
-                client.url.line,
+                url.line,
                 format!("no {} publishes the port {}", outline.terms.unit, url.port),
                 match ports.as_slice() {
                     [] => outline.terms.publish.to_owned(),
@@ -300,7 +344,7 @@ fn check_url(client: &ScenarioClient, outline: &SystemOutline, problems: &mut Fi
     let names: Vec<&str> = outline.names.iter().map(String::as_str).collect();
     if ip.is_none() && !names.contains(&url.host.as_str()) {
         problems.add_with_help(
-            client.url.line,
+            url.line,
             format!("the name `{}` does not resolve", url.host),
             suggestion(&url.host, &names),
         );

@@ -6,6 +6,7 @@ use squall_check::{BalancedAfterRecovery, EveryRequestAnswered, Invariant, Recov
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
 use squall_kubernetes::ClusterParameters;
+use squall_scenario::file::client::BodyTemplate;
 use squall_scenario::file::{
     ExpectedQuantity, LoadChange, ProcessAction, RequestPace, ResponseExtractor, Scenario,
     StepAction, SystemManifests, is_scenario,
@@ -73,7 +74,7 @@ invariants:
 "#;
 
 #[test]
-fn valid_scenario_parses_to_expected_values() {
+fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
     assert!(is_scenario(GOOD));
     let scenario = Scenario::read("x.yaml".into(), GOOD).unwrap();
     assert_eq!(scenario.name, "kill-follower");
@@ -88,7 +89,8 @@ fn valid_scenario_parses_to_expected_values() {
     assert_eq!(load.backend, Some(ResponseExtractor::Json(vec!["backend_id".to_owned()])));
     assert!(!load.keep_alive && script.keep_alive);
     assert_eq!(script.pace, RequestPace::Closed { pause: Duration::from_millis(500) });
-    assert_eq!((script.users, script.body.as_str()), (2, "hello"));
+    let body = &script.requests().next().unwrap().body;
+    assert_eq!((script.users, body), (2, &BodyTemplate::Text("hello".to_owned())));
     assert!(matches!(script.backend, Some(ResponseExtractor::Header(_))));
     let [both, one] = &scenario.phases[..] else { panic!("{:?}", scenario.phases) };
     assert_eq!(both.load, [("script".to_owned(), LoadChange::Off)]);
@@ -164,21 +166,23 @@ fn parse_errors(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_error_has_line_and_help() {
+fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
     let cases: &[(String, &[&str])] = &[
         (
             client("post: http://x/\n    rate: 1/s\n    body: u${a}"),
-            &["7: `${a}` is not defined in `generate` / define it: `generate: {a: 1..100}`"],
+            &[
+                "7: `${a}` is not defined in `generate` or by an earlier `capture` / define it: `generate: {a: 1..100}`",
+            ],
         ),
         (
             client(
                 "post: 'http://x/${usr}'\n    rate: 1/s\n    headers: {x: '${b}'}\n    body: u${a\n    generate: {user: 1..2}",
             ),
             &[
-                "5: `${usr}` is not defined in `generate` / did you mean `user`?",
-                "7: `${b}` is not defined in `generate`",
+                "5: `${usr}` is not defined in `generate` or by an earlier `capture` / did you mean `user`?",
+                "7: `${b}` is not defined in `generate` or by an earlier `capture`",
                 "8: `${a` is not a valid placeholder / write `${NAME}`",
-                "9: `user` is generated but not used in the request / write `${user}` in the body",
+                "9: the variable `user` is generated but not used in the request / write `${user}` in the body",
             ],
         ),
         (
@@ -210,7 +214,7 @@ fn every_error_has_line_and_help() {
             client(
                 "post: http://x/\n    rate: 1/s\n    body: ${a}${b}\n    generate: {a: 1..2, b: 1..2}\n    distinct: [a, d]",
             ),
-            &["9: `d` is in `distinct` but not in `generate` / "],
+            &["9: the variable `d` is in `distinct` but not in `generate` / "],
         ),
         (
             client(
@@ -262,7 +266,9 @@ fn every_error_has_line_and_help() {
         ),
         (
             with("phases:\n  - {phase: p, for: 1s, requests: 3}\n"),
-            &["7: a phase can have only one of `for`, `requests` and `wait` / remove the others"],
+            &[
+                "7: a phase can have only one of `for`, `requests`, `wait` and `workload` / remove the others",
+            ],
         ),
         (
             with("phases:\n  - {phase: p, requests: 3}\n"),
@@ -282,7 +288,9 @@ fn every_error_has_line_and_help() {
             with(
                 "phases:\n  - {phase: p, requests: 3, load: 1s, steps: [{at: 1s, load: off}], explore: {}}\n",
             ),
-            &["7: `explore` requires a phase with a fixed duration / write `for: 20s`"],
+            &[
+                "7: `explore` requires a phase with a fixed duration or a workload / write `for: 20s`",
+            ],
         ),
         (
             with("phases:\n  - {phase: p, wait: {rollout: a}}\n"),
@@ -313,25 +321,31 @@ fn every_error_has_line_and_help() {
         ),
         (
             with("phases:\n  - {phase: p, for: 1s}\ninvariants: [no-lost-write]\n"),
+            &["8: invariants[0]: `no-lost-write` was removed / use `set`"],
+        ),
+        (
+            with("phases:\n  - {phase: p, for: 1s}\ninvariants: [monotonic-reads]\n"),
             &[
-                "8: `no-lost-write` needs a client `writes`, but there is none / write `- no-lost-write: {writes: CLIENT}`",
-                "8: `no-lost-write` needs a client `reads`, but there is none / write",
+                "8: `monotonic-reads` needs a client `writes`, but the scenario does not define that client / write `- monotonic-reads: {writes: CLIENT}`",
+                "8: `monotonic-reads` needs a client `reads`, but the scenario does not define that client / write",
             ],
         ),
         (
             with(
-                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{no-lost-write: {writes: lode, reads: load}}]\n",
+                "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {writes: lode, reads: load}}]\n",
             ),
             &[
-                "8: no client `lode` / did you mean `load`?",
-                "8: the client `load` has no `value` / specify where the number is",
+                "8: the scenario has no client `lode` / did you mean `load`?",
+                "8: the client `load` has no `value` key, so it reads no number from its responses / specify where the number is",
             ],
         ),
         (
             with(
                 "phases:\n  - {phase: p, for: 1s}\ninvariants: [{monotonic-reads: {writes: load, reads: load}}]\n",
             ),
-            &["8: the client `load` has no `value` / specify where the number is"],
+            &[
+                "8: the client `load` has no `value` key, so it reads no number from its responses / specify where the number is",
+            ],
         ),
         (
             with("phases:\n  - {phase: p, for: 1s}\ninvariants: [never-restarts]\n"),
@@ -418,12 +432,14 @@ fn every_error_has_line_and_help() {
             ),
             &[
                 "7: clients[0].database: `(` is not a regular expression with a capture group: error: unclosed group",
-                "8: clients[0].backend: expected exactly one source for the value",
+                "8: clients[0].backend: expected exactly one key that selects where in the response the value is read",
             ],
         ),
         (
             client("get: http://x\n    rate: 1/s\n    database: {log: a}"),
-            &["7: clients[0].database: expected exactly one source for the value"],
+            &[
+                "7: clients[0].database: expected exactly one key that selects where in the response the value is read",
+            ],
         ),
         (
             phase("expect: {sequence: []}"),
@@ -456,7 +472,7 @@ fn every_error_has_line_and_help() {
         ),
         (
             phase("steps: [{at: 5s, kill: a, for: 6s}]"),
-            &["9: the step lasts 6s, past the end of the scenario at 10s"],
+            &["9: the step lasts 6s, which extends past the end of the scenario at 10s"],
         ),
         (
             phase("steps: [{heal: all, for: 1s}]"),
@@ -483,7 +499,7 @@ fn every_error_has_line_and_help() {
         (
             phase("steps: [{loss: {percent: 25%}}]"),
             &[
-                "9: missing or conflicting link selector / write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
+                "9: the keys that select the network links are missing or conflict / write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
             ],
         ),
         (
@@ -493,7 +509,7 @@ fn every_error_has_line_and_help() {
         (
             phase("steps: [{partition: {between: a}}]"),
             &[
-                "9: missing or conflicting link selector / write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
+                "9: the keys that select the network links are missing or conflict / write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
             ],
         ),
         (
@@ -603,9 +619,9 @@ fn every_error_has_line_and_help() {
             &["9: phases[0].expect.backends: expected a mapping, found a list"],
         ),
         (
-            client("get: https://x/\n    rate: 1/s"),
+            client("get: ftp://x/\n    rate: 1/s"),
             &[
-                "5: clients[0].get: `https://x/` is not a valid client URL: only http is supported, not https",
+                "5: clients[0].get: `ftp://x/` is not a valid client URL: only http and https are supported, not ftp",
             ],
         ),
         (
@@ -747,7 +763,7 @@ fn duplicate_client_error_names_both_lines() {
 }
 
 #[test]
-fn is_scenario_checks_only_the_first_key() {
+fn file_is_recognized_as_a_scenario_only_if_its_first_key_is_scenario() {
     assert!(is_scenario("\n# x\n---\nscenario : x\n"));
     assert!(!is_scenario("services: {}\nscenario: x\n"));
     assert!(!is_scenario("scenarios: x\n"));
@@ -769,7 +785,7 @@ proptest::proptest! {
 }
 
 #[test]
-fn reference_example_in_the_book_parses() {
+fn reference_example_in_the_docs_parses() {
     let book = include_str!("../../../../docs/src/scenarios.md");
     let lines = book.lines().skip_while(|line| *line != "```yaml");
     let lines = lines.skip(1).take_while(|line| *line != "```");
@@ -797,7 +813,7 @@ fn reference_example_in_the_book_parses() {
 }
 
 #[test]
-fn invalid_explore_budget_is_rejected() {
+fn invalid_explore_settings_are_rejected() {
     for (budget, wanted) in [
         (
             "faults: [kil]",

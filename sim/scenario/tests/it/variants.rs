@@ -156,7 +156,7 @@ fn invalid_variant_is_reported_even_if_not_selected() {
         assert_eq!(
             reported("  brief:\n", "  brief:\n    scenario: other\n"),
             [
-                "20: `scenario` is not allowed in the variant `brief` / a variant overrides parts of the scenario, and its key is its name"
+                "20: the key `scenario` is not allowed in the variant `brief` / a variant overrides parts of the scenario, and its key is its name"
             ]
         );
         assert_eq!(
@@ -165,7 +165,7 @@ fn invalid_variant_is_reported_even_if_not_selected() {
                 "  same: {seed: 3, system: {environment: {MODE: local}}}\n  exact:\n"
             ),
             [
-                "14: the variant `same` changes nothing / override at least one value, or write `{}` to name the base scenario"
+                "14: the variant `same` changes nothing in the scenario / override at least one value, or write `{}` to name the base scenario"
             ]
         );
         assert_eq!(
@@ -191,7 +191,7 @@ fn invalid_variant_is_reported_even_if_not_selected() {
 }
 
 #[test]
-fn expected_failures_conflict_with_passed_verdict() {
+fn expecting_both_failures_and_a_passed_verdict_is_rejected() {
     let text = FILE.replace("{failures: [no-", "{verdict: passed, failures: [no-");
     assert_eq!(
         parse_errors(&text, None),

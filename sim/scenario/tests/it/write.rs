@@ -15,7 +15,7 @@ fn read(text: &str) -> Scenario {
 
 proptest! {
     #[test]
-    fn random_scenario_round_trips(scenario in scenario()) {
+    fn random_scenario_is_unchanged_after_writing_and_parsing(scenario in scenario()) {
         let text = write(&scenario, "by hand\n\nsquall run x.yaml");
         prop_assert!(text.starts_with("# by hand\n#\n# squall run x.yaml\n\nscenario:"));
         let again = read(&text);
@@ -25,7 +25,7 @@ proptest! {
 }
 
 #[test]
-fn repository_scenarios_round_trip() {
+fn example_scenarios_are_unchanged_after_writing_and_parsing() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/postgres-compose");
     let mut seen = 0;
     for entry in std::fs::read_dir(directory).unwrap() {
@@ -45,7 +45,7 @@ fn repository_scenarios_round_trip() {
 }
 
 #[test]
-fn canonical_text_is_reproduced_exactly() {
+fn canonically_formatted_scenario_is_written_back_byte_for_byte() {
     let text = "\
 # Found by a sweep.
 

@@ -68,7 +68,7 @@ fn file_errors_report_their_location() {
     assert_contains(
         &unknown,
         &[
-            "tests/files/docker-compose.yml:3: services.shop: no program is known for the image example/shop:1",
+            "tests/files/docker-compose.yml:3: services.shop: cannot determine which program to run for the image example/shop:1",
         ],
     );
     let mut mixed = Test::from_file("tests/files/kill.yaml");

@@ -68,7 +68,7 @@ fn scenario_can_be_defined_entirely_in_rust() {
 }
 
 #[test]
-fn workload_output_is_available_to_checks() {
+fn check_can_read_the_value_that_a_workload_returned() {
     let mut test = hello();
     let names =
         test.workload("asker", async |host: Host| host.net.resolve("api").await.unwrap().len());
@@ -98,7 +98,7 @@ fn workload_output_is_available_to_checks() {
 }
 
 #[test]
-fn workload_can_be_partitioned() {
+fn partition_blocks_connections_from_a_workload_until_it_heals() {
     let mut test = hello();
     let tries = test.workload("caller", async |host: Host| {
         let mut reached = Vec::new();
@@ -121,7 +121,7 @@ fn workload_can_be_partitioned() {
 }
 
 #[test]
-fn failure_report_has_check_seed_faults_and_replay() {
+fn failure_report_shows_the_check_seed_faults_and_replay_command() {
     let mut test = hello();
     test.phase("main", secs(10)).success("100%");
     test.fault(pause("api-1").at(millis(2_500)).lasting(secs(3)));
@@ -139,7 +139,7 @@ fn failure_report_has_check_seed_faults_and_replay() {
              test.fault(loss(12.5, between(\"load\", \"api\")).lasting(secs(1)));\n  replay: ",
         ],
     );
-    let replay = "replay: SQUALL_SEED=4 cargo test -p squall -- --exact library::failure_report_has_check_seed_faults_and_replay";
+    let replay = "replay: SQUALL_SEED=4 cargo test -p squall -- --exact library::failure_report_shows_the_check_seed_faults_and_replay_command";
     assert!(text.ends_with(replay), "{text}");
     assert!(!text.contains('\u{1b}'), "no colours in a panic's text");
 }
@@ -220,7 +220,7 @@ fn input_errors_are_reported_together_with_their_lines() {
     let mut test = Test::new("errors");
     test.service("api", |host, shutdown| web(host, shutdown, String::new()));
     test.service("api", |host, shutdown| web(host, shutdown, String::new()));
-    test.client("load", "https://api/")
+    test.client("load", "ftp://api/")
         .rate(0)
         .backend("by")
         .header("a b", "c");
@@ -236,7 +236,7 @@ fn input_errors_are_reported_together_with_their_lines() {
     let at = |lines: u32, what: &str| format!("tests/it/library.rs:{}: {what}", first + lines);
     for wanted in [
         at(3, "duplicate service `api`"),
-        at(4, "`https://api/` is not a valid client URL: only http is supported"),
+        at(4, "`ftp://api/` is not a valid client URL: only http and https are supported"),
         at(5, "invalid rate"),
         at(6, "`by` is not a valid JSON path"),
         at(7, "`a b: c` is not a valid header"),
@@ -253,12 +253,15 @@ fn input_errors_are_reported_together_with_their_lines() {
 }
 
 #[test]
-fn unused_program_is_an_input_error() {
+fn program_that_no_service_uses_is_rejected() {
     let mut test = hello();
     test.program("shop", shop);
     assert_contains(
         &fails(&test),
-        &["the program `shop` matches nothing in the system", "help: name a service (api)"],
+        &[
+            "a program is assigned to `shop`, but no service, workload or image in the system has that name",
+            "help: name a service (api)",
+        ],
     );
     assert_contains(&fails(&Test::new("empty")), &["this test has no service"]);
 }
@@ -275,7 +278,7 @@ fn image_runs_in_its_built_in_emulator() {
 
 #[test]
 #[cfg(feature = "proptest")]
-fn generated_load_succeeds() {
+fn all_requests_of_randomly_generated_clients_succeed_without_faults() {
     use squall::strategies::{config, for_all, load};
     let methods = [squall::Method::GET, squall::Method::HEAD];
     let load = load(&["http://api/", "http://api/greeting"], &methods, 1..=3);

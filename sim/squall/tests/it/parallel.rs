@@ -61,7 +61,7 @@ fn lock_held_by_another_thread_during_fork_does_not_block_the_run() {
 }
 
 #[test]
-fn panic_in_spawned_task_fails_the_run_after_another_test_removes_the_hook() {
+fn task_panic_fails_the_run_even_if_another_test_removed_the_panic_hook() {
     let mut test = hello();
     test.workload("checker", async |_: Host| {
         drop(tokio::spawn(async { panic!("lost write") }).await)
@@ -73,7 +73,7 @@ fn panic_in_spawned_task_fails_the_run_after_another_test_removes_the_hook() {
 }
 
 #[test]
-fn check_that_waits_with_a_timeout_runs_once() {
+fn check_is_not_run_twice_if_it_blocks_in_a_timed_wait() {
     let directory = tempfile::tempdir().unwrap();
     let marker = directory.path().join("check-started");
     let mut test = hello();

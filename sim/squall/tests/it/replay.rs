@@ -30,14 +30,14 @@ fn fragile() -> Test {
 
 #[test]
 #[ignore = "fails, for the tests below"]
-fn fails_with_some_seed() {
+fn fixture_that_fails_for_some_seeds() {
     fragile().seeds(0..100).run();
 }
 
 #[test]
 #[ignore = "fails, for the tests below"]
 #[cfg(feature = "proptest")]
-fn fails_with_generated_faults() {
+fn fixture_that_fails_under_generated_faults() {
     use squall::strategies::{Budget, config, faults, for_all};
     let budget = Budget::new(["api", "db"], secs(20));
     for_all(config(30, 1), faults(budget), |faults| {
@@ -77,49 +77,50 @@ fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
 
 #[test]
 fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
-    let text = failing("replay::fails_with_some_seed", &[]);
+    let text = failing("replay::fixture_that_fails_for_some_seeds", &[]);
     let seed = between(&text, "fragile, seed ", "\n").to_owned();
     assert_ne!(seed, "0", "the first seeds pass, so the replay has something to leave out");
     let drew = between(&text, "the byte is large enough   drew ", "\n").to_owned();
     let trace = between(&text, ", trace ", ")").to_owned();
     let command = format!(
-        "replay: SQUALL_SEED={seed} cargo test -p squall -- --exact replay::fails_with_some_seed"
+        "replay: SQUALL_SEED={seed} cargo test -p squall -- --exact replay::fixture_that_fails_for_some_seeds"
     );
     assert!(text.contains(&command), "{text}");
     // The panic is attributed to the test's own line.
     assert!(text.contains("panicked at sim/squall/tests/it/replay.rs:"), "{text}");
 
-    let again = failing("replay::fails_with_some_seed", &[("SQUALL_SEED", &seed)]);
+    let again = failing("replay::fixture_that_fails_for_some_seeds", &[("SQUALL_SEED", &seed)]);
     assert!(again.contains(&format!("drew {drew}\n")), "{again}");
     assert!(again.contains(&format!(", trace {trace})")), "{again}");
 }
 
 #[test]
-fn seed_range_variable_overrides_the_test_seeds() {
+fn seed_range_in_the_environment_overrides_the_seeds_set_in_the_test() {
     // `SQUALL_SEEDS` overrides the test's seeds.
-    let text = failing("replay::fails_with_some_seed", &[("SQUALL_SEEDS", "200..1000")]);
+    let text =
+        failing("replay::fixture_that_fails_for_some_seeds", &[("SQUALL_SEEDS", "200..1000")]);
     let seed: u64 = between(&text, "fragile, seed ", "\n").parse().unwrap();
     assert!((200..1000).contains(&seed), "{text}");
-    let text = failing("replay::fails_with_some_seed", &[("SQUALL_SEED", "x")]);
+    let text = failing("replay::fixture_that_fails_for_some_seeds", &[("SQUALL_SEED", "x")]);
     assert!(text.contains("invalid seed in SQUALL_SEED=x"), "{text}");
 }
 
 #[test]
 #[cfg(feature = "proptest")]
-fn failing_property_prints_the_shrunk_schedule_and_replay() {
-    let text = failing("replay::fails_with_generated_faults", &[]);
+fn failing_property_test_prints_the_shrunk_faults_and_a_replay_command() {
+    let text = failing("replay::fixture_that_fails_under_generated_faults", &[]);
     for wanted in [
         "one of 30 cases failed; this is the shrunk case",
         "\nwhatever breaks, seed 5\n",
         "FAIL   the api lives   assertion failed: ",
         "  faults:\n    test.fault(kill(\"api\").lasting(millis(50)));\n  \
-         replay: cargo test -p squall -- --exact replay::fails_with_generated_faults\n",
+         replay: cargo test -p squall -- --exact replay::fixture_that_fails_under_generated_faults\n",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");
     }
     // A second run produces an identical trace.
     let trace = |text: &str| between(text, ", trace ", ")").to_owned();
-    let again = failing("replay::fails_with_generated_faults", &[]);
+    let again = failing("replay::fixture_that_fails_under_generated_faults", &[]);
     assert_eq!(trace(&again), trace(&text));
     // The printed fault, pasted into a test, reproduces the trace.
     let mut test = Test::new("whatever breaks");

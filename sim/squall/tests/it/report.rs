@@ -56,7 +56,7 @@ fn report_shows_why_a_service_failed_to_start() {
 static COUNTED: AtomicU64 = AtomicU64::new(1);
 
 #[test]
-fn process_wide_counter_does_not_change_a_run() {
+fn global_counter_changed_by_one_run_does_not_affect_the_next_run() {
     let mut test = hello();
     test.workload("counter", async |host: Host| {
         for _ in 0..20 {

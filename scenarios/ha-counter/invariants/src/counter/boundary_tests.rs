@@ -6,7 +6,7 @@ use super::fixtures::*;
 use crate::{CounterIncrementsAddUp, Counting, Start};
 
 #[test]
-fn counter_invariants_at_their_boundaries() {
+fn counter_checks_give_the_right_result_for_events_at_boundary_times() {
     let adds_up = |events: &[TimedEvent], samples| {
         evaluate(&CounterIncrementsAddUp::default(), &record_with_events(events, samples)).passed
     };

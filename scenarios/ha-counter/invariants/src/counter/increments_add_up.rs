@@ -37,7 +37,10 @@ impl InvariantCheck for CounterIncrementsAddUp {
         let Some((place, read, value)) = quiet.and_then(|(at, read)| Some((at, read, read.value?)))
         else {
             let reads = &self.0.reads;
-            return Err(format!("no read of {reads} has a value while no increment is in flight"));
+            return Err(format!(
+                "no read by {reads} returned a value while no increment was in flight, so the \
+                 counter's total cannot be checked"
+            ));
         };
         let (acknowledged, unknown) = history.increments(read.ended_us());
         let counted = value.saturating_sub(history.from);
@@ -98,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn only_quiescent_reads_are_checked() {
+    fn reads_concurrent_with_an_increment_are_not_checked() {
         let mut slow = increment(0, 1);
         slow.latency_us = 5_000_000;
         let during = run_check(vec![slow.clone(), fetch(2, 1)]);

@@ -65,7 +65,9 @@ fn describe_violation(
             let sent = increments.iter().map(|place| seconds(one(*place).sent_us));
             let sent = sent.collect::<Vec<_>>().join(" and ");
             let many = increments.len();
-            let what = format!("{many} increments answered {value}, sent at {sent}");
+            let what = format!(
+                "{many} increments returned the same value {value}; they were sent at {sent}"
+            );
             (what, increments.clone())
         }
         CounterViolation::TooLow { operation } => {
@@ -80,9 +82,10 @@ fn describe_violation(
             let values =
                 if first == last { first.to_string() } else { format!("{first} to {last}") };
             let what = format!(
-                "nothing explains the count of {values}: by {} {}, and too few increments without a value had started",
-                ended(*seen_by),
-                describe_response(one(*seen_by))
+                "no increment accounts for the counter value {values}: by {time}, {response}, \
+                 but too few indeterminate increments had started to fill the gap",
+                time = ended(*seen_by),
+                response = describe_response(one(*seen_by))
             );
             (what, vec![*seen_by])
         }
@@ -96,9 +99,9 @@ fn describe_violation(
 /// Describes a response: `increments, sent at 1.200 s, answered 13`.
 fn describe_response(sample: &RequestRecord) -> String {
     let value = sample.value;
-    let value = value.map_or("nothing".to_owned(), |value| value.to_string());
+    let value = value.map_or("no value".to_owned(), |value| value.to_string());
     let sent = seconds(sample.sent_us);
-    format!("{}, sent at {sent}, answered {value}", sample.client)
+    format!("a request from `{}` sent at {sent} returned {value}", sample.client)
 }
 
 #[cfg(test)]
@@ -116,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_on_consecutive_values() {
+    fn passes_when_increments_return_consecutive_values() {
         let good = run_check(vec![fetch(0, 0), increment(1, 2), increment(1, 1), fetch(3, 2)]);
         assert_eq!(good.passed, Some(true));
         assert_eq!(
@@ -126,31 +129,33 @@ mod tests {
     }
 
     #[test]
-    fn duplicate_value_fails_and_blames_both_increments() {
+    fn two_increments_returning_same_value_fail_and_are_both_reported() {
         let bad = run_check(vec![increment(0, 1), fetch(1, 1), increment(2, 2), increment(2, 2)]);
         assert_eq!(bad.passed, Some(false));
-        assert_eq!(bad.detail, "2 increments answered 2, sent at 2.000 s and 2.000 s");
+        assert_eq!(
+            bad.detail,
+            "2 increments returned the same value 2; they were sent at 2.000 s and 2.000 s"
+        );
         assert_eq!((bad.blames, bad.metrics["doubled"]), (vec![2, 3], 1));
     }
 
     #[test]
     fn fails_on_stale_read() {
         let bad = run_check(vec![increment(0, 1), increment(1, 2), fetch(2, 1)]);
-        let detail = "fetches, sent at 2.000 s, answered 1, \
-                      though increments, sent at 1.000 s, answered 2 by 1.001 s";
+        let detail = "a request from `fetches` sent at 2.000 s returned 1, \
+                      though a request from `increments` sent at 1.000 s returned 2 by 1.001 s";
         assert_eq!((bad.passed, bad.detail.as_str()), (Some(false), detail));
     }
 
     #[test]
-    fn gap_requires_an_earlier_indeterminate_increment() {
+    fn skipped_counter_value_passes_only_after_an_indeterminate_increment() {
         let gap =
             |unknown: RequestRecord| run_check(vec![increment(0, 1), unknown, increment(2, 3)]);
         assert_eq!(gap(lost(1)).passed, Some(true));
         assert_eq!(gap(lost(3)).passed, Some(false), "it began too late");
         let refused = RequestRecord { client: "increments".into(), ..status(1, 503) };
         let bad = gap(refused);
-        let detail = "nothing explains the count of 2: by 2.001 s increments, sent at 2.000 s, answered 3, \
-                      and too few increments without a value had started";
+        let detail = "no increment accounts for the counter value 2: by 2.001 s, a request from `increments` sent at 2.000 s returned 3, but too few indeterminate increments had started to fill the gap";
         assert_eq!((bad.passed, bad.detail.as_str()), (Some(false), detail));
     }
 
@@ -179,13 +184,13 @@ mod tests {
     }
 
     #[test]
-    fn increment_without_value_must_be_counted() {
+    fn acknowledged_increment_must_be_counted_even_if_response_has_no_value() {
         let without = |at_s| RequestRecord { value: None, ..increment(at_s, 0) };
         let good = run_check(vec![increment(0, 1), without(1), increment(2, 3)]);
         assert_eq!(good.passed, Some(true));
         let bad = run_check(vec![increment(0, 1), without(1), increment(2, 2)]);
-        let detail = "increments, sent at 1.000 s, answered nothing, and is not counted: \
-                      increments, sent at 2.000 s, answered 2";
+        let detail = "a request from `increments` sent at 1.000 s returned no value, and is not counted: \
+                      a request from `increments` sent at 2.000 s returned 2";
         assert_eq!((bad.passed, bad.detail.as_str()), (Some(false), detail));
         assert_eq!(bad.blames, [1, 2]);
     }

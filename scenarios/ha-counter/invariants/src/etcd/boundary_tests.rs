@@ -6,7 +6,7 @@ use super::fixtures::*;
 use crate::{EtcdConsistentReads, EtcdDurable, EtcdNoEarlyExpiry, EtcdWatchComplete};
 
 #[test]
-fn etcd_invariants_at_their_boundaries() {
+fn etcd_checks_give_the_right_result_for_equal_times_or_revisions() {
     let reported = |more: &[(u64, u64, LineFields)]| {
         let mut log = EtcdLogBuilder::new();
         log.start("aa", 5, &[]).add(0, 0, watch(6));

@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn passes_when_reads_match_their_revisions() {
+    fn passes_when_each_read_returns_the_value_written_at_its_revision() {
         let good = run_check(&[
             (1, 2, put("k0", "aa-0", 2)),
             (3, 6, won_cas("k0", "aa-1", 2, 3)),
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn real_time_order_applies_across_keys_and_to_writes() {
+    fn fails_when_a_later_operation_has_an_older_revision_even_on_another_key() {
         let detail = failure_detail(&[(1, 2, put("k0", "aa-0", 3)), (3, 4, put("k1", "aa-1", 2))]);
         assert!(detail.starts_with("the put of k1 that was sent at 3.000 s"), "{detail}");
         failure_detail(&[(1, 2, put("k0", "aa-0", 2)), (3, 4, absent("k1", 1))]);

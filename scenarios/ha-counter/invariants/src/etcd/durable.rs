@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn final_read_may_miss_later_writes() {
+    fn write_sent_after_final_read_is_not_reported_as_lost() {
         let first = [put("k0", "aa-0", 2), finally(&[("k0", "aa-0", 2, 1)], 2)];
         let later = [put("k0", "aa-1", 3), put("k1", "aa-2", 4)];
         assert_eq!(run_check(&[first, later].concat()).passed, Some(true));

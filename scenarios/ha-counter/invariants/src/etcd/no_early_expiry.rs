@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn earliest_observed_deletion_is_used() {
+    fn lease_counts_as_expired_when_its_key_is_first_seen_deleted() {
         let both = [(7, 7, absent("lease-1", 3)), (5, 5, gone("lease-1", 3))];
         assert_eq!(run_check(&both).passed, Some(false));
         let stale = (4, 4, serializable(absent("lease-1", 1)));

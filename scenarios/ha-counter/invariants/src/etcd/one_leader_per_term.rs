@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn inconclusive_without_elections_or_with_dropped_lines() {
+    fn inconclusive_without_elections_or_with_dropped_log_lines() {
         assert_eq!(run_check(&[], 0).passed, None);
         let other = ("etcd0", "raft: 8e9e05c52164694d became follower at term 2");
         assert_eq!(run_check(&[other], 0).passed, None);

@@ -120,7 +120,7 @@ pub(crate) fn read(record: &RunRecord) -> Result<Vec<EtcdWorkloadProcess>, Strin
     };
     processes(record, "{\"witness\":1,", begin, |workload, mut reported: EtcdOperation| {
         if !reported.has_required_fields() {
-            return Err("a field is missing".to_owned());
+            return Err("the logged operation lacks a required field".to_owned());
         }
         if reported.op == EtcdOp::End {
             workload.ended = reported.ok;
@@ -138,7 +138,7 @@ mod tests {
     use crate::etcd::fixtures::{EtcdLogBuilder, put};
 
     #[test]
-    fn times_are_relative_to_the_start_of_the_run() {
+    fn workload_log_times_are_relative_to_the_start_of_the_run() {
         let mut log = EtcdLogBuilder::new();
         log.start("aa", 1, &[]).add(1, 2, put("k0", "aa-0", 2));
         log.restart(100).start("bb", 2, &[("k0", "aa-0", 2, 1)]);
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn line_with_missing_field_is_rejected() {
+    fn workload_log_line_with_missing_field_is_rejected() {
         for damaged in [
             r#""op":"put","key":"k0","revision":2"#,
             r#""op":"cas","key":"k0","value":"aa-0","applied":true,"revision":2"#,

@@ -103,7 +103,7 @@ fn any_choice(ledger: &Ledger<'_>, deviations: &[TransferDeviation]) -> bool {
 
 proptest! {
     #[test]
-    fn correct_history_is_explained(history in history()) {
+    fn balances_of_a_correct_history_are_accepted(history in history()) {
         with_ledger(&history, |ledger| {
             let explanation = explain(ledger);
             let BalanceExplanation::Correct(done) = &explanation else {
@@ -119,7 +119,7 @@ proptest! {
 
     /// The history is small enough to compare the search with brute force.
     #[test]
-    fn explanation_agrees_with_brute_force(
+    fn search_for_applied_transfers_agrees_with_brute_force(
         history in vec(right(5), 1..14),
         wrong in vec((any::<prop::sample::Index>(), -1..=2_i64, -1..=2_i64), 0..4),
     ) {
@@ -148,7 +148,7 @@ proptest! {
 
     /// One misapplied transfer explains the balances, so at most one may be blamed.
     #[test]
-    fn single_misapplied_transfer_blames_at_most_one(history in history(), which in any::<prop::sample::Index>(), half in 0..3_u8) {
+    fn search_reports_at_most_one_transfer_when_only_one_was_misapplied(history in history(), which in any::<prop::sample::Index>(), half in 0..3_u8) {
         let mut history = history;
         let others = history.iter_mut().filter(|one| one.outcome != Outcome::Ok);
         let mut others: Vec<_> = others.filter(|one| one.pair.0 != one.pair.1).collect();
@@ -193,7 +193,7 @@ fn many(count: usize, outcome: impl Fn(usize) -> Outcome) -> Vec<Done> {
 }
 
 #[test]
-fn forty_indeterminate_among_thousands_are_solved() {
+fn search_explains_balances_when_40_of_8000_transfers_are_indeterminate() {
     let history = many(8000, |index| match index % 200 {
         0 => Outcome::Indeterminate,
         1 => Outcome::Failed,

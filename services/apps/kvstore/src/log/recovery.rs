@@ -111,11 +111,11 @@ impl Replay<'_> {
                 JournalLine::Bad(bad) => return Err(self.bad(path, bad)),
             };
             let batch: LogBatch = serde_json::from_slice(json)
-                .map_err(|error| self.damaged(path, at, format!("no batch: {error}")))?;
+                .map_err(|error| self.damaged(path, at, format!("invalid batch: {error}")))?;
             // Sequence numbers must be consecutive, within and across segments.
             if batch.seq != expected || batch.seq > self.recovered.seq + 1 {
                 let expected = expected.min(self.recovered.seq + 1);
-                let found = format!("batch {} where {expected} is expected", batch.seq);
+                let found = format!("found batch {}, expected batch {expected}", batch.seq);
                 return Err(self.damaged(path, at, found));
             }
             if batch.seq > self.recovered.seq {

@@ -269,7 +269,7 @@ fn corruption_is_reported_with_file_and_offset() {
 }
 
 #[test]
-fn frame_is_checksum_json_and_newline() {
+fn log_frame_consists_of_checksum_json_and_newline() {
     let mut file = Vec::new();
     journal::push(&mut file, |json| json.extend_from_slice(b"{}"));
     assert_eq!(file, b"297bd0aa {}\n");

@@ -173,7 +173,7 @@ proptest! {
 }
 
 #[test]
-fn responses_wait_for_the_batch_that_wrote_their_data() {
+fn response_depends_on_the_log_batch_that_last_wrote_its_data() {
     let mut store = VersionedStore::new(8);
     let put =
         |key: &str, version| VersionedEntry { key: key.to_owned(), value: "1".to_owned(), version };

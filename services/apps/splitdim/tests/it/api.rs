@@ -20,7 +20,7 @@ async fn status(service: &Service, method: &str, path: &str, body: &str) -> u16 
 }
 
 #[tokio::test(start_paused = true)]
-async fn transfer_clear_and_reset_match_original_example() {
+async fn clear_lists_payments_that_settle_transfers_and_reset_removes_all_accounts() {
     let service = local(&[]);
     assert_eq!(service.get("/api/accounts").await.body, "[]");
     assert_eq!(service.get("/api/clear").await.body, "[]");
@@ -155,7 +155,7 @@ async fn load_shedding_rejects_requests_but_not_health_checks() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn shutdown_fails_readiness_and_serves_during_delay() {
+async fn readiness_fails_but_requests_are_served_during_shutdown_delay() {
     let service = local(&[("SHUTDOWN_DELAY_MS", "5000")]);
     service.transfer("a", "b", 1).await;
     let reported = Instant::now();

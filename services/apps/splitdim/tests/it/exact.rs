@@ -110,7 +110,7 @@ fn all_transfers_succeed_without_faults() {
 }
 
 #[test]
-fn non_transactional_modes_corrupt_balances_on_lost_responses() {
+fn lost_store_responses_corrupt_balances_in_non_transactional_modes() {
     for mode in ["resilientkvstore", "kvstore"] {
         let (wrong, _) = run_with_paused_time(mode, 1, 0.3);
         assert!(!wrong.is_empty(), "{mode}");

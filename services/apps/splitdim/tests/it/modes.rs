@@ -25,7 +25,7 @@ fn without_store(mode: &str) -> Service {
 }
 
 #[tokio::test(start_paused = true)]
-async fn example_transfers_succeed_in_every_storage_mode() {
+async fn transfer_clear_and_reset_work_in_every_storage_mode() {
     for mode in ALL {
         let (_, store, service) = with_store(mode);
         assert_eq!(service.transfer("a", "b", 1).await.status, 200, "{mode}");
@@ -60,7 +60,7 @@ async fn kvstore_mode_retries_forever_after_client_disconnects() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn other_requests_fail_within_timeout_when_store_is_down() {
+async fn requests_fail_within_timeout_when_store_is_down() {
     for (mode, expected) in [("resilientkvstore", [503, 504]), (TRANSACTIONAL, [503, 503])] {
         let service = without_store(mode);
         let asked = Instant::now();
@@ -79,7 +79,7 @@ async fn other_requests_fail_within_timeout_when_store_is_down() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unresponsive_store_gives_503_if_unsent_and_504_if_sent() {
+async fn transfer_returns_503_if_never_sent_to_the_store_and_504_if_unanswered() {
     // Nothing can be sent, so the transfer is definitely not applied.
     let net = MemoryNetwork::default();
     net.blackhole(PORT);
@@ -119,7 +119,7 @@ async fn unresponsive_store_gives_503_if_unsent_and_504_if_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn store_failure_returns_400_when_downstream_status_is_400() {
+async fn store_failure_returns_400_when_configured() {
     let env = [("DOWNSTREAM_STATUS", "400")];
     let service = start(&MemoryNetwork::default(), 8_080, TRANSACTIONAL, &env);
     let answer = service.transfer("a", "b", 1).await;
@@ -184,7 +184,7 @@ async fn invalid_stored_balance_fails_only_its_own_transfers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reset_by_other_instance_does_not_restore_cached_balances() {
+async fn instance_does_not_write_back_cached_balances_after_another_instance_resets() {
     let net = MemoryNetwork::default();
     let store = FakeStore::start(&net);
     let instances = [1, 2].map(|n| start(&net, 8_090 + n, TRANSACTIONAL, &[]));
@@ -199,7 +199,7 @@ async fn reset_by_other_instance_does_not_restore_cached_balances() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn empty_conflict_response_falls_back_to_get() {
+async fn balances_are_reread_if_conflict_response_has_no_body() {
     let (net, store, service) = with_store(TRANSACTIONAL);
     store.state().returns_current_entries = false;
     store.state().lenient = true;
@@ -248,7 +248,7 @@ async fn resilient_mode_retries_failed_puts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_receiver_update_undoes_sender_update() {
+async fn sender_balance_is_rolled_back_if_updating_the_receiver_fails() {
     let (_, store, service) = with_store("resilientkvstore");
     store.set_behavior(|path| match path {
         "/api/get?id=b" => StoreBehavior::StatusBefore(500),
@@ -262,7 +262,7 @@ async fn failed_receiver_update_undoes_sender_update() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failed_undo_disables_transfers() {
+async fn failed_rollback_rejects_all_later_transfers() {
     let (_, store, service) = with_store("resilientkvstore");
     let mut puts = 0;
     store.set_behavior(move |path| {
@@ -329,7 +329,7 @@ async fn shutdown_is_bounded_by_grace_period() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn expired_pooled_connection_causes_no_retries() {
+async fn transfer_needs_no_retries_after_its_pooled_connection_expires() {
     let (_, store, service) = with_store("resilientkvstore");
     assert_eq!(service.transfer("a", "b", 1).await.status, 200);
     let calls = store.state().requests.len();

@@ -97,7 +97,7 @@ async fn invalid_requests_are_rejected_with_a_reason() {
 }
 
 #[tokio::test]
-async fn weather_forecast_lists_newest_forecasts_in_both_query_modes() {
+async fn forecast_endpoint_returns_the_same_rows_with_one_query_or_n_plus_1() {
     let (database, one) = service(&[]).await;
     let many = Service::ready(database.address, &[("WEATHER_FORECAST", "n-plus-1")]).await;
     for name in ["a", "b", "c"] {
@@ -165,7 +165,7 @@ async fn idempotent_write_is_applied_once_with_same_response() {
 }
 
 #[tokio::test]
-async fn health_and_metrics_endpoints_report_state() {
+async fn health_endpoints_report_healthy_and_metrics_count_requests() {
     let (_database, service) = service(&[]).await;
     assert_eq!(service.get("/healthz/live").await.body, "Healthy");
     assert_eq!(service.get("/Healthz/Ready").await.body, "Healthy");

@@ -28,7 +28,7 @@ fn is_unavailable(answer: &HttpResponse) -> bool {
 }
 
 #[tokio::test]
-async fn outage_serves_stale_reads_and_rejects_writes_until_recovery() {
+async fn service_serves_stale_reads_and_rejects_writes_while_the_database_is_down() {
     let (database, gate, service) = start_proxied(&[]).await;
     service.post("/Cities", OMSK).await.id();
     let fresh = service.get("/Cities/1").await;
@@ -47,11 +47,19 @@ async fn outage_serves_stale_reads_and_rejects_writes_until_recovery() {
     }
     assert_eq!(service.get("/healthz/ready").await.body, "Degraded");
     assert_eq!(service.get("/healthz/live").await.status, 200);
-    assert!(service.log.text().contains("leader: is left alone"), "{}", service.log.text());
+    assert!(
+        service.log.text().contains("leader: circuit breaker opened"),
+        "{}",
+        service.log.text()
+    );
     gate.set(Mode::To(database.address));
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
     until(async || !service.get("/Cities/1").await.head.contains("x-cache")).await;
-    assert!(service.log.text().contains("leader: answers again"), "{}", service.log.text());
+    assert!(
+        service.log.text().contains("leader: circuit breaker closed"),
+        "{}",
+        service.log.text()
+    );
     assert_eq!(service.get("/healthz/ready").await.body, "Healthy");
     // None of the rejected writes was applied.
     assert_eq!(service.get("/Cities").await.json().as_array().unwrap().len(), 2);
@@ -70,7 +78,7 @@ async fn expired_cache_entry_is_not_served() {
 }
 
 #[tokio::test]
-async fn open_breaker_opens_no_connections() {
+async fn open_circuit_breaker_prevents_database_connections() {
     let (_database, gate, service) = start_proxied(&[("BREAKER_REST_MS", "3600000")]).await;
     gate.set(Mode::Closed);
     for _ in 0..20 {
@@ -91,9 +99,9 @@ async fn service_starts_without_database_and_creates_tables_later() {
     let gate = FaultProxy::new(Mode::Closed);
     let service = Service::start(gate.address, &[("BREAKER_REST_MS", "50")]).await;
     assert!(is_unavailable(&service.get("/Cities").await));
-    until(async || service.log.text().contains("tables: not yet")).await;
+    until(async || service.log.text().contains("cannot create the tables yet")).await;
     gate.set(Mode::To(database.address));
-    until(async || service.log.text().contains("tables: there")).await;
+    until(async || service.log.text().contains("the tables exist")).await;
     until(async || service.post("/Cities", OMSK).await.status == 200).await;
     // The tables are recreated after they are dropped.
     let client = database.connect().await;
@@ -137,7 +145,7 @@ async fn timed_out_write_is_indeterminate() {
 }
 
 #[tokio::test]
-async fn idempotency_key_recovers_lost_response() {
+async fn retry_with_idempotency_key_returns_the_lost_response() {
     let (database, gate, service) = start_proxied(&[]).await;
     let before = service.post_once("k", "/Cities", OMSK).await.id();
     gate.set(Mode::DropResponses);
@@ -298,7 +306,7 @@ async fn cancelled_synchronous_commit_is_indeterminate() {
     let lonely = pg::start_on(&disk, &["-c", "synchronous_standby_names=*"], &[]).await;
     let service = Service::start(lonely.address, &[]).await;
     let client = lonely.connect().await;
-    until(async || service.log.text().contains("tables: there")).await;
+    until(async || service.log.text().contains("the tables exist")).await;
     let syncs = lonely.disk.syncs();
     let cancel = async {
         // Cancelling before the commit would abort the write, so wait until its WAL record is
@@ -359,7 +367,7 @@ async fn shutdown_waits_for_write_of_disconnected_client() {
 }
 
 #[tokio::test]
-async fn crash_mode_exits_when_waiting_requests_exceed_memory() {
+async fn service_in_crash_mode_exits_when_waiting_requests_exceed_its_memory_limit() {
     let database = pg::start(&[]).await;
     let gate = FaultProxy::new(Mode::To(database.address));
     // Enough memory for 16 waiting requests.

@@ -15,7 +15,7 @@ fn database() -> SocketAddr {
 }
 
 /// ```text
-/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::responses -- --ignored
+/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::api_responses -- --ignored
 /// ```
 #[tokio::test]
 #[ignore = "needs a real PostgreSQL"]
@@ -63,7 +63,7 @@ async fn api_responses_on_real_postgres_match_emulated_postgres() {
 /// Serves for a minute as a target for a load generator, and prints its address.
 ///
 /// ```text
-/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::serves -- --ignored --nocapture
+/// SQUALL_PG=127.0.0.1:5432 cargo test -p squall-weather-api --test it real::service_runs -- --ignored --nocapture
 /// ```
 #[tokio::test]
 #[ignore = "needs a real PostgreSQL"]

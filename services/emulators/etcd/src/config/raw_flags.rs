@@ -64,7 +64,9 @@ impl RawFlags {
                 && let Some((value, by)) = given.values.get(flag)
                 && value != only
             {
-                let problem = Diagnostic::new(format!("{by}=`{value}` is not supported"));
+                let problem = Diagnostic::new(format!(
+                    "{by}=`{value}` is not supported by the etcd emulator"
+                ));
                 given.problems.push(problem.unsupported().help(*help));
             }
         }
@@ -119,7 +121,7 @@ impl RawFlags {
     {
         let parse = |text: &str| match text.parse::<T>() {
             Ok(number) if number >= least => Ok(number),
-            Ok(_) => Err(format!("expected at least {least}")),
+            Ok(_) => Err(format!("expected a number of at least {least}")),
             Err(error) => Err(error.to_string()),
         };
         self.parsed(flag, parse).unwrap_or(default)

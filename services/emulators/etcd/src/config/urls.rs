@@ -32,7 +32,11 @@ pub(super) fn addresses(text: &str) -> Result<Vec<SocketAddr>, String> {
 fn parse(url: &str) -> Result<(&str, u16), String> {
     let rest = match url.split_once("://") {
         Some(("http", rest)) => rest,
-        Some(("https", _)) => return Err(format!("the emulator has no TLS, use http: {url}")),
+        Some(("https", _)) => {
+            return Err(format!(
+                "the etcd emulator has no TLS support; use http instead of https in {url}"
+            ));
+        }
         _ => return Err(format!("URL scheme must be http: {url}")),
     };
     if rest.contains('/') {

@@ -113,7 +113,8 @@ fn handshake_response(hello: &PeerHello, group: &GroupHandle) -> FrameBody {
     let standing = group.status();
     let (cluster, member) = (standing.cluster_id, standing.member_id);
     if hello.version != VERSION {
-        let why = format!("it speaks version {VERSION} and not {}", hello.version);
+        let why =
+            format!("peer protocol version mismatch: expected {VERSION}, got {}", hello.version);
         return refused(why, false);
     }
     if hello.cluster_id == 0 {
@@ -122,7 +123,7 @@ fn handshake_response(hello: &PeerHello, group: &GroupHandle) -> FrameBody {
     }
     if hello.cluster_id != cluster {
         let other = hello.cluster_id;
-        let why = format!("cluster ID mismatch: it is {cluster:x} and not {other:x}");
+        let why = format!("cluster ID mismatch: expected {cluster:x}, got {other:x}");
         return refused(why, false);
     }
     if group.with_membership(|members| members.is_removed(hello.from)) {
@@ -130,7 +131,7 @@ fn handshake_response(hello: &PeerHello, group: &GroupHandle) -> FrameBody {
         return refused(why.to_owned(), true);
     }
     if hello.to != member {
-        let why = format!("member ID mismatch: it is {member:x} and not {:x}", hello.to);
+        let why = format!("member ID mismatch: expected {member:x}, got {:x}", hello.to);
         return refused(why, false);
     }
     FrameBody::Welcome(PeerWelcome::default())

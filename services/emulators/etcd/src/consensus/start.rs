@@ -287,7 +287,10 @@ async fn join(config: &Config, host: &Host) -> Result<InitialState, ConsensusErr
     own.sort();
     let list = members.list();
     let Some(found) = list.iter().find(|member| member.peer_ur_ls == own) else {
-        let why = format!("no member has the peer URLs {}", own.join(","));
+        let why = format!(
+            "no member of the existing cluster has the peer URLs {urls}",
+            urls = own.join(",")
+        );
         return refused(why, "add it first: `etcdctl member add NAME --peer-urls=…`");
     };
     let (has, named) = (list.len(), config.initial_cluster.len());

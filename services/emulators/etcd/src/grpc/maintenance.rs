@@ -30,7 +30,7 @@ impl PbMaintenanceService for EtcdNode {
         let is_corrupt = request.alarm == AlarmType::Corrupt as i32;
         if request.action != AlarmAction::Get as i32 {
             if is_corrupt {
-                let why = "Squall's etcd has no alarm of a corrupt store";
+                let why = "the etcd emulator does not support the CORRUPT alarm";
                 return Err(Status::unimplemented(why));
             }
             let answer = PbAlarmResponse { header: None, ..propose!(self, Alarm, request) };

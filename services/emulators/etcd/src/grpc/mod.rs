@@ -125,6 +125,8 @@ async fn handle_auth(request: axum::extract::Request) -> axum::response::Respons
 pub(crate) fn auth_error(method: &str) -> Status {
     match method {
         "Authenticate" | "authenticate" => EtcdError::AuthNotEnabled.status(),
-        _ => Status::unimplemented(format!("Squall's etcd has no users and roles: {method}")),
+        _ => Status::unimplemented(format!(
+            "the etcd emulator does not support users and roles: {method}"
+        )),
     }
 }

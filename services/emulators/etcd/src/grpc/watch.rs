@@ -184,7 +184,7 @@ impl Stream {
             return Err("mvcc: watcher range is empty");
         }
         if self.watches.len() >= WATCHES_MAX {
-            return Err("Squall's etcd: 65536 watches on one stream are the most");
+            return Err("the etcd emulator supports at most 65536 watches per stream");
         }
         let id = if wanted_id == 0 {
             while self.watches.contains_key(&self.next_id) {

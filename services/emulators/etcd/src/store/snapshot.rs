@@ -138,7 +138,10 @@ impl EtcdStore {
             store.history.push(kv);
         }
         if !body.is_empty() {
-            return Err(format!("the snapshot has {} trailing bytes", body.len()));
+            return Err(format!(
+                "the snapshot has {count} trailing bytes after its last record",
+                count = body.len()
+            ));
         }
         store.check_attached()?;
         store.defragment();
@@ -166,7 +169,7 @@ impl EtcdStore {
                 Err("is out of order")
             }
             0 if kv.create_revision != 0 || kv.lease != 0 || !kv.value.is_empty() => {
-                Err("is a deletion with more than a key")
+                Err("is a deletion, but has a value, lease or create revision")
             }
             0 if !ends => Err("deletes a key that does not exist"),
             1.. if !is_new => Err("does not follow the previous version"),
@@ -206,8 +209,8 @@ fn body(snapshot: &[u8]) -> Result<&[u8], String> {
     let length = u64::from_le_bytes(*length);
     if rest.len().checked_sub(CRC_BYTES).map(|has| has as u64) != Some(length) {
         return Err(format!(
-            "the snapshot declares a {length}-byte body, but body and checksum have {} bytes",
-            rest.len()
+            "the snapshot declares a {length}-byte body, but body and checksum have {actual} bytes in total",
+            actual = rest.len()
         ));
     }
     let (body, crc) = rest.split_last_chunk::<CRC_BYTES>().ok_or("the snapshot has no checksum")?;

@@ -58,7 +58,7 @@ async fn gateway_serves_kv_lease_and_cluster_requests() {
             "/v3/auth/user/add",
             "{}",
             501,
-            error_body(12, "Squall's etcd has no users and roles: user/add"),
+            error_body(12, "the etcd emulator does not support users and roles: user/add"),
         ),
         ("/v3/nowhere", "{}", 404, Value::Null),
         ("/v3alpha/kv/put", put, 404, Value::Null),

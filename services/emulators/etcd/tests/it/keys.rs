@@ -37,7 +37,7 @@ async fn keys_are_put_read_and_deleted() {
 }
 
 #[tokio::test]
-async fn write_txn_adds_one_revision_and_read_txn_adds_none() {
+async fn txn_increments_the_revision_once_if_it_writes_and_not_if_it_only_reads() {
     let member = Member::start().await;
     let mut client = member.client().await;
     client.put("a", "1", None).await.unwrap();
@@ -155,7 +155,7 @@ async fn snapshot_contains_store_and_valid_digest() {
 }
 
 #[tokio::test]
-async fn member_reports_status_alarms_and_members() {
+async fn member_responds_to_status_alarm_and_member_list_requests() {
     let member = Member::start().await;
     let mut client = member.client().await;
     client.put("a", "1", None).await.unwrap();
@@ -175,7 +175,7 @@ async fn member_reports_status_alarms_and_members() {
 // Measured on etcd 3.4.23: the alarm is raised after 175 writes of 10 kB, stays until it is
 // disarmed, and is raised again while the file is still large.
 #[tokio::test]
-async fn full_database_rejects_writes_until_defragmented_and_disarmed() {
+async fn full_database_rejects_writes_until_defrag_and_alarm_disarm() {
     let member = Member::start_with(|config| config.quota_bytes = 2_000_000).await;
     let mut client = member.client().await;
     let full = (Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded".to_owned());
@@ -242,7 +242,7 @@ const STATUS_REQUEST: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04
     \x99n\xe5\xb1\x06=_\x033.4\x00\x00\x05\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x00";
 
 #[tokio::test]
-async fn authority_with_scheme_is_accepted() {
+async fn http2_authority_with_url_scheme_is_accepted() {
     let member = Member::start().await;
     let net = squall_host::Host::real().net;
     let mut stream = net.connect(member.address).await.unwrap();

@@ -45,7 +45,7 @@ struct Known {
 
 proptest! {
     #[test]
-    fn lease_expiry_matches_model(steps in proptest::collection::vec(step(), 1..80)) {
+    fn random_lease_operations_give_the_same_expiry_times_as_a_reference_model(steps in proptest::collection::vec(step(), 1..80)) {
         let mut now = Instant::now();
         let mut lessor = Lessor::new();
         let mut known: BTreeMap<i64, Known> = BTreeMap::new();

@@ -64,7 +64,7 @@ async fn watch_delivers_past_then_live_events() {
 }
 
 #[tokio::test]
-async fn watch_supports_filters_ids_and_cancellation() {
+async fn watch_can_filter_events_use_a_client_chosen_id_and_be_cancelled() {
     let member = Member::start().await;
     let mut client = member.client().await;
     let options = WatchOptions::new().with_prefix().with_filters([WatchFilterType::NoPut]);
@@ -211,7 +211,7 @@ async fn lock_is_granted_in_queue_order() {
 }
 
 #[tokio::test]
-async fn lock_waiter_disconnect_deletes_its_key() {
+async fn client_that_disconnects_while_waiting_for_a_lock_has_its_key_deleted() {
     let member = Member::start().await;
     let mut holder = member.client().await;
     holder.lock("l", None).await.unwrap();

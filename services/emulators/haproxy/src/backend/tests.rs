@@ -139,7 +139,7 @@ async fn dns_changes_move_server_in_and_out_of_maintenance() {
 }
 
 #[tokio::test]
-async fn dropped_queue_ticket_releases_its_granted_slot() {
+async fn queued_session_that_is_cancelled_releases_its_connection_slot() {
     let (backend, _) = testing::backend("backend b\n server s 10.0.0.1:1 maxconn 1\n");
     let client = IpAddr::from([10, 0, 0, 9]);
     let ServerAssignment::Assigned(first) = backend.assign(None, None, client) else {

@@ -74,7 +74,7 @@ fn recovered_server_rejoins_round_robin() {
 }
 
 #[test]
-fn balancer_picks_excluded_server_only_if_no_other_is_available() {
+fn retry_picks_the_failed_server_only_if_no_other_is_available() {
     for balance in [
         BalanceAlgorithm::RoundRobin,
         BalanceAlgorithm::StaticRr,
@@ -140,7 +140,7 @@ fn leastconn_picks_lowest_weighted_load() {
 }
 
 #[test]
-fn static_rr_repeats_its_server_map() {
+fn static_rr_cycles_through_servers_in_a_fixed_order() {
     let mut slots = slots(&[2, 4, 2]);
     let mut balancer = balancer(BalanceAlgorithm::StaticRr, &mut slots);
     let round = sequence(&mut balancer, &slots, 4);
@@ -149,7 +149,7 @@ fn static_rr_repeats_its_server_map() {
 }
 
 #[test]
-fn source_hash_changes_only_with_the_server_set() {
+fn source_balancing_picks_the_same_server_until_the_usable_servers_change() {
     let mut slots = slots(&[1, 1, 1]);
     let mut balancer = balancer(BalanceAlgorithm::Source(HashFunction::Plain), &mut slots);
     // 10.0.0.7 is 167772167; modulo 3 that is 2.

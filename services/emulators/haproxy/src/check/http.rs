@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn httpchk_searches_body_with_any_framing() {
+    fn httpchk_finds_the_expected_string_in_chunked_sized_and_unsized_bodies() {
         let check = expecting(CheckPattern::String("role:primary".into()), false);
         let head = "HTTP/1.1 200 OK\r\n";
         for frame in [

@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn expect_comment_is_not_part_of_the_pattern() {
+    fn comment_argument_of_expect_rule_is_not_part_of_its_pattern() {
         let words = ["!", "string", "a b", "comment", "why"];
         let (expect, comment) = expect("http-check", &words).unwrap();
         assert!(expect.inverse);

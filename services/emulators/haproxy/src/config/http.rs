@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn ssl_fc_conditions_are_evaluated_statically() {
+    fn ssl_fc_conditions_are_evaluated_at_config_load() {
         assert_eq!(applies(&["if", "{", "ssl_fc", "}"]), Some(false));
         assert_eq!(applies(&["if", "!{", "ssl_fc", "}"]), Some(true));
         assert_eq!(applies(&["if", "is_api"]), None);

@@ -272,7 +272,7 @@ fn check_timeouts(proxy: &ProxyConfig, notes: &mut ParseContext) {
         notes.warn(&proxy.origin, text);
     }
     if proxy.mode == ProxyMode::Tcp && proxy.stats.is_some() && proxy.section.accepts() {
-        let what = "stats outside of mode http".to_owned();
+        let what = "'stats' in a proxy that is not in 'mode http'".to_owned();
         notes.facts.without_effect.push((what, proxy.origin.clone()));
     }
 }

@@ -143,7 +143,7 @@ async fn roundrobin_redispatches_without_delay() {
 // (map_get_server_hash cannot avoid a server). Each retry waits one second, except the last, which
 // is nominally a redispatch: 3 + 1 + 3 + 1 + 3 + 3 s.
 #[tokio::test(start_paused = true)]
-async fn source_hash_retries_unreachable_server_while_marked_up() {
+async fn source_balancing_retries_same_server_until_it_is_marked_down() {
     let backend = backend("option redispatch\n balance source", 2);
     let seen = run(&backend, &[(1, DialBehavior::FailsAfter(3)), (2, DialBehavior::Accepts)]).await;
     assert_eq!(seen.attempts, [(0, 1), (4, 1), (8, 1), (11, 1)]);
@@ -186,7 +186,7 @@ async fn server_marked_down_during_connect_is_redispatched_after_delay() {
 // A session between retries still belongs to its server, even if that is down. It connects and is
 // then shut down (differential/compare.py, "retrying while …").
 #[tokio::test(start_paused = true)]
-async fn shutdown_sessions_kills_session_between_retries() {
+async fn shutdown_sessions_option_kills_a_retrying_session_when_its_server_goes_down() {
     for (option, ends) in [("", false), ("on-marked-down shutdown-sessions", true)] {
         let backend = backend(&format!("default-server {option}"), 1);
         let marking = async {
@@ -303,7 +303,7 @@ async fn session_fails_immediately_when_no_server_is_up() {
 }
 
 #[test]
-fn redispatch_interval_selects_last_or_every_nth_retry() {
+fn redispatch_happens_on_the_last_or_every_nth_retry_as_configured() {
     let due = |interval| {
         (1..=6).filter(|retry| is_redispatch_due(interval, *retry, 6)).collect::<Vec<_>>()
     };

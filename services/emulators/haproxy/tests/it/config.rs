@@ -55,7 +55,7 @@ fn load_error(text: &str) -> String {
 }
 
 #[test]
-fn typical_config_reports_listeners_names_and_ignored_settings() {
+fn parsed_config_lists_listeners_hostnames_and_ignored_settings() {
     let loaded = match load(&common::launch(GOOD)) {
         Ok(loaded) => loaded,
         Err(diagnostics) => panic!("{diagnostics}"),
@@ -290,7 +290,7 @@ fn config_without_trailing_newline_is_rejected() {
 }
 
 #[test]
-fn setenv_variables_expand_in_later_addresses() {
+fn variables_defined_by_setenv_are_expanded_in_addresses() {
     let text = "global\n setenv DB one.local\n setenv PORT 81\nlisten a\n bind :${PORT}\n \
                 server s ${DB}:5432\n";
     let facts = load(&common::launch(text)).unwrap().info;
@@ -316,7 +316,7 @@ fn all_config_errors_are_reported_together() {
 }
 
 #[test]
-fn root_cause_is_reported_without_follow_on_errors() {
+fn one_config_error_does_not_cause_further_errors() {
     let head = "frontend f\n bind :80\n";
     for (text, only, is_unsupported) in [
         (" acl a path /a\n default_backend b\nbackend b\n server s 1.2.3.4:1\n", "'acl'", true),

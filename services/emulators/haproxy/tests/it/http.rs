@@ -175,7 +175,7 @@ async fn failures_produce_haproxy_statuses_and_termination_codes() {
 }
 
 #[tokio::test]
-async fn retry_on_redispatches_listed_failures() {
+async fn failures_listed_in_retry_on_are_retried_on_another_server() {
     let (a, b) = (Web::start("a").await, Web::start("b").await);
     let lines = " option redispatch\n retry-on empty-response 503\n";
     let proxy = proxy(lines, &[&a, &b]).await;

@@ -133,7 +133,7 @@ fn single_peer_is_never_marked_unavailable() {
 }
 
 #[test]
-fn after_all_peers_fail_none_is_selected_until_fail_timeout() {
+fn no_peer_is_selected_for_fail_timeout_after_all_peers_have_failed() {
     let mut group = group(BalanceMethod::RoundRobin, &[server(1), server(1)]);
     let mut request = selection(&group);
     for expected in [1, 2] {
@@ -190,7 +190,7 @@ fn least_conn_picks_lowest_weighted_load() {
 }
 
 #[test]
-fn hash_methods_are_stable_and_skip_failed_peers() {
+fn hash_balancing_picks_the_same_peer_unless_that_peer_has_failed() {
     let methods = [
         BalanceMethod::IpHash,
         BalanceMethod::Hash { key: Default::default(), consistent: false },

@@ -128,7 +128,7 @@ mod tests {
     use crate::syntax;
 
     #[test]
-    fn missing_user_or_directory_is_reported_unless_a_command_may_create_it() {
+    fn missing_user_or_directory_is_reported_unless_startup_may_create_it() {
         for (image, line, command, expected) in [
             ("nginx:1.27", "user www-data;", "", None),
             ("nginx:1.27-alpine", "user www-data;", "", Some("getpwnam(\"www-data\") failed")),

@@ -45,7 +45,9 @@ fn expand(
             return Err(Diagnostic::at(directive.origin, message));
         };
         if depth >= DEPTH_MAX {
-            let message = format!("\"{pattern}\" is included too deeply");
+            let message = format!(
+                "\"{pattern}\" is included too deeply: the limit is {DEPTH_MAX} levels of nested \"include\" directives"
+            );
             return Err(Diagnostic::at(directive.origin, message)
                 .help("check for a file that includes itself"));
         }

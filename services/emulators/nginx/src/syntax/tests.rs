@@ -124,7 +124,7 @@ fn word(out: &mut String, word: &str) {
 
 proptest! {
     #[test]
-    fn arbitrary_text_round_trips_or_is_rejected(text in "[a-z \"'\\\\{};#$\n]{0,200}") {
+    fn any_text_that_parses_gives_the_same_tree_after_printing_and_reparsing(text in "[a-z \"'\\\\{};#$\n]{0,200}") {
         if let Ok(mut once) = parse(&"f".into(), &text) {
             let mut again = parse(&"f".into(), &print(&once)).unwrap();
             without_lines(&mut once);
@@ -134,7 +134,7 @@ proptest! {
     }
 
     #[test]
-    fn directive_tree_round_trips_through_text(tree in prop::collection::vec(directive(2), 0..4)) {
+    fn directive_tree_is_unchanged_after_printing_and_parsing(tree in prop::collection::vec(directive(2), 0..4)) {
         let mut again = parse(&"f".into(), &print(&tree)).unwrap();
         without_lines(&mut again);
         prop_assert_eq!(tree, again);

@@ -196,7 +196,7 @@ fn all_config_errors_are_reported_together() {
 }
 
 #[test]
-fn root_cause_is_reported_without_follow_on_errors() {
+fn one_config_error_does_not_cause_further_errors() {
     for (text, only) in [
         ("events {} stream { }", "does not support \"stream\""),
         ("events {} htpp { }", "unknown directive \"htpp\""),
@@ -232,7 +232,7 @@ fn missing_sections_files_and_invalid_options_are_errors() {
 }
 
 #[test]
-fn load_reports_listeners_names_and_ignored_directives() {
+fn parsed_config_lists_listeners_hostnames_and_ignored_directives() {
     let loaded = load(
         "user nginx;\nworker_processes auto;\nevents { multi_accept on; }\nhttp {\n sendfile on;\n \
          upstream up { server backend1:5000; server 10.0.0.7; server backend2:5000 backup; }\n \

@@ -80,7 +80,7 @@ async fn conditional_and_range_requests_return_304_206_416() {
 }
 
 #[tokio::test]
-async fn add_header_respects_inheritance_and_always() {
+async fn add_header_is_inherited_unless_redefined_and_needs_always_for_error_responses() {
     let nginx = Nginx::start(
         "add_header A $request_method; server { listen PORT; add_header B \"$host $scheme\" always; \
          location /in { return 204; } location /own { add_header C ''; add_header D 1; return 404; } \
@@ -160,7 +160,7 @@ async fn access_log_applies_format_condition_and_escaping() {
 }
 
 #[tokio::test]
-async fn if_block_overrides_location_settings() {
+async fn directives_in_a_matching_if_block_override_those_of_the_location() {
     let (a, b) = (
         Upstream::start(Behavior::Respond("a")).await,
         Upstream::start(Behavior::Respond("b")).await,

@@ -34,7 +34,7 @@ async fn refused_connection_tries_next_server_and_logs_both_addresses() {
 }
 
 #[tokio::test]
-async fn upstream_addr_is_upstream_name_when_no_server_is_live() {
+async fn upstream_addr_variable_holds_the_upstream_name_when_all_servers_are_down() {
     let (a, b) = (free_port(), free_port());
     let nginx = Nginx::start(&group(a, b, "")).await;
     let both = format!("127.0.0.1:{a}, 127.0.0.1:{b}");
@@ -103,7 +103,7 @@ async fn read_timeout_returns_504_or_tries_next_server() {
 }
 
 #[tokio::test]
-async fn http_status_is_retried_only_if_configured_and_last_is_relayed() {
+async fn error_status_is_retried_only_if_configured_and_last_response_is_relayed() {
     let no = "HTTP/1.1 503 Gone Fishing\r\nContent-Length: 2\r\n\r\nno";
     let (a, b) =
         (Upstream::start(Behavior::Raw(no)).await, Upstream::start(Behavior::Raw(no)).await);

@@ -81,7 +81,7 @@ async fn until(nginx: &Nginx, expected: &[&str]) {
 }
 
 #[tokio::test]
-async fn resolve_servers_follow_dns_changes() {
+async fn upstream_server_with_resolve_parameter_follows_dns_changes() {
     let (one, _two) = pair().await;
     let dns = Dns::start(&[ONE], 0).await;
     let nginx = Nginx::start(&format!(
@@ -101,7 +101,7 @@ async fn resolve_servers_follow_dns_changes() {
 }
 
 #[tokio::test]
-async fn variable_proxy_pass_is_resolved_on_demand_and_cached() {
+async fn proxy_pass_host_given_by_a_variable_is_resolved_once_and_cached() {
     let (one, _two) = pair().await;
     let dns = Dns::start(&[ONE], 300).await;
     let nginx = Nginx::start(&format!(
@@ -119,7 +119,7 @@ async fn variable_proxy_pass_is_resolved_on_demand_and_cached() {
 }
 
 #[tokio::test]
-async fn unresolvable_variable_proxy_pass_returns_502() {
+async fn proxy_pass_returns_502_if_the_host_in_its_variable_does_not_resolve() {
     let dns = Dns::start(&[], 0).await;
     let unresponsive = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let silent = unresponsive.local_addr().unwrap().port();

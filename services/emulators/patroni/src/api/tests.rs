@@ -283,7 +283,7 @@ async fn health_checks_match_debian_patroni() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sync_endpoints_identify_synchronous_standby() {
+async fn sync_endpoint_returns_200_only_on_the_synchronous_standby() {
     let synchronous = |backend: &mut StubBackend, _: &mut Config| {
         let mut cluster = two_members();
         cluster.sync = Some(SyncState::new("pg0", &["pg1".to_owned()]));
@@ -327,7 +327,7 @@ async fn primary_endpoint_requires_running_primary_with_leader_key() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_postgres_stays_primary_and_checks_share_one_query() {
+async fn concurrent_health_checks_of_a_slow_primary_share_one_query_and_pass() {
     let pg0 = Node::new("pg0", |backend, _| {
         backend.status = Mutex::new(None);
         backend.status_takes = Duration::from_secs(2);
@@ -485,7 +485,7 @@ async fn the_configuration_is_patched_by_compare_and_swap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn switchover_is_validated_written_and_awaited() {
+async fn switchover_endpoint_validates_the_request_and_waits_for_its_result() {
     let pg1 = Node::new("pg1", |_, _| {});
     for (path, body, status, text) in [
         (
@@ -563,7 +563,7 @@ async fn switchover_without_candidate_fails_before_writing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ha_loop_reply_is_returned_to_client() {
+async fn restart_reload_and_reinitialize_return_the_response_of_the_ha_loop() {
     let mut pg1 = Node::new("pg1", |_, _| {});
     for (body, status) in
         [(json!({"timeout": "-1"}), 400), (json!({"schedule": "2101-01-01"}), 501)]

@@ -81,7 +81,7 @@ macro_rules! values {
 values! {
     /// A name that is used as part of an etcd key.
     Name(String), "a name", "pg-0", |text| if text.is_empty() || text.contains(['/', '\n', '\'', '\\', ',', ' ']) {
-        Err(format!("invalid name `{text}`"))
+        Err(format!("invalid name `{text}`: a name must not be empty or contain spaces, line breaks, `/`, `\\`, `'` or `,`"))
     } else {
         Ok(text.to_owned())
     };

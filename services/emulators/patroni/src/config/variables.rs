@@ -76,8 +76,9 @@ impl EnvironmentOverrides {
             match known.min() {
                 Some((0, path)) => tree::put(root, &path.split('.').collect::<Vec<_>>(), node),
                 Some((..=TYPO_DISTANCE_MAX, path)) => {
-                    let slip =
-                        Diagnostic::new(format!("the environment variable {name} is unknown"));
+                    let slip = Diagnostic::new(format!(
+                        "the environment variable {name} is unknown to Patroni"
+                    ));
                     put.typos.push(slip.help(format!("did you mean {}?", variable(path))));
                 }
                 // `PATRONI_<USER>_PASSWORD` defines a bootstrap user.

@@ -234,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn synchronous_standby_names_round_trip() {
+    fn synchronous_standby_names_are_unchanged_after_formatting_and_parsing() {
         for names in [vec![], vec!["pg1"], vec!["pg-1", "p\"g"], vec!["a", "b", "c"]] {
             let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
             let read = parse_standby_names(&standby_names(&names));

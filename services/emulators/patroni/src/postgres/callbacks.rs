@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn new_callback_kills_previous_except_on_reload() {
+    async fn starting_a_callback_kills_the_previous_one_unless_that_is_on_reload() {
         let noted = RecordingDriver::default();
         let slow = vec!["slow".to_owned()];
         let callbacks = CallbackRunner {

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn wal_past_the_switch_point_is_divergence() {
+    fn wal_past_the_timeline_switch_point_counts_as_diverged() {
         let history = parse("1\t0/300\tx\n2\t0/500\tx\n");
         assert!(is_ancestor(&history, 1, 0x300, true));
         assert!(!is_ancestor(&history, 1, 0x301, true));

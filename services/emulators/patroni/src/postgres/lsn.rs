@@ -14,7 +14,7 @@ pub(super) fn show(at: u64) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn lsn_round_trips_and_rejects_invalid_text() {
+    fn valid_lsn_prints_as_it_was_parsed_and_invalid_lsn_is_rejected() {
         for text in ["0/0", "16/B374D848", "FFFFFFFF/FFFFFFFF"] {
             let at = super::parse(text).expect("a valid LSN");
             assert_eq!(super::show(at), text);

@@ -188,7 +188,7 @@ tags: {nosync: perhaps}
         "patroni.yml:25: postgresql.create_replica_methods[0]: `wal_e` is not a valid value",
         "patroni.yml:26: watchdog.mode: not supported",
         "patroni.yml:27: tags.nosync: invalid boolean `perhaps`",
-        "PATRONI_SCOPE_ is unknown\n    help: did you mean PATRONI_SCOPE?",
+        "PATRONI_SCOPE_ is unknown to Patroni\n    help: did you mean PATRONI_SCOPE?",
         "PATRONI_NAMESPACES is unknown",
     ] {
         assert!(wrong.contains(expected), "`{expected}` is not in:\n{wrong}");

@@ -10,6 +10,6 @@ use crate::drill;
 /// `setpriv --reuid postgres --regid postgres --init-groups PROGRAM real --ignored --nocapture`
 #[tokio::test]
 #[ignore = "needs PostgreSQL 15, and a user that is not root"]
-async fn real_postgres_passes_lifecycle_test() {
+async fn patroni_driver_manages_the_lifecycle_of_real_postgres() {
     drill::drill(&Host::real()).await;
 }

@@ -55,7 +55,7 @@ pub enum StatementForm {
 pub fn parse(sql: &str) -> Result<Vec<ParsedStatement>> {
     if sql.len() > STATEMENT_BYTES_MAX {
         return Err(pg_error!("54000": "statement is too long").detail(format!(
-            "Squall's PostgreSQL takes statements of at most {STATEMENT_BYTES_MAX} bytes."
+            "The PostgreSQL emulator accepts statements of at most {STATEMENT_BYTES_MAX} bytes."
         )));
     }
     let all = split(tokens(sql)?);
@@ -236,7 +236,7 @@ fn strip_encrypted_keyword(tokens: &mut Vec<TokenWithSpan>) {
 
 fn too_deep() -> PgError {
     PgError::new("54001", "stack depth limit exceeded")
-        .hint("Squall's PostgreSQL bounds how deep a statement nests")
+        .hint("the PostgreSQL emulator limits the nesting depth of a statement")
 }
 
 /// Keywords that count as operators towards the `CHAIN_MAX` limit.

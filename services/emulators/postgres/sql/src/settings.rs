@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn every_default_is_valid() {
+    fn every_parameter_default_is_a_valid_value() {
         for setting in all() {
             assert!(check_value(setting, setting.default).is_ok(), "{}", setting.name);
         }

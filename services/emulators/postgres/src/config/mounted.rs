@@ -69,7 +69,7 @@ fn read_config_file(
                     });
                 }
                 "include_dir" => {
-                    let message = "include_dir is not supported by Squall's PostgreSQL";
+                    let message = "the PostgreSQL emulator does not support include_dir";
                     let wrong = Diagnostic::new(message).unsupported();
                     found.errors.push(wrong.help("list each file with `include`"));
                 }
@@ -148,7 +148,7 @@ pub(super) fn scripts(launch: &ProcessSpec, found: &mut ConfigFindings) -> Vec<I
                 missing.map_or(Ok(()), Err)?;
                 scripts.push(InitScript { shown_as: text.shown_as, steps: steps.into() });
             } else if is_other(&path) {
-                let output = "Squall's PostgreSQL runs only scripts that end in .sql";
+                let output = "the PostgreSQL emulator runs only scripts that end in .sql";
                 let wrong = Diagnostic::at(Origin::new(text.shown_as, 0), output).unsupported();
                 return Err(wrong.help("replace it with equivalent SQL in a .sql file"));
             }

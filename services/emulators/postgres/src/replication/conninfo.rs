@@ -89,7 +89,7 @@ impl Conninfo {
             }
         }
         if info.host.is_empty() {
-            Err("no host in the connection string, and Squall's PostgreSQL has no local socket"
+            Err("no host in the connection string, and the PostgreSQL emulator has no Unix socket"
                 .into())
         } else {
             Ok(info)
@@ -169,7 +169,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn conninfo_round_trips(host in "[a-z0-9.]{1,12}", user in "[^\0]{0,8}", password in "[^\0]{0,8}", port in 1..=u16::MAX) {
+        fn conninfo_is_unchanged_after_printing_and_parsing(host in "[a-z0-9.]{1,12}", user in "[^\0]{0,8}", password in "[^\0]{0,8}", port in 1..=u16::MAX) {
             let info = Conninfo {
                 host,
                 port,

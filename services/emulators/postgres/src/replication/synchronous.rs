@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn synchronous_standby_first_and_any_modes_select_acknowledged_lsn() {
+    fn confirmed_lsn_follows_the_first_or_any_rule_of_synchronous_standby_names() {
         let all = vec![
             (1, standby("b", 30)),
             (2, standby("A", 10)),

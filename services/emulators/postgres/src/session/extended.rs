@@ -44,7 +44,8 @@ pub(super) struct Portal {
 }
 
 fn too_many(what: &str) -> PgError {
-    let output = format!("Squall's PostgreSQL keeps at most {PREPARED_MAX} {what} a session");
+    let output =
+        format!("the PostgreSQL emulator supports at most {PREPARED_MAX} {what} per session");
     PgError::new("53400", output)
 }
 

@@ -371,7 +371,7 @@ impl SqlSession {
             self.server.log_as(self.pid, "STATEMENT", statement);
         }
         if error.is_unsupported {
-            let why = "a statement failed that real PostgreSQL supports";
+            let why = "the emulator rejected a statement that real PostgreSQL supports";
             self.server.note_unsupported(why, error);
         }
     }

@@ -111,10 +111,12 @@ impl BaseBackup {
                 }
                 Ok(0)
             }
-            Err(output) => {
+            Err(backup_error) => {
                 initdb::clear(host, &data).await;
-                let removes = "pg_basebackup: removing contents of data directory";
-                Err(format!("{output}\n{removes} \"{data}\"").into())
+                Err(format!(
+                    "{backup_error}\npg_basebackup: removing contents of data directory \"{data}\""
+                )
+                .into())
             }
         }
     }

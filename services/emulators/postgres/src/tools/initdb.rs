@@ -87,8 +87,9 @@ impl Initdb {
         let verifier = self.password(host).await?;
         if let Err(error) = self.make(host, &data, hba, verifier).await {
             clear(host, &data).await;
-            let removes = "initdb: removing contents of data directory";
-            return Err(format!("{error}\n{removes} \"{data}\"").into());
+            return Err(
+                format!("{error}\ninitdb: removing contents of data directory \"{data}\"").into()
+            );
         }
         run.out(&format!(
             "fixing permissions on existing directory {data} ... ok\n\

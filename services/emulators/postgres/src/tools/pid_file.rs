@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pid_file_round_trips() {
+    fn pid_file_is_unchanged_after_writing_and_parsing() {
         let file = PidFile {
             pid: 100,
             started_s: 1_700_000_000,

@@ -130,7 +130,7 @@ async fn wal_corruption_fails_startup_with_file_and_offset() {
 }
 
 #[tokio::test]
-async fn commits_wait_for_fsync_and_share_it() {
+async fn concurrent_commits_wait_for_one_shared_fsync() {
     let server = with_rows().await;
     let mut clients = Vec::new();
     for _ in 0..5 {

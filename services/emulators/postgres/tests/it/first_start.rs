@@ -9,7 +9,7 @@ use crate::support::disk::MemoryDisk;
 use crate::support::{load, test_host};
 
 #[tokio::test]
-async fn only_unix_socket_accepts_during_initialization() {
+async fn server_accepts_only_unix_socket_connections_while_init_scripts_run() {
     let disk = MemoryDisk::default();
     let script =
         [("/docker-entrypoint-initdb.d/1.sql", "CREATE TABLE t (a int); SELECT pg_sleep(0.3)")];

@@ -61,7 +61,7 @@ async fn writers_of_different_rows_do_not_block() {
 }
 
 #[tokio::test]
-async fn blocked_writer_rechecks_the_row() {
+async fn blocked_update_rereads_the_row_after_getting_the_lock() {
     let (_server, one, two) = two().await;
     end(&one, "BEGIN; UPDATE t SET n = n + 1 WHERE id = 1").await;
     let done = blocks_until(two.execute("UPDATE t SET n = n * 2 WHERE id = 1", &[]), async || {

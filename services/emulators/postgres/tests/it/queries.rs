@@ -6,7 +6,7 @@ use tokio_postgres::types::{ToSql, Type};
 use crate::support::{code, rows, start, value};
 
 #[tokio::test]
-async fn binary_parameters_and_results_round_trip() {
+async fn values_sent_as_binary_parameters_are_read_back_unchanged() {
     let server = start(&[]).await;
     let client = server.connect().await;
     client

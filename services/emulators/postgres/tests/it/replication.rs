@@ -244,7 +244,7 @@ async fn synchronous_commit_waits_for_named_standby() {
 }
 
 #[tokio::test]
-async fn promoted_standby_accepts_writes_and_cascade_follows() {
+async fn promoted_standby_accepts_writes_and_its_own_standby_follows() {
     let primary = primary(&[]).await;
     let one = following(primary.address, &[]).await;
     let old = primary.kill().await;
@@ -299,7 +299,7 @@ async fn trigger_file_promotes_standby() {
 }
 
 #[tokio::test]
-async fn replication_needs_free_sender_privilege_and_hba_rule() {
+async fn replication_requires_free_walsender_role_privilege_and_hba_rule() {
     let server = start(&["-c", "max_wal_senders=0"]).await;
     let refused = async |server: &Server, user: &str| {
         let stream = server.host.net.connect(server.address).await.unwrap();
@@ -330,7 +330,7 @@ async fn replication_needs_free_sender_privilege_and_hba_rule() {
 }
 
 #[tokio::test]
-async fn abandoned_synchronous_commits_complete_when_standby_connects() {
+async fn synchronous_commit_completes_when_a_standby_connects_even_if_its_client_left() {
     let primary = primary(&["synchronous_standby_names=*"]).await;
     let reader = primary.connect().await;
     for name in ["x", "y", "z"] {
@@ -347,7 +347,7 @@ async fn abandoned_synchronous_commits_complete_when_standby_connects() {
 }
 
 #[tokio::test]
-async fn slot_change_is_safe_during_checkpoint() {
+async fn replication_slot_can_be_changed_during_checkpoint() {
     let disk = MemoryDisk::default();
     let config = support::load(&[], &[], &[]);
     let server = postgres::PostgresServer::start(config, support::test_host(&disk).0).await;

@@ -34,7 +34,7 @@ async fn unsupported_query_in_init_script_is_skipped() {
     for sql in ["CREATE TYPE mood AS ENUM ('ok')", "SELECT * FROM pg_locks"] {
         assert_eq!(failure(&client, sql).await.0, "0A000", "{sql}");
     }
-    let why = "a statement failed that real PostgreSQL supports";
+    let why = "the emulator rejected a statement that real PostgreSQL supports";
     assert!(server.log.has(why), "{}", server.log.text());
 }
 

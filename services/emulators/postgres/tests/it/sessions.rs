@@ -46,7 +46,7 @@ async fn scram_accepts_only_correct_password() {
 }
 
 #[tokio::test]
-async fn rejected_login_has_expected_sqlstate() {
+async fn rejected_login_returns_the_sqlstate_that_postgresql_uses() {
     let rules =
         "host all nologin all trust\nhost secret all all reject\nhost postgres all all trust";
     let server = start_with(&["-c", "hba_file=/hba"], &[("/hba", rules)]).await;
@@ -102,7 +102,7 @@ async fn cancel_interrupts_statement_and_keeps_session() {
 }
 
 #[tokio::test]
-async fn statement_and_idle_transaction_timeouts_fire() {
+async fn timeouts_cancel_a_slow_statement_and_close_an_idle_transaction() {
     let server = start(&[]).await;
     let client = server.connect().await;
     client.batch_execute("SET statement_timeout = '20ms'").await.unwrap();

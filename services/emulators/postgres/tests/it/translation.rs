@@ -134,7 +134,7 @@ async fn random_statements_do_not_crash_server() {
 /// Checks that the most deeply nested statement allowed does not overflow the stack. A test thread
 /// (2 MiB, unoptimized code) has less headroom than a server.
 #[tokio::test]
-async fn maximum_nesting_depth_fits_the_stack() {
+async fn deepest_allowed_expression_does_not_overflow_the_stack() {
     let server = start(&[]).await;
     let client = server.connect().await;
     for (operator, operand) in [("+", "1"), ("OR", "true"), ("||", "'x'")] {

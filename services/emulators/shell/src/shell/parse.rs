@@ -76,7 +76,7 @@ impl Parser {
             self.at += 1;
         }
         if link != PipelineCondition::Always || script.0.is_empty() {
-            Err("a command is missing".to_owned())
+            Err("syntax error: expected a command".to_owned())
         } else {
             Ok(script)
         }
@@ -100,11 +100,15 @@ impl Parser {
     fn command(&mut self) -> Result<CommandNode, String> {
         self.commands += 1;
         if self.commands > COMMANDS_MAX {
-            return Err(format!("the script has more than {COMMANDS_MAX} commands"));
+            return Err(format!(
+                "the script has more than {COMMANDS_MAX} commands, which is the shell emulator's limit"
+            ));
         }
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(format!("the script has more than {DEPTH_MAX} levels of nesting"));
+            return Err(format!(
+                "the script has more than {DEPTH_MAX} levels of nesting, which is the shell emulator's limit"
+            ));
         }
         let mut outputs = OutputDestinations::default();
         let does = match self.reserved(&["until", "while", "if"]) {
@@ -154,7 +158,9 @@ impl Parser {
 
     fn simple(&mut self, outputs: &mut OutputDestinations) -> Result<CommandNodeKind, String> {
         if let Some(word) = self.reserved(RESERVED) {
-            return Err(format!("`{word}` is not supported at this position"));
+            return Err(format!(
+                "the shell keyword `{word}` is not supported at this position in the script"
+            ));
         }
         let mut words: Vec<ShellWord> = Vec::new();
         let mut variables = Vec::new();
@@ -169,7 +175,9 @@ impl Parser {
                 Some(ShellToken::Operator(operator)) if words.is_empty() => {
                     return Err(format!("missing command before `{operator}`"));
                 }
-                None if words.is_empty() => return Err("a command is missing".to_owned()),
+                None if words.is_empty() => {
+                    return Err("syntax error: expected a command".to_owned());
+                }
                 Some(ShellToken::Operator(_)) | None => break,
             }
             self.at += 1;

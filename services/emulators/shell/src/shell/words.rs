@@ -122,7 +122,8 @@ pub(super) fn tokens(line: &str, args: &[&str]) -> Result<Vec<ShellToken>, Strin
                 after
             }
             '\'' => {
-                let (text, after) = after.split_once('\'').ok_or("a quote ' is not closed")?;
+                let (text, after) =
+                    after.split_once('\'').ok_or("syntax error: unclosed single quote")?;
                 let word = word.get_or_insert_default();
                 word.0.push(Part::Text(text.to_owned()));
                 after
@@ -233,7 +234,7 @@ fn quoted<'l>(mut rest: &'l str, word: &mut ShellWord, args: &[&str]) -> Result<
             }
         };
     }
-    Err("a quote \" is not closed".to_owned())
+    Err("syntax error: unclosed double quote".to_owned())
 }
 
 /// Parses the expansion after a `$`: `NAME`, `{NAME}`, `{NAME:-default}` or a positional parameter.

@@ -18,7 +18,7 @@ fn delays(backoff: &Backoff, seed: u64) -> Vec<Duration> {
 }
 
 #[test]
-fn total_backoff_delay_matches_reference_measurements() {
+fn sum_of_five_backoff_delays_stays_within_bounds_and_averages_seven_seconds() {
     let runs = 20_000;
     let totals: Vec<_> = (0..runs)
         .map(|seed| delays(&REFERENCE, seed))

@@ -92,7 +92,7 @@ async fn results_of_calls_started_before_opening_are_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn breaker_counts_errors_not_classified_as_failures_as_successes() {
+async fn ignored_error_kinds_do_not_open_the_breaker() {
     let breaker = CircuitBreaker::new(1, COOLDOWN);
     let refused = breaker.guard(|error| *error != 400, async { Err::<(), _>(400) });
     assert_eq!(refused.await, Err(BreakerError::Failed(400)));
@@ -122,7 +122,7 @@ fn half_open_breaker_admits_only_one_concurrent_probe() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn status_reports_breaker_state() {
+async fn status_goes_from_open_to_half_open_during_a_probe_and_to_closed_on_success() {
     let breaker = opened().await;
     assert_eq!(breaker.status(), BreakerStatus::Open { wait: COOLDOWN });
     advance(COOLDOWN).await;

@@ -54,14 +54,14 @@ async fn every_call_restarts_debounce_period() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_calls_share_first_result() {
+async fn concurrent_calls_all_get_the_result_of_the_first_call() {
     let counted = Counted::new(10 * QUIET);
     let all = tokio::join!(counted.call(), counted.call(), counted.call());
     assert_eq!(all, (1, 1, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn next_waiter_runs_if_first_call_is_dropped() {
+async fn debounce_runs_next_waiting_call_if_first_is_cancelled() {
     let counted = Counted::new(10 * QUIET);
     let dropped = Deadline::after(QUIET).bound(counted.call());
     let (dropped, next) = tokio::join!(dropped, counted.call());

@@ -32,7 +32,7 @@ async fn limiter_admits_burst_then_steady_rate() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limiter_handles_zero_and_maximum_parameters() {
+async fn zero_and_maximum_rates_and_bursts_do_not_overflow_the_limiter() {
     let never = Err(RateLimited { wait: Duration::MAX });
     assert_eq!(RateLimiter::new(rate(0, 5, SECOND)).take(), never);
     let once = RateLimiter::new(rate(1, 0, SECOND));
@@ -52,7 +52,7 @@ proptest! {
     /// Every interval admits at most capacity + rate × time calls. A rejected call is admitted
     /// exactly after the reported wait.
     #[test]
-    fn no_interval_exceeds_capacity_plus_rate(
+    fn limiter_never_admits_more_than_burst_plus_rate_in_any_interval(
         capacity in 1..20_u32,
         fill in 1..50_u32,
         period_ns in 1..2_000_000_000_u64,

@@ -81,7 +81,7 @@ async fn dropped_retry_makes_no_more_attempts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deadline_is_shared_by_consecutive_waits() {
+async fn consecutive_waits_count_against_the_same_deadline() {
     let deadline = Deadline::after(3 * SECOND);
     assert_eq!(deadline.bound(sleep(2 * SECOND)).await, Ok(()));
     assert_eq!(deadline.remaining(), SECOND);

@@ -34,7 +34,7 @@ async fn echo() -> turmoil::Result {
 }
 
 #[test]
-fn sockets_and_dns_use_turmoil() {
+fn tcp_udp_and_dns_work_over_the_turmoil_network() {
     for version in [IpVersion::V4, IpVersion::V6] {
         let mut sim = simulation(version);
         sim.host("echo", echo);
@@ -64,7 +64,7 @@ fn sockets_and_dns_use_turmoil() {
 }
 
 #[test]
-fn nginx_emulator_proxies_in_turmoil() {
+fn nginx_emulator_proxies_a_request_inside_a_turmoil_simulation() {
     let file =
         "events {} http { server { listen 80; location / { proxy_pass http://shop:8000; } } }";
     let nginx = HostProgram::new(squall_nginx::load).file("/etc/nginx/nginx.conf", file);

@@ -59,7 +59,7 @@ fn render_lines(width: u16, height: u16) -> Vec<String> {
 }
 
 #[test]
-fn key_information_is_visible_on_wide_and_small_screens() {
+fn time_pods_and_faults_are_visible_on_large_and_small_terminals() {
     for (width, height) in [(120, 40), (80, 24)] {
         let screen = render_lines(width, height);
         let text = screen.join("\n");
@@ -79,7 +79,7 @@ fn key_information_is_visible_on_wide_and_small_screens() {
 }
 
 #[test]
-fn rendering_handles_any_screen_size() {
+fn rendering_does_not_panic_at_any_terminal_size() {
     for (width, height) in [(0, 0), (1, 1), (3, 2), (20, 5), (40, 10), (300, 6), (5, 100)] {
         assert_eq!(render_lines(width, height).len(), usize::from(height) * usize::from(width > 0));
     }

@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn emulated_stores_match_the_cpu() {
+    fn emulated_store_instructions_have_the_same_effect_as_on_the_real_cpu() {
         let (bench, mut random) = (TestProcess::new(), SeededRandom::new(1, "test"));
         let mut left = 3_000;
         while left > 0 {

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn few_short_lived_threads_are_selected_for_preemption() {
+    fn only_a_few_of_many_short_lived_threads_are_selected_for_preemption() {
         let mut schedule = schedule();
         let request = |_: &u32| {
             let [_, is_chosen] = schedule.on_thread_created();
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn most_thread_pool_threads_are_selected_for_preemption() {
+    fn most_long_lived_threads_are_selected_for_preemption() {
         let mut schedule = schedule();
         assert!((0..16).filter(|_| schedule.on_thread_created()[1]).count() > 8);
     }

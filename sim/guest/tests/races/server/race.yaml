@@ -4,8 +4,8 @@ description: A threaded server loses an update. `--explore` injects CPU stress, 
 system: {compose: docker-compose.yml, programs: {one: {run: [python3, count.py]}}}
 
 clients:
-  - {name: writer, post: 'http://localhost:8000/', rate: 50/s}
-  - {name: reader, get: 'http://localhost:8000/', rate: 2/s, value: $.count}
+  - {name: writer, post: 'http://localhost:8000/', rate: 50/s, operation: {f: add, value: 1}}
+  - {name: reader, get: 'http://localhost:8000/', rate: 2/s, operation: {f: read, value: $.count}}
 
 phases:
   - {phase: well, for: 2s}
@@ -13,4 +13,4 @@ phases:
   - {phase: after, for: 1s}
 
 invariants:
-  - no-lost-write: {writes: writer, reads: reader}
+  - counter: {max_lag: 0s}

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all, try_join_all};
-use squall_container::machine::{self, MachineExit, MachineSignal, NodeId};
-use squall_host::command::CommandOutput;
+use squall_container::machine::{MachineExit, MachineSignal, NodeId};
 use squall_record::Event;
 
 use super::container::SupervisedContainer;
@@ -117,20 +116,6 @@ impl Compose {
         let nodes = self.nodes(target)?;
         nodes.into_iter().for_each(|node| self.inner.kill_process_only(node));
         Ok(())
-    }
-
-    /// `docker exec` in the target's first container. Returns the status and output; the status is
-    /// 124 if the command takes more than a minute.
-    pub async fn exec(&self, target: &str, command: Vec<String>) -> Result<CommandOutput, String> {
-        let node = self.running(target)?[0];
-        {
-            let state = self.inner.lock();
-            if let Some(member) = state.member(node).filter(|m| m.phase == ContainerPhase::Paused) {
-                let name = &member.container.name;
-                return Err(format!("container {name} is paused"));
-            }
-        }
-        Ok(machine::exec(&*self.inner.machine, node, command).await)
     }
 
     /// `docker compose up --scale`: adds containers with the next numbers and free addresses, or
@@ -285,8 +270,7 @@ impl ComposeSupervisor {
         if ending {
             self.until_down(node, KILL_TIMEOUT).await?;
         }
-        self.start(node).await;
-        Ok(())
+        self.start_with_hooks(node).await
     }
 
     fn kill_process_only(&self, node: NodeId) {

@@ -43,6 +43,8 @@ pub(super) struct SupervisedContainer {
     /// Whether a start was requested while the container was stopping. If so, the container starts
     /// again once its process exits.
     pub(super) start_again: bool,
+    /// Whether the `post_start` hooks have yet to complete for the first time.
+    pub(super) has_pending_hooks: bool,
     pub(super) started_at: Option<Instant>,
     pub(super) monitor: Option<AbortHandle>,
     /// The process's last output before a nonzero exit.
@@ -62,6 +64,7 @@ impl SupervisedContainer {
                 daemon.seed,
                 &format!("{}-{}", container.service.name, container.number),
             ),
+            has_pending_hooks: !container.service.hook_commands.is_empty(),
             container,
             node,
             phase: ContainerPhase::Created,
@@ -150,20 +153,22 @@ impl SupervisedContainer {
 impl ComposeSupervisor {
     /// Starts a container that has no process, after a random delay like Docker's. Its address and
     /// DNS names exist before the process does, so connections are refused in between. A stop
-    /// during the delay cancels the start.
-    pub(super) async fn start(self: &Arc<Self>, node: NodeId) {
+    /// during the delay cancels the start. Returns true if this call started the process.
+    pub(super) async fn start(self: &Arc<Self>, node: NodeId) -> bool {
         let Some(begun) = self.generation(node) else {
-            return;
+            return false;
         };
         tokio::time::sleep(NETWORK_SETUP).await;
         if self.generation(node) != Some(begun) || !self.connect(node) {
-            return;
+            return false;
         }
         let connected = self.generation(node);
         tokio::time::sleep(self.process_start(node)).await;
-        if self.generation(node) == connected {
+        let is_current = self.generation(node) == connected;
+        if is_current {
             self.run(node);
         }
+        is_current
     }
 
     fn process_start(&self, node: NodeId) -> Duration {
@@ -297,7 +302,10 @@ impl ComposeSupervisor {
             _ => false,
         };
         if is_wanted {
-            self.start(node).await;
+            // The command that requested the start has already returned.
+            if let Err(why) = self.start_with_hooks(node).await {
+                self.note(node, &name, Event::Note(why));
+            }
             return;
         }
         if let Some(wait) = again {

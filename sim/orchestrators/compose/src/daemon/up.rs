@@ -33,7 +33,10 @@ impl Compose {
         let done = timeout(inner.daemon.startup_timeout, whole).await;
         done.unwrap_or_else(|_| {
             let waiting = inner.lock().not_settled().join("; ");
-            Err(format!("not ready after {:?}: {waiting}", inner.daemon.startup_timeout))
+            Err(format!(
+                "the Compose project is not ready after {:?}: {waiting}",
+                inner.daemon.startup_timeout
+            ))
         })
     }
 }
@@ -53,7 +56,12 @@ impl ComposeSupervisor {
                         "starting without optional dependency: {reason}"
                     );
                 }
-                Err(reason) => return Err(format!("{} cannot start: {reason}", service.name)),
+                Err(reason) => {
+                    return Err(format!(
+                        "{service} cannot start: {reason}",
+                        service = service.name
+                    ));
+                }
             }
         }
         let nodes: Vec<NodeId> = {
@@ -61,15 +69,17 @@ impl ComposeSupervisor {
             let members = state.service_members(&service.name);
             members.map(|member| member.node).collect()
         };
-        join_all(nodes.into_iter().map(|node| self.start(node))).await;
-        Ok(())
+        let results = join_all(nodes.into_iter().map(|node| self.start_with_hooks(node))).await;
+        results.into_iter().collect()
     }
 
     pub(super) async fn wait_for(&self, dependency: &ServiceDependency) -> Result<(), String> {
         let (service, within) = (&dependency.service, self.daemon.startup_timeout);
         let services = self.lock().plan.services.clone();
         if !services.iter().any(|known| known.name == *service) {
-            return Err(format!("{service} is not active"));
+            return Err(format!(
+                "the service {service} is not in an active profile of the Compose project"
+            ));
         }
         let outlook = self.until(within, |state| state.dependency_status(dependency)).await;
         outlook.unwrap_or_else(|()| Err(format!("{service} is not ready after {within:?}")))
@@ -101,8 +111,12 @@ impl ComposeState {
     /// pending.
     fn dependency_status(&self, dependency: &ServiceDependency) -> Option<Result<(), String>> {
         for member in self.service_members(&dependency.service) {
+            if member.has_pending_hooks {
+                return None;
+            }
             let name = &member.container.name;
-            let hopeless = |how: &str| Some(Err(format!("container {name} {how}")));
+            let hopeless =
+                |failure_state: &str| Some(Err(format!("container {name} {failure_state}")));
             match (dependency.condition, member.phase, member.health) {
                 (
                     DependencyCondition::Started,
@@ -159,6 +173,9 @@ impl ComposeState {
     fn not_ready(&self) -> Vec<String> {
         let missing = self.members.iter().filter_map(|member| {
             let how = match (member.phase, member.health) {
+                (ContainerPhase::Running, _) if member.has_pending_hooks => {
+                    Some("running its post_start hooks".to_owned())
+                }
                 (ContainerPhase::Running, None | Some(ContainerHealth::Healthy))
                 | (ContainerPhase::Exited(0), _) => None,
                 (ContainerPhase::Running, Some(ContainerHealth::Starting)) => {

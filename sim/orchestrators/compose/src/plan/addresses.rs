@@ -42,8 +42,9 @@ impl AddressPools {
             };
             let mut others = subnets.iter();
             if let Some((other, _)) = others.find(|(at, s)| at != name && overlap(s, &subnet)) {
-                let message =
-                    format!("networks.{name}: its subnet overlaps with that of `{other}`");
+                let message = format!(
+                    "networks.{name}: this network's subnet overlaps with the subnet of the network `{other}`"
+                );
                 notes.report_error(&network.origin, message, "");
             }
             subnets.insert((*name).to_owned(), subnet);
@@ -103,8 +104,8 @@ fn fixed(
         }
         if let Some((owner, place)) = owners.insert(address, (&service.name, &fixed.origin)) {
             let message = format!(
-                "{}: the address {address} is already assigned to `{owner}` at {place}",
-                service.path()
+                "{service}: the address {address} is already assigned to `{owner}` at {place}",
+                service = service.path()
             );
             notes.report_error(&fixed.origin, message, "");
         }

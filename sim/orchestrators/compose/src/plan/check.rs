@@ -25,11 +25,11 @@ pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
                 |other: &PublishedPort| other.udp == port.udp && overlap(other.host, port.host);
             if let Some((other, first)) = all.iter().find(|(_, other)| is_same(other)) {
                 let message = format!(
-                    "{}: host port {} is published twice; first for {} at {}",
-                    container.service.path(),
-                    port.host.port(),
-                    other.name,
-                    first.origin
+                    "{service}: host port {host_port} is published twice; first for {first_service} at {first_location}",
+                    service = container.service.path(),
+                    host_port = port.host.port(),
+                    first_service = other.name,
+                    first_location = first.origin
                 );
                 // The port of a stub on the host network is only inferred, so the file may be
                 // correct.
@@ -119,8 +119,9 @@ pub(super) fn databases(services: &[Arc<ServicePlan>], notes: &PlanningNotes) {
             let other = other.or((file.replicas.value > 1).then_some("another replica"));
             if let Some(other) = other {
                 let message = format!(
-                    "{}: shares its data directory with {other}, but a database server needs exclusive access",
-                    file.path()
+                    "{service}: this service shares its data directory with {other}, but a \
+                     database server needs exclusive access",
+                    service = file.path()
                 );
                 notes.report_error(&mount.origin, message, "use a separate volume for each server");
             }
@@ -141,7 +142,10 @@ pub(super) fn listens(containers: &[ContainerPlan], notes: &PlanningNotes) {
             };
             let first = first.as_ref().map(|first| format!("; first at {first}"));
             let first = first.unwrap_or_default();
-            let message = format!("{}: listens on {address} twice{first}", service.name);
+            let message = format!(
+                "{service}: the configuration listens on {address} twice{first}",
+                service = service.name
+            );
             notes.report_error(origin.as_ref().unwrap_or(&service.origin), message, "");
         }
         let is_open = |port: u16| {

@@ -91,6 +91,7 @@ impl ServicePlanner<'_> {
             load: resolved.load.clone(),
             command: resolved.command.clone(),
             healthcheck: healthcheck(service, &image),
+            hook_commands: self.hook_commands(service, true),
             volumes: mounts.volumes,
             kept_directories,
             memory_directories: Vec::new(),

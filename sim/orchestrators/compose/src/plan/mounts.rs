@@ -95,15 +95,19 @@ impl<'a> ContainerMounts<'a> {
             MountSource::Volume(_) => return self.kept_directories.push(directory.clone()),
         };
         if is_system_path(path) {
-            let what = format!("volumes: system path {path} is not mounted at {target}");
+            let what = format!(
+                "volumes: the local machine's system path {path} is not mounted at {target} in simulation"
+            );
             return self.notes.note_ignored(origin, what);
         }
         if path.starts_with('~') && is_directory_name(target) {
-            let what = format!("volumes: home directory path {path} is mounted empty at {target}");
+            let what = format!(
+                "volumes: an empty directory is mounted at {target} instead of the home directory path {path}"
+            );
             return self.notes.note_ignored(origin, what);
         }
         if path.starts_with('~') {
-            let message = format!("`{path}`: cannot mount from a home directory");
+            let message = format!("`{path}`: cannot mount from a home directory in simulation");
             let help = "move the file next to the Compose file";
             return self.notes.report_error(origin, message, help);
         }
@@ -129,7 +133,9 @@ impl<'a> ContainerMounts<'a> {
             let help = "put the file there, or correct the path";
             self.notes.warn(origin, message, help);
         } else if is_made {
-            let what = format!("{path}: an empty directory, mounted at {target}");
+            let what = format!(
+                "{path}: mounted at {target} as an empty directory, because the path does not exist"
+            );
             self.notes.note_ignored(origin, what);
         } else {
             let below = format!("{target}/");
@@ -212,7 +218,10 @@ impl<'a> ContainerMounts<'a> {
                 if self.project.source.is_dir(&path) {
                     self.tree(&path, copy.target.trim_end_matches('/'), &copy.origin);
                 } else if copy.unpacks && is_archive(&source) {
-                    let what = format!("ADD: {path} is not unpacked at {}", copy.target);
+                    let what = format!(
+                        "ADD: the archive {path} is not extracted to {destination} in simulation",
+                        destination = copy.target
+                    );
                     self.notes.note_ignored(&copy.origin, what);
                 } else if let Ok(text) = self.project.source.read_text(&path) {
                     self.put(&copy.target_of(&source), &path, &text);
@@ -237,7 +246,8 @@ impl<'a> ContainerMounts<'a> {
         let left_out = self.descend(path, target, DEPTH_MAX, &mut room);
         if left_out > 0 {
             let message = format!(
-                "{path}: {left_out} entries were skipped (hidden, binary, too large or too many) and are missing at {target}"
+                "{path}: {left_out} entries were skipped (hidden, binary, too large or too \
+                 many) and are missing at {target} in the container"
             );
             self.notes.warn(origin, message, "");
         }

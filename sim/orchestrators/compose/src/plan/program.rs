@@ -132,8 +132,11 @@ impl ServicePlanner<'_> {
             return None;
         };
         if images::shell::swallows_stop_signal(&image.base, &written) && program != SHELL_PROGRAM {
-            let (message, help) = images::shell::SIGNAL_NOT_FORWARDED;
-            let message = format!("{path}: {message} after {:?}", service.stop_grace);
+            let (signal_warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
+            let message = format!(
+                "{path}: {signal_warning} after {grace_period:?}",
+                grace_period = service.stop_grace
+            );
             notes.warn(&origin, message, help);
             load = load.ignoring_shutdown();
         }

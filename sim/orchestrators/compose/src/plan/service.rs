@@ -67,7 +67,7 @@ impl ServicePlanner<'_> {
             ))
         });
         if let Some((mount, (why, help))) = refused {
-            let message = format!("{}.volumes: {why}", service.path());
+            let message = format!("{service}.volumes: {why}", service = service.path());
             self.notes.report_error(&mount.origin, message, help);
             return None;
         }
@@ -97,8 +97,10 @@ impl ServicePlanner<'_> {
         match service.mounts.iter().find(is_read_only) {
             Some(mount) if resolved.fills_templates && images::has_templates(&mounts.files) => {
                 let directory = &mount.value.target;
-                let message =
-                    format!("{directory} is read-only, so templates cannot be rendered into it");
+                let message = format!(
+                    "{directory} is read-only, so the image's entrypoint cannot write the \
+                     rendered configuration templates there"
+                );
                 self.notes.warn(&mount.origin, message, "mount it without `:ro`");
             }
             _ if resolved.fills_templates => images::render_templates(&mut mounts.files, &env),
@@ -117,7 +119,7 @@ impl ServicePlanner<'_> {
         if let Some(build) = &service.build
             && (program == images::REAL || image.has_unseen_files && !role.is_substitute)
         {
-            let what = "build: Dockerfile instructions other than COPY, ENV and CMD, until the image is built";
+            let what = "build: Dockerfile instructions other than COPY, ENV and CMD take effect only once the image is built";
             self.notes.note_ignored(&build.origin, what);
         }
         let (built_in, working_dir) = start_directories(service, &image);
@@ -150,6 +152,7 @@ impl ServicePlanner<'_> {
             load: resolved.load,
             command: resolved.command,
             healthcheck,
+            hook_commands: self.hook_commands(service, false),
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
             memory_directories: mounts.memory_directories,
@@ -168,8 +171,8 @@ impl ServicePlanner<'_> {
         };
         if let Some((name, _)) = service.environment.iter().find(is_quoted) {
             let message = format!(
-                "{}.environment: the quotes around {name} are part of its value",
-                service.path()
+                "{service}.environment: the quotes around the value of {name} become part of the value",
+                service = service.path()
             );
             let help = "in a list, write `- NAME=value` without quotes, or quote the whole entry";
             self.notes.warn(&service.origin, message, help);
@@ -192,8 +195,9 @@ impl ServicePlanner<'_> {
                 && is_alone
             {
                 let message = format!(
-                    "{path}: Docker creates this directory as root, but {} must write to it as user {user}, so the container exits immediately",
-                    image.base
+                    "{path}: Docker creates this directory as root, but {image} must write to \
+                     it as user {user}, so the container exits immediately",
+                    image = image.base
                 );
                 let help =
                     format!("`mkdir -p {path} && sudo chown {user} {path}`, or use a named volume");
@@ -220,8 +224,8 @@ impl ServicePlanner<'_> {
             copies.find_map(|copy| Some((copy, ignored::excluding_line(&lines, &copy.source)?)));
         let Some((copy, line)) = refused else { return Ok(image) };
         let message = format!(
-            "{} is copied, but `{line}` in {file} excludes it, so the image build fails",
-            copy.source
+            "the Dockerfile copies {source}, but `{line}` in {file} excludes it, so the image build fails",
+            source = copy.source
         );
         Err(Diagnostic::at(copy.origin.clone(), message)
             .help(format!("write `!{}` below that line", copy.source.trim_start_matches("./"))))
@@ -247,9 +251,9 @@ impl ServicePlanner<'_> {
         });
         if let (Some((_, file)), Some(build)) = (changed, &service.build) {
             let message = format!(
-                "{}: the image has a different version of {}",
-                service.path(),
-                file.shown_as
+                "{service}: the built image has an outdated copy of {file}",
+                service = service.path(),
+                file = file.shown_as
             );
             let help = format!("rebuild it with `docker compose build {}`", service.name);
             self.notes.warn(&build.origin, message, help);
@@ -264,8 +268,10 @@ impl ServicePlanner<'_> {
     ) -> ServiceNetworking {
         if service.host_network {
             let message = format!(
-                "{}: host networking is approximated: it has its own address and uses the host's ports, but other programs on the host are not on its `localhost`",
-                service.path()
+                "{service}: host networking is approximated: the container has its own \
+                 address and uses the host's ports, but cannot reach other programs on the \
+                 host through `localhost`",
+                service = service.path()
             );
             self.notes.warn(&service.origin, message, "");
         }
@@ -296,8 +302,9 @@ impl ServicePlanner<'_> {
         };
         let context = BaseDirectory::from_file(&self.project.file).inner(&value.context);
         let path = context.resolve(&value.dockerfile);
-        let text = self.project.source.read_text(&path).map_err(|message| {
-            let message = format!("{}.build: {path}: {message}", service.path());
+        let text = self.project.source.read_text(&path).map_err(|read_error| {
+            let message =
+                format!("{service}.build: {path}: {read_error}", service = service.path());
             Diagnostic::at(origin.clone(), message)
         });
         let image = text.and_then(|text| dockerfile::parse(&path, &text, value));
@@ -375,7 +382,9 @@ impl ServicePlanner<'_> {
         let asks_database = role.program == "postgres" && (asks("psql") || asks("pg_isready"));
         if asks_database && (self.context.check_command)(&value.test).is_err() {
             let line = scripts::display_command(&value.test);
-            let what = format!("healthcheck: `{line}` is replaced by `pg_isready`");
+            let what = format!(
+                "healthcheck: the unsupported command `{line}` is replaced by `pg_isready`"
+            );
             self.notes.note_ignored(&origin, what);
             value.test = vec!["pg_isready".to_owned()];
         }
@@ -384,7 +393,9 @@ impl ServicePlanner<'_> {
                 scripts::partly(&value.test, self.context.check_command)
         {
             let left = unsupported.join("`, `");
-            let what = format!("healthcheck: `{left}` is skipped and treated as successful");
+            let what = format!(
+                "healthcheck: the unsupported command `{left}` is skipped and treated as successful"
+            );
             self.notes.note_ignored(&origin, what);
             value.test = test;
         }

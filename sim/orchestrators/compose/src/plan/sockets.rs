@@ -52,8 +52,10 @@ pub(super) fn redirect_to_ports(services: &mut [ServicePlan], notes: &PlanningNo
             let led =
                 forms.fold(content.to_string(), |text, form| text.replace(form, &socket.address));
             if led != *content {
-                let what =
-                    format!("{shown_as}: the socket {path} is replaced by {}", socket.address);
+                let what = format!(
+                    "{shown_as}: the Unix socket {path} is replaced by the TCP address {address} in simulation",
+                    address = socket.address
+                );
                 notes.note_ignored(&service.origin, what);
                 service.launch.files.add(&name, SourceFile { shown_as, content: led.into() });
                 is_led = true;

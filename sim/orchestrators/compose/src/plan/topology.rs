@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn local_ports_are_parsed_from_healthcheck() {
+    fn localhost_ports_are_extracted_from_a_healthcheck_command() {
         let line =
             "curl -f 'http://localhost:8080/health' || wget -q http://127.0.0.1:81 || nc db:5432";
         assert_eq!(local_ports(line), [8080, 81]);

@@ -59,7 +59,6 @@ refused! {
     VolumesFrom: "list the other service's volumes under `volumes:`",
     CredentialSpec: "it applies only to Windows containers",
     Provider: "every service must be a container",
-    PostStart: "start the command from the program itself",
     PreStop: "handle SIGTERM in the program itself",
     DockerfileInline: "move the content to a Dockerfile next to this file",
     Format: "remove it: values are parsed as in `.env`",
@@ -102,6 +101,7 @@ mappings! {
         network_mode: Option<Located<NetworkMode>>,
         networks: NamedEntries<Attachment>,
         ports: Vec<Located<PortEntries>>,
+        post_start: Vec<Located<Hook>>,
         profiles: Vec<String>,
         read_only: Option<Located<Truth>>,
         restart: Option<ComposeRestartPolicy>,
@@ -123,7 +123,7 @@ mappings! {
         ulimits userns_mode uts
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant label_file: Irrelevant platform: Irrelevant pull_policy: Irrelevant
         external_links: ExternalLinks volumes_from: VolumesFrom credential_spec: CredentialSpec
-        provider: Provider post_start: PostStart pre_stop: PreStop
+        provider: Provider pre_stop: PreStop
     }
 
     Build {
@@ -139,6 +139,14 @@ mappings! {
         condition: Option<DependencyCondition>,
         required: Option<Truth>,
         restart: Option<Truth>,
+    }
+
+    /// One entry of `post_start:`.
+    Hook(command: CommandWords) {
+        environment: NamedEntries<VariableValue>,
+        privileged: Option<Truth>,
+        user: Option<String>,
+        working_dir: Option<String>,
     }
 
     EnvFile(path: String) {

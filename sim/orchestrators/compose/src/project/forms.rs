@@ -68,7 +68,7 @@ entries! {
 }
 
 /// A command given as a list, or as a string that is split into arguments.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(from = "Either<Line, Vec<String>>")]
 pub(super) struct CommandWords(pub(super) Vec<String>);
 

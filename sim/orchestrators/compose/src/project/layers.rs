@@ -70,6 +70,8 @@ pub(super) struct ComposeLayers<'a> {
     pub(super) source: &'a FileSource,
     pub(super) problems: &'a mut FileProblems,
     pub(super) warnings: Vec<Diagnostic>,
+    /// The paths of the values whose required variable has no value.
+    pub(super) missing_required: Vec<String>,
     pub(super) sources: LineOrigins,
     pub(super) depth: u32,
 }

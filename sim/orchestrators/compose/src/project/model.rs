@@ -83,6 +83,18 @@ pub struct ComposeService {
     pub cap_add: Vec<String>,
     pub cap_drop: Vec<String>,
     pub working_dir: Option<String>,
+    pub post_start: Vec<WithOrigin<ComposeHook>>,
+}
+
+/// A `post_start:` hook: a command that Compose runs in a container after starting it.
+#[derive(Clone, Debug)]
+pub struct ComposeHook {
+    pub command: Vec<String>,
+    /// Variables in addition to the container's.
+    pub environment: BTreeMap<String, String>,
+    pub user: Option<String>,
+    pub is_privileged: bool,
+    pub working_dir: Option<String>,
 }
 
 impl ComposeService {

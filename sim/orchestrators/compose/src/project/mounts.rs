@@ -20,9 +20,11 @@ impl ServiceReader<'_> {
                 (None, Some(content), None) => Ok(MountSource::Content(content)),
                 (None, None, Some(variable)) => match self.variables.get(&variable) {
                     Some(value) => Ok(MountSource::Content(value.clone())),
-                    None => Err(format!("the variable {variable} has no value")),
+                    None => Err(format!("the environment variable {variable} has no value")),
                 },
-                _ => Err("needs exactly one of `file`, `content`, `environment`".to_owned()),
+                _ => {
+                    Err("exactly one of `file`, `content` and `environment` must be set".to_owned())
+                }
             };
             let source = source.map_err(|message| format!("{key}.{}: {message}", name.value));
             if let Some(source) = self.problems.check(name.line, source) {
@@ -42,7 +44,7 @@ impl ServiceReader<'_> {
                 MountSource::Volume(name) if name.is_empty() => {
                     let directory = &mount.target;
                     let what = format!(
-                        "volumes: {directory} is a plain directory on the container's own disk"
+                        "volumes: the anonymous volume at {directory} is simulated as a directory on the container's disk"
                     );
                     self.note_ignored(line, what);
                 }

@@ -50,7 +50,9 @@ fn combine(
         && ports.len() != targets.len()
         && targets.len() != 1
     {
-        return Err(format!("port ranges {text} and {target} differ in length"));
+        return Err(format!(
+            "the host and container port ranges {text} and {target} differ in length"
+        ));
     }
     let port = |(index, target)| PortMapping {
         host_ip,

@@ -129,7 +129,24 @@ impl ServiceReader<'_> {
             cap_add,
             cap_drop,
             working_dir: own.working_dir,
+            post_start: own.post_start.into_iter().map(|hook| self.hook(&path, hook)).collect(),
         }
+    }
+
+    fn hook(&mut self, path: &str, hook: InFile<file::Hook>) -> WithOrigin<ComposeHook> {
+        let InFile { line, value: hook } = hook;
+        if hook.command.0.is_empty() {
+            self.problems.add(line, format!("{path}.post_start: `command` is empty"));
+        }
+        let variables = self.resolved(hook.environment);
+        let hook = ComposeHook {
+            command: hook.command.0,
+            environment: variables.filter_map(|(name, value)| Some((name, value?))).collect(),
+            user: hook.user,
+            is_privileged: hook.privileged.is_some_and(|privileged| privileged.0),
+            working_dir: hook.working_dir,
+        };
+        self.at(line, hook)
     }
 
     fn check_replicas(&mut self, path: &str, line: u32, replicas: u32, name: Option<&String>) {

@@ -1,6 +1,6 @@
 //! Interpolates variables in all values of a file before it is deserialized.
 
-use squall_container::interpolate;
+use squall_container::{InterpolationError, interpolate};
 use squall_host::{Diagnostic, Diagnostics};
 use squall_yaml::{InvalidValue, YamlNode, YamlValue};
 
@@ -24,9 +24,15 @@ impl ComposeLayers<'_> {
                         self.warnings.push(Diagnostic::at(origin, message));
                     }
                 }
-                Err(message) => {
-                    let help = if message.contains("required") { HELP } else { "" };
-                    let error = InvalidValue::new(format!("{path}: {message}"), help);
+                Err(error) => {
+                    let help = match error {
+                        InterpolationError::Required { .. } => {
+                            self.missing_required.push(path.to_owned());
+                            HELP
+                        }
+                        InterpolationError::Invalid(_) => "",
+                    };
+                    let error = InvalidValue::new(format!("{path}: {error}"), help);
                     self.problems.add(line, error);
                     return false;
                 }
@@ -54,14 +60,15 @@ impl ComposeLayers<'_> {
 }
 
 /// Adds a help line to each invalid value that contains an unset variable, and drops errors that
-/// only follow from a missing required variable.
-pub(super) fn explain(mut problems: Diagnostics, warnings: &[Diagnostic]) -> Diagnostics {
-    let causes = problems.0.iter();
-    let causes = causes.filter_map(|one| one.message.split_once(": the variable "));
-    let causes: Vec<String> = causes.map(|(path, _)| path.to_owned()).collect();
+/// only follow from a missing required variable at one of the paths `missing_required`.
+pub(super) fn explain(
+    mut problems: Diagnostics,
+    warnings: &[Diagnostic],
+    missing_required: &[String],
+) -> Diagnostics {
     problems.0.retain(|one| {
         let path = one.message.split(": ").next().unwrap_or_default();
-        let mut parts = causes.iter().filter_map(|cause| cause.strip_prefix(path));
+        let mut parts = missing_required.iter().filter_map(|cause| cause.strip_prefix(path));
         !parts.any(|rest| rest.starts_with('.'))
     });
     for problem in &mut problems.0 {

@@ -102,7 +102,7 @@ async fn services_start_after_their_dependencies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn start_jitter_is_seeded_per_container() {
+async fn container_start_delay_is_derived_from_the_seed() {
     let starts = async |seed, names: &[&str]| {
         let list: Vec<_> = names.iter().map(|name| (*name, "")).collect();
         let (compose, fake) =
@@ -121,7 +121,7 @@ async fn start_jitter_is_seeded_per_container() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dependent_waits_for_job_completion() {
+async fn service_waits_for_its_dependency_to_complete() {
     let job = ", depends_on: {job: {condition: service_completed_successfully}}";
     let (compose, fake) = system(&services(&[("web", job), ("job", "")]));
     fake.exit_after("job", 700, 0);
@@ -148,7 +148,7 @@ async fn startup_error_names_failed_container() {
     fake.exit_after("b", 10, 1);
     let error = compose.up().await.unwrap_err();
     let (late, waiting) = error.split_once(": ").unwrap();
-    assert!(late.starts_with("not ready after "), "{error}");
+    assert!(late.starts_with("the Compose project is not ready after "), "{error}");
     assert!(
         waiting.starts_with("b (restarted ") && waiting.ends_with("; exited with status 1)"),
         "{error}"
@@ -205,7 +205,7 @@ async fn freed_address_is_reused_by_next_container() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn address_is_reassigned_after_use_by_another_container() {
+async fn container_regains_its_address_after_another_container_used_and_released_it() {
     let (compose, fake) = system(&services(&[("a", ""), ("b", "")]));
     compose.up().await.unwrap();
     for (kill, start) in [("a", None), ("b", Some("b")), ("b", Some("a"))] {
@@ -232,7 +232,7 @@ async fn recreated_container_keeps_only_its_volumes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dependent_restarts_once_dependency_is_healthy() {
+async fn dependent_service_restarts_once_its_dependency_is_healthy() {
     let follows = ", depends_on: {db: {condition: service_healthy, restart: true}}";
     let (compose, fake) = system(&services(&[("api", follows), ("other", HEALTHY), ("db", CHECK)]));
     fake.exit_on_sigterm("*", 10, 0);
@@ -452,13 +452,9 @@ async fn pause_freezes_container_and_keeps_dns_name() {
     assert_eq!(fake.history(), Vec::<String>::new());
     assert_eq!(fake.resolves("db"), ["172.18.0.2"]);
     assert!(fake.is_plugged("db"));
-    let exec = compose.exec("db", vec!["true".into()]).await;
-    assert_eq!(exec.unwrap_err(), "container db is paused");
     compose.unpause("db").unwrap();
     sleep_ms(2_100).await;
     assert_eq!(fake.history_matching(&["Continue", "exec"]).len(), 2);
-    let exec = compose.exec("db", vec!["true".into()]).await;
-    assert_eq!(exec.map(|output| output.status), Ok(0));
     compose.pause("db").unwrap();
     fake.exit_on_sigterm("db", 10, 0);
     fake.history();
@@ -557,7 +553,7 @@ async fn same_daemon_commands_produce_same_event_history() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn container_without_process_keeps_network_and_dns_name() {
+async fn container_keeps_address_and_dns_name_when_only_its_process_is_killed() {
     let (compose, fake) = system(&services(&[("db", ", restart: always, labels: [tier=data]")]));
     compose.up().await.unwrap();
     compose.kill_process_only("db").await.unwrap();
@@ -577,4 +573,30 @@ async fn container_without_process_keeps_network_and_dns_name() {
     assert!(!fake.is_plugged("db") && fake.resolves("db").is_empty());
     let (container, ..) = &compose.containers()[0];
     assert_eq!(container.service.labels["tier"], "data");
+}
+
+#[tokio::test(start_paused = true)]
+async fn post_start_hooks_run_before_dependents_and_after_manual_starts() {
+    let hooks = ", restart: always, post_start: [{command: probe a}, {command: [probe, b]}]";
+    let (compose, fake) = system(&services(&[("db", hooks), ("api", ", depends_on: [db]")]));
+    compose.up().await.unwrap();
+    assert_eq!(
+        fake.history_matching(&["start", "exec"]),
+        ["500 start db", "550 exec db probe a", "600 exec db probe b", "1100 start api"]
+    );
+    compose.crash("db").unwrap();
+    sleep_ms(5000).await;
+    assert_eq!(phase(&compose, "db"), ContainerPhase::Running);
+    assert_eq!(fake.history_matching(&["exec"]).len(), 0, "the restart policy runs no hooks");
+    compose.restart("db").await.unwrap();
+    assert_eq!(fake.history_matching(&["exec"]).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_post_start_hook_fails_startup() {
+    let (compose, fake) = system(&services(&[("db", ", post_start: [{command: probe}]")]));
+    fake.set_unhealthy("db", true);
+    let error = compose.up().await.unwrap_err();
+    assert!(error.starts_with("the post_start hook of db at "), "{error}");
+    assert!(error.ends_with(":3 exited with status 1"), "{error}");
 }

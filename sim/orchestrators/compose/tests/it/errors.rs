@@ -208,7 +208,7 @@ fn unknown_programs_are_rejected() {
         &[
             (
                 3,
-                "services.a: no program is known for the image mine/a\n    help: select its implementation in the scenario file: `programs: {a: PROGRAM}`",
+                "services.a: cannot determine which program to run for the image mine/a\n    help: select its implementation in the scenario file: `programs: {a: PROGRAM}`",
             ),
             (6, "the nginx emulator does not support the command"),
         ],
@@ -323,12 +323,15 @@ fn config_diagnostics(conf: &[&str]) -> String {
 }
 
 #[test]
-fn config_hostnames_and_ports_are_validated_against_compose_project() {
+fn hosts_and_ports_in_a_mounted_config_must_exist_in_the_compose_project() {
     let place = "demo/docker-compose.yml (/etc/nginx/nginx.conf)";
     for (conf, expected) in [
         (&["listen 80", "server nowhere"][..], ":2: host not found: `nowhere`"),
         (&["listen 80", "server b"], "service b has this name but shares no network with a"),
-        (&["listen 80", "listen 80"], ":2: a: listens on 0.0.0.0:80 twice; first at"),
+        (
+            &["listen 80", "listen 80"],
+            ":2: a: the configuration listens on 0.0.0.0:80 twice; first at",
+        ),
         (&["wrong line"], ":1: unknown `wrong`"),
     ] {
         let text = config_diagnostics(conf);

@@ -50,7 +50,7 @@ fn command_is_appended_to_entrypoint() {
     assert_eq!(origin.line, 4);
     assert!(
         what.contains(
-            "command: `python app.py` is not run: the container is implemented by worker"
+            "command: the container's command `python app.py` is not run: Squall runs the program `worker` instead"
         ),
         "{what}"
     );
@@ -68,7 +68,7 @@ fn wrapper_script_runs_unmodified_in_shell() {
 }
 
 #[test]
-fn unsupported_postgres_healthcheck_becomes_pg_isready() {
+fn unsupported_postgres_healthcheck_is_replaced_by_pg_isready() {
     let text = "services:\n  s:\n    image: postgres\n    healthcheck: {test: /check.sh}\n    \
                 configs: [{source: c, target: /check.sh}]\nconfigs: {c: {content: \"x=$$(psql) && probe\\n\"}}\n";
     let plan = plan(text);
@@ -78,7 +78,7 @@ fn unsupported_postgres_healthcheck_becomes_pg_isready() {
 }
 
 #[test]
-fn stub_exposes_official_image_port() {
+fn stub_exposes_the_same_port_as_the_official_image_it_replaces() {
     let text = "services:\n  s: {image: 'redis:7'}\n";
     let plan =
         common::plan_text(text, &[("redis", "worker")]).unwrap_or_else(|bad| panic!("{bad}"));
@@ -123,7 +123,7 @@ fn plan_built_service(files: &[(&str, &str)], key: &str) -> ContainerPlan {
 }
 
 #[test]
-fn cmd_script_is_found_for_each_dockerfile_copy_syntax() {
+fn script_named_in_cmd_is_found_however_the_dockerfile_copies_it() {
     for copy in [
         "COPY run.sh /app/",
         "COPY *.sh /app/",
@@ -154,7 +154,7 @@ fn bind_mounted_file_is_readable_in_built_container() {
 }
 
 #[test]
-fn command_overrides_image_in_program_resolution() {
+fn command_takes_precedence_over_image_when_selecting_the_program() {
     let container = plan_service("image: postgres\ncommand: [haproxy, -f, /x]");
     assert_eq!(container.service.program, "haproxy");
     assert_eq!(container.launch.args, ["-f", "/x"]);
@@ -186,7 +186,7 @@ fn official_image_provides_default_files() {
 }
 
 #[test]
-fn unsupported_healthcheck_passes_for_stubbed_service() {
+fn unsupported_healthcheck_counts_as_passing_for_stubbed_service() {
     let text = "services:\n  s:\n    image: app\n    healthcheck: {test: [CMD, redis-cli, ping]}\n";
     let plan = plan(text);
     let check = plan.services[0].healthcheck.as_ref().unwrap();
@@ -201,7 +201,7 @@ fn unsupported_healthcheck_passes_for_stubbed_service() {
 }
 
 #[test]
-fn one_shot_service_replaced_by_stub_exits() {
+fn stub_for_a_one_shot_service_exits_instead_of_serving() {
     let text = "services:\n  api: {image: mine, depends_on: {job: {condition: service_completed_successfully}}}\n  job: {image: mine, command: [migrate, up]}\n";
     let programs = [("mine", "stub")];
     let plan = common::plan_text(text, &programs).unwrap_or_else(|d| panic!("{d}"));
@@ -244,7 +244,7 @@ fn extra_cmd_shell_arguments_are_passed_to_shell() {
 }
 
 #[test]
-fn inferred_host_ports_do_not_conflict() {
+fn inferred_ports_of_host_network_services_do_not_conflict() {
     let service = "{image: mine/api, network_mode: host}";
     let text = format!("services: {{a: {service}, b: {service}}}");
     let plan = common::plan_text(&text, &[("mine/api", "stub")]);
@@ -416,7 +416,7 @@ fn unset_variable_is_a_warning() {
 }
 
 #[test]
-fn local_machine_mounts_are_ignored_and_listed() {
+fn bind_mounts_from_outside_the_project_are_ignored_and_listed() {
     let plan = plan(
         "services:\n  a:\n    image: nginx\n    volumes:\n      - /var/run/docker.sock:/var/run/docker.sock\n      - /etc/localtime:/etc/localtime:ro\n      - ~/data:/data\n",
     );
@@ -425,7 +425,7 @@ fn local_machine_mounts_are_ignored_and_listed() {
 }
 
 #[test]
-fn real_program_overrides_selected_emulator() {
+fn scenario_can_run_the_real_program_instead_of_an_emulator() {
     let text = "services: {one: {image: mine/proxy}}";
     let programs = [("mine/proxy", "nginx"), ("nginx", squall_container::REAL)];
     let plan = common::plan_text(text, &programs).unwrap_or_else(|d| panic!("{d}"));

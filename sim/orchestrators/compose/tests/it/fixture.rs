@@ -52,7 +52,7 @@ fn addresses_come_from_the_subnet_of_the_first_network() {
 }
 
 #[test]
-fn container_plan_matches_project_files() {
+fn containers_get_the_arguments_environment_and_files_defined_in_the_project() {
     let plan = plan(&ComposeOptions::default());
     let by_name = |name: &str| plan.containers.iter().find(|c| c.name == name).unwrap();
 
@@ -114,7 +114,7 @@ fn ignored_settings_are_listed_with_location() {
         "docker-compose.yml:84: cap_add",
         "nginx/nginx.conf:6: workers",
         "nginx/nginx.conf:7: `tidy` is not run: there are",
-        "cache: an empty directory, mounted at /var/cache/nginx",
+        "cache: mounted at /var/cache/nginx as an empty directory",
     ] {
         assert!(listed.iter().any(|line| line.contains(part)), "{part}: {listed:#?}");
     }
@@ -132,7 +132,7 @@ fn compose_profile_activates_its_services() {
 }
 
 #[test]
-fn caller_variables_override_env_file() {
+fn explicit_variables_override_dot_env_file() {
     let options = ComposeOptions {
         variables: [("WEB_PORT".to_owned(), "9999".to_owned())].into(),
         project_name: Some("Other Name!".into()),
@@ -156,7 +156,7 @@ fn plan_without_proxy(options: &ComposeOptions) -> ComposePlan {
 }
 
 #[test]
-fn postgres_compose_scenario_can_be_planned() {
+fn postgres_compose_example_project_loads_without_errors() {
     let file = "../../../scenarios/postgres-compose/docker-compose.yml";
     let project = compose::read(file, &ComposeOptions::default()).unwrap_or_else(|d| panic!("{d}"));
     let mut programs = Vec::new();

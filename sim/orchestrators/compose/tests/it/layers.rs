@@ -38,7 +38,7 @@ fn later_files_override_earlier_ones() {
 }
 
 #[test]
-fn scenario_override_wins_and_errors_point_to_it() {
+fn scenario_overrides_compose_file_and_errors_point_to_the_scenario() {
     let over = |text: &str| ComposeOptions {
         inline_override: Some(("scenario.yaml".into(), squall_yaml::parse("", text).unwrap())),
         ..ComposeOptions::default()

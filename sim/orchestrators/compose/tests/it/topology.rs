@@ -87,7 +87,7 @@ networks: {a: {}, b: {}}
 }
 
 #[test]
-fn topology_includes_ports_from_other_services_config() {
+fn port_of_a_neighbouring_service_is_inferred_from_its_published_ports() {
     let text = "
 services:
   api: {image: mine/api}
@@ -99,7 +99,7 @@ services:
 }
 
 #[test]
-fn neighbour_password_is_read_from_secret_file() {
+fn password_of_another_service_is_read_from_its_secret_file() {
     let text = "services:\n  api: {image: mine/api}\n  db:\n    image: postgres\n    secrets: [pw]\n    \
                 environment: {POSTGRES_PASSWORD_FILE: /run/secrets/pw}\nsecrets: {pw: {content: \"x\\n\"}}\n";
     let plan =
@@ -109,7 +109,7 @@ fn neighbour_password_is_read_from_secret_file() {
 }
 
 #[test]
-fn unix_socket_in_shared_volume_maps_to_service_port() {
+fn unix_socket_path_in_a_shared_volume_is_rewritten_to_the_port_of_its_service() {
     let text = "
 services:
   one: {image: mine/api, ports: ['81:8080'], command: 'serve -u=/run/own/one.sock', volumes: ['socks:/run/own'], environment: {LISTENS_AS_TOLD: 1}}
@@ -130,7 +130,7 @@ configs:
 }
 
 #[test]
-fn database_topology_lists_sql_files_sent_by_clients() {
+fn database_is_given_the_sql_files_that_other_services_run_on_it() {
     let text = "
 services:
   db: {image: postgres}
@@ -152,7 +152,7 @@ configs: {a: {content: SELECT 1}, b: {content: SELECT 2}}
 }
 
 #[test]
-fn host_network_does_not_assign_ports_already_in_use() {
+fn stubs_on_the_host_network_are_not_assigned_ports_that_other_services_use() {
     let text = "
 services:
   one: {image: mine/api, network_mode: host}

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_official_interpreter_images_match() {
+    fn only_official_images_are_recognized_as_language_runtimes() {
         let command = ["python", "app.py"].map(str::to_owned);
         for (image, is_one) in [
             ("python:3.12-slim", true),

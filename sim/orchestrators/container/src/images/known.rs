@@ -358,7 +358,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_images_match_any_registry_and_publisher() {
+    fn well_known_images_are_recognized_from_any_registry() {
         for (images, program) in [
             (
                 "nginx nginx:1.27-alpine docker.io/library/nginx:1 docker.io/nginx nginx@sha256:0123",
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn misspelled_image_names_are_distinguished_from_custom_ones() {
+    fn correction_is_suggested_for_a_misspelled_image_but_not_for_a_custom_one() {
         for (image, name) in [
             ("ngnix:1.27", Some("nginx")),
             ("postgress", Some("postgres")),
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn mirrored_image_is_recognized_only_if_config_is_mounted_or_not_needed() {
+    fn image_from_a_mirror_is_recognized_unless_its_config_is_missing() {
         let program =
             |image: &str, mounted: &[&str]| match_mirror(image, mounted).map(|it| it.program);
         assert_eq!(program("corp.example/mirror/redis:7", &[]), Some(REAL));

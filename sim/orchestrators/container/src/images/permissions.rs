@@ -120,7 +120,9 @@ impl ContainerPermissions<'_> {
         let taken: Vec<&str> = taken.copied().collect();
         ((name == NGINX || is_by_script) && !taken.is_empty()).then(|| {
             let taken = taken.join(", ");
-            let why = format!("{name} initially runs as root, and does not start without {taken}");
+            let why = format!(
+                "{name} initially runs as root, and does not start without the capabilities {taken}"
+            );
             (why, format!("add {taken} to its capabilities"))
         })
     }

@@ -25,7 +25,7 @@ pub fn legacy_mount_error(
         && mounted.trim_end_matches('/') == LEGACY_DATA_DIR
         && !has_pgdata;
     is_refused.then(|| {
-        let why = format!("{mounted}: since version 18 the image stores its data elsewhere, and exits if a volume is mounted here");
+        let why = format!("{mounted}: since version 18 the postgres image stores its data elsewhere, and exits if a volume is mounted here");
         (why, "mount it at /var/lib/postgresql, or use postgres:17")
     })
 }
@@ -44,9 +44,10 @@ pub fn nonempty_data_dir_warning(
     }
     if mounted != data {
         let why = format!(
-            "{}: the first start fails, because initdb(1) requires {} to be empty",
-            mounted.display(),
-            data.display()
+            "{mount_path}: with this mount, the first start fails, because initdb(1) requires \
+             {data_directory} to be empty",
+            mount_path = mounted.display(),
+            data_directory = data.display()
         );
         return Some((
             why,
@@ -54,7 +55,7 @@ pub fn nonempty_data_dir_warning(
         ));
     }
     is_disk.then(|| {
-        let why = "if the volume is a separate disk, as is common in clouds, it contains `lost+found` and the first start fails";
+        let why = "if the volume is a separate disk, as is common in clouds, it contains `lost+found` and initdb fails";
         (why.to_owned(), "set `PGDATA` to a directory in the volume, or mount one with `subPath`")
     })
 }

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn non_root_data_directories_are_detected() {
+    fn data_directories_written_by_non_root_users_are_detected() {
         for (image, directory, user) in [
             ("grafana/grafana:11.1.0", "/var/lib/grafana/", Some(472)),
             ("grafana/grafana", "/etc/grafana/provisioning", None),

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unstartable_scripts_are_reported() {
+    fn script_that_the_container_could_not_execute_is_reported() {
         let file = |path: &str| {
             let text = match path {
                 "/good.sh" | "/closed.sh" => "#!/bin/sh\ntrue\n",

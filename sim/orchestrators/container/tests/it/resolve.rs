@@ -90,7 +90,7 @@ fn resolve_image(
 }
 
 #[test]
-fn well_known_image_never_resolves_to_stub() {
+fn well_known_image_is_never_replaced_by_a_stub() {
     for (image, program) in [
         ("nginx", "nginx -g daemon off;"),
         ("mine/api", "stub "),
@@ -131,7 +131,7 @@ fn missing_program_error_lists_alternatives() {
 }
 
 #[test]
-fn alternative_binary_name_is_accepted() {
+fn installed_program_is_found_under_an_alternative_name() {
     let found = resolve_image("mysql:8", &[], &["mysqld"]);
     assert_eq!(found.as_deref(), Ok("run mysqld"));
     let found = resolve_image("httpd:2.4", &[], &["apache2"]);
@@ -172,7 +172,7 @@ fn unsupported_config_falls_back_to_real_program() {
 }
 
 #[test]
-fn unmodified_client_program_selects_real_postgres_over_emulator() {
+fn real_postgres_replaces_emulator_if_a_client_is_a_real_program() {
     let text = "services: {db: {image: postgres}, api: {image: mine/api, command: serve}, cache: {image: redis}}";
     let resolve = |programs: &[(&str, &str)], installed| {
         let plan = compose(text, programs, installed).unwrap_or_else(|bad| panic!("{bad}"));
@@ -193,7 +193,7 @@ fn unmodified_client_program_selects_real_postgres_over_emulator() {
 }
 
 #[test]
-fn unavailable_healthcheck_command_becomes_port_check() {
+fn healthcheck_whose_command_is_not_installed_is_replaced_by_a_port_check() {
     let text = "services: {db: {image: mysql, healthcheck: {test: mysqladmin ping}}, ui: {image: adminer, healthcheck: {test: curl localhost}}}";
     let plan = compose(text, &[], &["mysqld"]).unwrap_or_else(|bad| panic!("{bad}"));
     let checks = plan.services.iter().map(|service| {

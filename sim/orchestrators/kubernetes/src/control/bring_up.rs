@@ -40,7 +40,7 @@ impl Kube {
         };
         timeout(within, all).await.unwrap_or_else(|_| {
             let waiting = inner.lock().missing(0..owners).join("; ");
-            Err(format!("not ready after {within:?}: {waiting}"))
+            Err(format!("the workloads are not ready after {within:?}: {waiting}"))
         })
     }
 

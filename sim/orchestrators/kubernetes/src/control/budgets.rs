@@ -33,7 +33,9 @@ impl Kube {
                 let mut state = inner.lock();
                 if let Some(budget) = state.blocking_budget(id) {
                     drop(state);
-                    let message = format!("eviction refused by budget {budget}, retrying in 5 s");
+                    let message = format!(
+                        "eviction blocked by PodDisruptionBudget {budget}, retrying in 5 s"
+                    );
                     inner.note(id, message);
                     return true;
                 }

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use itertools::Itertools;
-use squall_container::machine::{self, MachineSignal, NodeId};
-use squall_host::command::CommandOutput;
+use squall_container::machine::{MachineSignal, NodeId};
 use squall_record::Event;
 use tokio::time::Instant;
 
@@ -85,7 +84,8 @@ impl Kube {
                 let known = owner.workload.revisions.keys().format(", ");
                 let shown = &owner.shown;
                 return Err(format!(
-                    "image `{image}` was not prepared for {shown}; available: {known}"
+                    "cannot set the image of {shown} to `{image}`, which the scenario did not \
+                     declare before the run; declared images: {known}"
                 ));
             }
         };
@@ -141,23 +141,6 @@ impl Kube {
             self.inner.machine.signal(machine, signal);
         }
         Ok(())
-    }
-
-    /// `kubectl exec` in the first container of the target's first running pod. Returns the exit
-    /// status and output, with status 124 after a timeout of one minute.
-    pub async fn exec(&self, target: &str, command: Vec<String>) -> Result<CommandOutput, String> {
-        let machine = {
-            let state = self.inner.lock();
-            let pods = state.targets(target)?;
-            let mut pods = pods.into_iter().filter_map(|id| state.pod(id));
-            let running = pods.find_map(|pod| {
-                let mains = pod.mains();
-                let container = pod.containers.get(mains.start)?;
-                container.machine.filter(|_| container.process)
-            });
-            running.ok_or_else(|| format!("{target} is not running"))?
-        };
-        Ok(machine::exec(&*self.inner.machine, machine, command).await)
     }
 
     /// Starts or ends a pod-failure fault. As in Chaos Mesh, which swaps in a pause image, the

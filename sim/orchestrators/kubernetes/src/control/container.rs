@@ -155,6 +155,7 @@ impl ControlPlane {
         drop(state);
         let node = identity.node;
         self.note(id, format!("Started: container started on {node}"));
+        self.event(id, Event::ContainerStarted);
         Some(machine)
     }
 

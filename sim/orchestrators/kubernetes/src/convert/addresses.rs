@@ -35,14 +35,14 @@ impl AssignedAddresses {
         })?;
         let ends = [RANGE.network(), RANGE.broadcast()];
         if !RANGE.contains(&address) || ends.contains(&address) {
-            return Err(format!("{address} is not in the range {RANGE}"));
+            return Err(format!("the cluster IP {address} is not in the service range {RANGE}"));
         }
         if let Some((_, who)) = TAKEN.iter().find(|(taken, _)| *taken == address) {
-            return Err(format!("{address} is reserved for {who}"));
+            return Err(format!("the cluster IP {address} is reserved for {who}"));
         }
         match self.addresses.insert(address, origin.clone()) {
             None => Ok(address),
-            Some(first) => Err(format!("{address} is already allocated at {first}")),
+            Some(first) => Err(format!("the cluster IP {address} is already allocated at {first}")),
         }
     }
 

@@ -140,8 +140,8 @@ pub(super) fn container(
         return None;
     };
     if images::shell::swallows_stop_signal(image, &written) && program != images::SHELL_PROGRAM {
-        let (message, help) = images::shell::SIGNAL_NOT_FORWARDED;
-        let message = format!("{message} at the end of the grace period");
+        let (signal_warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
+        let message = format!("{signal_warning} at the end of the grace period");
         place.key("command").warn_with(message, help);
         load = load.ignoring_shutdown();
     }

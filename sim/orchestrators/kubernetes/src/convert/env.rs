@@ -193,7 +193,7 @@ pub(super) fn limit(
 ) -> Option<EnvValue> {
     let resource = &selector.resource;
     let Some(known @ ("cpu" | "memory")) = resource.strip_prefix("limits.") else {
-        let message = format!("`{resource}` is not supported");
+        let message = format!("the resource `{resource}` is not supported in resourceFieldRef");
         let help = "use limits.cpu or limits.memory";
         place.key("resource").report_error_with(message, help);
         return None;
@@ -202,7 +202,7 @@ pub(super) fn limit(
     let limits = container.map(|container| &container.resources.limits);
     let Some(limit) = limits.and_then(|limits| values::quantity(limits, known)) else {
         let message = format!(
-            "{resource} is not set, and defaulting to the node's capacity is not supported"
+            "the container's {resource} is not set, and Squall does not support defaulting to the node's capacity"
         );
         let help = format!("set `resources.{resource}` on the container");
         place.report_error_with(message, help);

@@ -105,8 +105,11 @@ fn check_ports(
             let number = template.port(&port.target);
             if let Some(number) = number.filter(|number| !listens.contains(number)) {
                 let message = format!(
-                    "Service {}: port {} targets port {number} of {}, and nothing listens on it",
-                    service.name, port.port, workload.name
+                    "Service {service}: port {service_port} targets port {number} of \
+                     {workload}, and nothing listens on the target port",
+                    service = service.name,
+                    service_port = port.port,
+                    workload = workload.name
                 );
                 let listens = listens.iter().format(", ");
                 let help = format!("{} listens on {listens}", workload.name);
@@ -130,8 +133,10 @@ fn check_readiness(
     for container in &template.containers {
         if is_asked && container.program == images::STUB && container.readiness.is_none() {
             let message = format!(
-                "{}: without a readinessProbe it receives requests during startup, which may take longer than in the stub",
-                workload.name
+                "{workload}: without a readinessProbe, this workload's pods receive requests \
+                 while they start; the real program may start more slowly than the stub that \
+                 replaces it",
+                workload = workload.name
             );
             let help = "set the startup time in the scenario file: `stub: {start: {duration: 5s}}`";
             notes.warn(&container.origin, message, help);

@@ -78,7 +78,8 @@ fn neighbours(term: &PodAffinityTerm, namespace: &str, place: &FieldPath<'_>) ->
 
 fn by_hostname(key: &str, place: &FieldPath<'_>) {
     if key != HOSTNAME {
-        let message = format!("unsupported topology key `{key}`: nodes have no zones or regions");
+        let message =
+            format!("unsupported topology key `{key}`: simulated nodes have no zones or regions");
         let help = format!("use `{HOSTNAME}`, or remove the rule");
         place.key("topologyKey").report_error_with(message, help);
     }
@@ -90,12 +91,12 @@ fn node_requirements(
 ) -> Vec<NodeSelectorRequirement> {
     for (place, one) in place.each("matchExpressions", &term.matchExpressions) {
         if !NODE_LABELS.contains(&one.key.as_str()) {
-            let message = format!("simulated nodes have no label `{}`", one.key);
+            let message = format!("simulated nodes have no label `{label}`", label = one.key);
             let help = format!("select nodes by `{HOSTNAME}`");
             place.key("key").report_error_with(message, help);
         }
         if ["Gt", "Lt"].contains(&one.operator.as_str()) {
-            let message = format!("`{}` is not supported", one.operator);
+            let message = format!("the operator `{}` is not supported", one.operator);
             let help = "use In, NotIn, Exists or DoesNotExist";
             place.key("operator").report_error_with(message, help);
         }

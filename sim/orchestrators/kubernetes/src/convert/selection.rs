@@ -64,8 +64,9 @@ pub(super) fn check(plan: &KubePlan, objects: &[ManifestObject], notes: &Plannin
             Typed::StatefulSet(set) => {
                 let name = set.spec.as_ref().map_or("", |spec| &spec.serviceName);
                 if service(name).is_none() && !name.is_empty() {
-                    let message =
-                        format!("there is no Service `{name}`, so its pods have no DNS names");
+                    let message = format!(
+                        "there is no Service `{name}`, so the StatefulSet's pods have no DNS names"
+                    );
                     place.key("serviceName").warn(message);
                 }
                 let claims = set.spec.as_ref().map(|spec| &spec.volumeClaimTemplates[..]);
@@ -115,7 +116,7 @@ fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) 
     let behind: Vec<&Arc<WorkloadPlan>> =
         selected(plan, &service.namespace, &service.selector).collect();
     if behind.is_empty() {
-        let message = "no pod has these labels: this Service has no endpoints";
+        let message = "no pod has these labels, so this Service has no endpoints";
         place.key("selector").warn(message);
         return;
     }
@@ -125,7 +126,8 @@ fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) 
         };
         let has = |workload: &&Arc<WorkloadPlan>| workload.template.port(&port.target).is_some();
         if let Some(without) = behind.iter().find(|workload| !has(workload)) {
-            let message = format!("no container of {} has a port `{name}`", without.name);
+            let message =
+                format!("no container of {workload} has a port `{name}`", workload = without.name);
             let place = place.key("targetPort");
             place.report_error_with(message, "declare it under the container's `ports`");
         }

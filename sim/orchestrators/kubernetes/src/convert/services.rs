@@ -52,7 +52,8 @@ impl ExplicitAddresses {
         match kind {
             "" | "ClusterIP" | "NodePort" => {}
             "LoadBalancer" => {
-                let message = "there is no cloud load balancer, so this is treated as a NodePort";
+                let message =
+                    "there is no cloud load balancer, so this Service is treated as a NodePort";
                 place.key("type").warn(message);
             }
             "ExternalName" => {

@@ -33,7 +33,11 @@ impl ConfigSource<'_> {
     ) -> Option<&Arc<str>> {
         let found = self.entries.get(key);
         if found.is_none() && !optional {
-            let message = format!("{:?} `{}` has no key `{key}`", self.kind, self.object.name);
+            let message = format!(
+                "{kind:?} `{name}` has no key `{key}`",
+                kind = self.kind,
+                name = self.object.name
+            );
             let help = format!("its keys are {}", self.entries.keys().format(", "));
             place.key("key").report_error_with(message, help);
         }

@@ -141,7 +141,7 @@ pub(super) fn template<'a>(
                 place.key("name").report_error(message);
             }
             if !is_init && container.restartPolicy.is_some() {
-                let message = "is allowed only on an init container";
+                let message = "only an init container may have its own restart policy";
                 place.key("restartPolicy").report_error(message);
             }
             if is_init && container.restartPolicy.is_none() {
@@ -211,7 +211,8 @@ fn restart(spec: &PodSpec, kind: &WorkloadKind, place: &FieldPath<'_>) -> PodRes
             "" => "Always (the default)",
             written => written,
         };
-        let message = format!("{shown} is not allowed for this kind");
+        let message =
+            format!("the restart policy {shown} is not allowed for this kind of workload");
         place.report_error_with(message, format!("allowed: {good:?}"));
     }
     policy

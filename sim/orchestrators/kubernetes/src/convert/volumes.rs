@@ -132,7 +132,7 @@ impl<'a> PodVolumes<'a> {
                 Some(Volume::Disk) => {
                     if !sub.is_empty() && seen.shares(name, sub) {
                         let message = format!(
-                            "the volume `{name}` is also mounted with a different `subPath`"
+                            "the volume `{name}` is also mounted with a different `subPath`, which Squall does not support"
                         );
                         let help =
                             "use a separate volume for each mount: Squall mounts volumes whole";

@@ -220,8 +220,10 @@ pub(super) fn distinct_names(plan: &KubePlan, notes: &PlanningNotes) {
             .find(|other| (&other.name, &other.namespace) == (&workload.name, &workload.namespace));
         if let Some(first) = first {
             let message = format!(
-                "a workload `{}` is already defined in the namespace {}, at {}",
-                workload.name, workload.namespace, first.origin
+                "a workload `{name}` is already defined in the namespace {namespace}, at {location}",
+                name = workload.name,
+                namespace = workload.namespace,
+                location = first.origin
             );
             let help = "give each workload a unique name, even across kinds";
             notes.report_error(&workload.origin, message, help);

@@ -10,7 +10,7 @@ use crate::common::kube::{
 };
 
 #[tokio::test(start_paused = true)]
-async fn deployment_gets_names_addresses_and_endpoints() {
+async fn deployment_pods_get_names_and_addresses_and_become_service_endpoints() {
     let (kube, fake) = up(plan(
         vec![deployment("web", 2, template("web"))],
         vec![service("web", "web", VIRTUAL), service("webs", "web", ServiceAddress::Headless)],
@@ -35,7 +35,7 @@ async fn deployment_gets_names_addresses_and_endpoints() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn readiness_gates_endpoints() {
+async fn only_ready_pods_are_service_endpoints() {
     let mut pod = template("web");
     pod.containers[0].readiness = Some(probe("ready", 2));
     let (kube, fake) =
@@ -127,7 +127,7 @@ async fn scale_down_removes_unready_pods_first() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dns_and_port_forwards_target_ready_pods() {
+async fn dns_records_and_port_forwards_point_only_to_ready_pods() {
     let mut pod = template("web");
     pod.containers[0].readiness = Some(probe("ready", 1));
     pod.hostname = Some("nginx".to_owned());

@@ -27,7 +27,7 @@ fn strip_timestamps(history: &[String]) -> Vec<&str> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_node_is_detected_evicted_and_rejoins() {
+async fn lost_node_is_detected_has_its_pods_evicted_and_rejoins() {
     let (kube, fake) =
         up(plan(vec![deployment("web", 2, template("web"))], vec![service("web", "web", VIRTUAL)]))
             .await;
@@ -125,7 +125,7 @@ async fn disruption_budget_blocks_drain() {
         assert_eq!(drained.is_ok(), all, "{leaves:?}");
         assert_eq!(ready(&kube).len(), if all { 0 } else { 1 + usize::from(!passes) });
         if !passes {
-            let notes = fake.notes_matching(&["refused"]);
+            let notes = fake.notes_matching(&["eviction blocked"]);
             assert!(notes.len() >= 20, "every 5 s: {notes:#?}");
         }
     }

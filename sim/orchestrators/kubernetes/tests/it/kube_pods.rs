@@ -95,7 +95,7 @@ async fn failed_init_container_is_retried_or_fails_pod() {
     fake.exit_after("one", 1000, 1);
     fake.set_last_output("one", "no database");
     let error = kube.up(secs(6)).await.unwrap_err().to_string();
-    let why = "not ready after 6s: one (Init:CrashLoopBackOff: no database)";
+    let why = "the workloads are not ready after 6s: one (Init:CrashLoopBackOff: no database)";
     assert_eq!(error, why);
     assert_eq!(fake.history_matching(&["start "]).len(), 2);
 
@@ -108,7 +108,7 @@ async fn failed_init_container_is_retried_or_fails_pod() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn liveness_probe_restarts_container_only_after_startup_probe() {
+async fn liveness_probe_does_not_run_until_the_startup_probe_has_passed() {
     let mut pod = template("one");
     pod.containers[0].startup = Some(probe("up", 30));
     pod.containers[0].liveness = Some(probe("alive", 3));
@@ -208,7 +208,7 @@ async fn readiness_probe_continues_during_termination() {
 
 /// Traffic to a crashed pod stops only after the kubelet's next relist, which runs once per second.
 #[tokio::test(start_paused = true)]
-async fn kubelet_detects_crash_at_next_relist() {
+async fn kubelet_detects_a_crashed_container_within_one_relist_period() {
     let mut delays_ms = Vec::new();
     for seed in 1..9 {
         let fake = Fake::new();
@@ -257,7 +257,7 @@ async fn a_forced_deletion_does_not_wait_for_the_process() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pod_without_process_fails_probes_and_recovers() {
+async fn pod_is_unready_during_a_pod_failure_fault_and_recovers_afterwards() {
     let mut pod = template("web");
     pod.containers[0].readiness = Some(probe("ready", 2));
     let (kube, fake) = up(plan(vec![deployment("web", 1, pod)], vec![])).await;

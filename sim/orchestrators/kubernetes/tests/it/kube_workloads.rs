@@ -89,7 +89,11 @@ async fn reverting_image_reuses_replica_set() {
     sleep_ms(1000).await;
     assert_eq!(hash(&kube), first);
     let error = kube.set_image("web", "app:3").unwrap_err().to_string();
-    assert_eq!(error, "image `app:3` was not prepared for web; available: app:2");
+    assert_eq!(
+        error,
+        "cannot set the image of web to `app:3`, which the scenario did not declare before the run; \
+         declared images: app:2"
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -76,7 +76,7 @@ spec: {selector: {app: web}, ports: [{name: a, port: 8000, targetPort: 80}, {nam
 ";
 
 #[test]
-fn a_deployment_with_its_services_is_planned() {
+fn deployment_and_service_manifests_are_converted_to_a_plan() {
     let plan = plan_text(WEB, &[]).unwrap();
     assert_eq!(plan.warnings, []);
     let web = &plan.workloads[0];
@@ -326,7 +326,7 @@ fn resolve_container(container: &str, programs: &[(&str, &str)]) -> (String, Str
 }
 
 #[test]
-fn real_program_uses_image_entrypoint() {
+fn real_program_is_started_with_the_entrypoint_of_its_image() {
     for (container, programs, command) in [
         ("image: haproxy, args: [-f, /x.cfg]", ("haproxy", "run"), "haproxy -f /x.cfg"),
         (
@@ -350,7 +350,7 @@ fn wrapper_script_runs_in_shell() {
 }
 
 #[test]
-fn a_stateful_set_with_volumes_is_planned() {
+fn stateful_set_manifest_with_volumes_is_converted_to_a_plan() {
     let plan = plan_text(STATEFUL, PROGRAMS).unwrap();
     let db = &plan.workloads[0];
     let WorkloadKind::StatefulSet(set) = &db.kind else {
@@ -442,7 +442,7 @@ fn names_resolve_relative_to_pod_namespace() {
 }
 
 #[test]
-fn images_set_by_scenario_steps_become_workload_revisions() {
+fn each_image_that_the_scenario_rolls_out_gets_its_own_pod_template() {
     let manifests = read_text("demo/all.yaml", WEB).unwrap();
     let images = [("web", "nginx:1.28"), ("shop/web", "mine/nginx:2")];
     let programs = [("mine/nginx", "worker")];
@@ -455,7 +455,10 @@ fn images_set_by_scenario_steps_become_workload_revisions() {
     assert_eq!(revisions, [("mine/nginx:2", "worker"), ("nginx:1.28", "nginx")]);
     let unknown = plan_manifests(&manifests, &[], &[("web", "mine/other")]);
     let diagnostic = unknown.unwrap_err().to_string();
-    assert!(diagnostic.contains("no program is known for the image mine/other"), "{diagnostic}");
+    assert!(
+        diagnostic.contains("cannot determine which program to run for the image mine/other"),
+        "{diagnostic}"
+    );
 }
 
 #[test]
@@ -496,7 +499,7 @@ fn setting_unchanged_image_creates_no_new_revision() {
 /// Init containers and Jobs must exit, so a stubbed one runs a shell command instead of the stub
 /// web server.
 #[test]
-fn stubbed_init_container_and_job_exit() {
+fn stubs_of_init_containers_and_jobs_exit_instead_of_serving() {
     let text = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  initContainers:\n  - {name: migrate, image: mine/api, command: [./migrate]}\n  - {name: wait, image: mine/api, command: [sh, -c, probe]}\n  containers: [{name: c, image: mine/api}]\n---\n\
         apiVersion: batch/v1\nkind: Job\nmetadata: {name: j}\nspec: {template: {spec: {restartPolicy: Never, containers: [{name: j, image: mine/api}]}}}\n";
     let plan = plan_text(text, &[("mine/api", "stub")]).unwrap_or_else(|bad| panic!("{bad}"));

@@ -64,16 +64,16 @@ fn unsupported_fields_are_rejected() {
         &[
             (
                 9,
-                "Deployment a: spec.template.spec.hostNetwork: `true` is not supported\n    help: supported: false",
+                "Deployment a: spec.template.spec.hostNetwork: the value `true` is not supported\n    help: supported: false",
             ),
             (
                 10,
-                "spec.template.spec.dnsPolicy: `None` is not supported\n    help: supported: ClusterFirst",
+                "spec.template.spec.dnsPolicy: the value `None` is not supported\n    help: supported: ClusterFirst",
             ),
             (11, "spec.template.spec.hostAliases: not supported\n    help: address the peer"),
             (15, "containers[0].volumeDevices: not supported"),
             (16, "containers[0].ports[0].hostPort: not supported"),
-            (17, "containers[0].livenessProbe.httpGet.scheme: `HTTPS` is not supported"),
+            (17, "containers[0].livenessProbe.httpGet.scheme: the value `HTTPS` is not supported"),
             (
                 20,
                 "spec.template.spec.volumes[0].hostPath: not supported\n    help: nodes have no file system",
@@ -152,7 +152,7 @@ fn manifests_rejected_by_api_server_are_rejected() {
             (8, "spec.progressDeadlineSeconds: must be greater than minReadySeconds"),
             (
                 13,
-                "spec.template.spec.restartPolicy: Never is not allowed for this kind\n    help: allowed: [Always]",
+                "spec.template.spec.restartPolicy: the restart policy Never is not allowed for this kind of workload\n    help: allowed: [Always]",
             ),
             (16, "containers[1].name: duplicate container name `c`"),
         ],
@@ -208,7 +208,10 @@ fn invalid_containers_are_rejected() {
                 16,
                 "containers[0].lifecycle.postStart: expected exactly one of exec, httpGet and sleep",
             ),
-            (17, "containers[0].restartPolicy: is allowed only on an init container"),
+            (
+                17,
+                "containers[0].restartPolicy: only an init container may have its own restart policy",
+            ),
         ],
     );
     assert_errors(
@@ -227,7 +230,7 @@ fn invalid_containers_are_rejected() {
         &[
             (
                 10,
-                "containers[0].image: no program is known for the image mine/app\n    help: select its implementation in the scenario file: `programs: {c: PROGRAM}`",
+                "containers[0].image: cannot determine which program to run for the image mine/app\n    help: select its implementation in the scenario file: `programs: {c: PROGRAM}`",
             ),
             (11, "containers[1]: an image is required"),
             (
@@ -264,7 +267,7 @@ fn invalid_environment_and_volumes_are_rejected() {
                 17,
                 "env[4].valueFrom.fieldRef.fieldPath: unsupported downward API field `metadata.nam`",
             ),
-            (18, "env[5].valueFrom.resourceFieldRef: limits.cpu is not set"),
+            (18, "env[5].valueFrom.resourceFieldRef: the container's limits.cpu is not set"),
             (19, "env[6]: expected only one of value and valueFrom"),
             (20, "envFrom[1].secretRef: there is no Secret `s`"),
             (20, "envFrom[2]: expected exactly one of configMapRef and secretRef"),
@@ -291,13 +294,22 @@ fn invalid_services_are_rejected() {
     assert_errors(
         "apiVersion: v1\nkind: Service\nmetadata: {name: a}\nspec: {clusterIP: 10.43.0.10, ports: [{port: 1}, {port: 2}]}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: b}\nspec: {clusterIP: 10.44.0.1}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: c}\nspec: {clusterIP: 10.43.1.1, ports: [{port: 70000}]}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: d}\nspec: {type: NodePort, clusterIP: 10.43.1.1, ports: [{port: 1, nodePort: 80}]}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: e}\nspec: {type: NodePort, ports: [{port: 1, nodePort: 30080}]}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: f}\nspec: {type: NodePort, ports: [{port: 1, nodePort: 30080}]}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: g}\nspec: {type: ExternalName}\n---\napiVersion: v1\nkind: Service\nmetadata: {name: h}\nspec: {ports: [{port: 1, nodePort: 30081}]}\n",
         &[
-            (4, "Service a: spec.clusterIP: 10.43.0.10 is reserved for the DNS server"),
+            (
+                4,
+                "Service a: spec.clusterIP: the cluster IP 10.43.0.10 is reserved for the DNS server",
+            ),
             (4, "Service a: spec.ports[0]: a name is required if there are several ports"),
             (4, "Service a: spec.ports[1]: a name is required if there are several ports"),
-            (9, "Service b: spec.clusterIP: 10.44.0.1 is not in the range 10.43.0.0/16"),
+            (
+                9,
+                "Service b: spec.clusterIP: the cluster IP 10.44.0.1 is not in the service range 10.43.0.0/16",
+            ),
             (9, "Service b: spec.ports: a port is required"),
             (14, "Service c: spec.ports[0].port: 70000 is not a port"),
-            (19, "Service d: spec.clusterIP: 10.43.1.1 is already allocated at demo/all.yaml:14"),
+            (
+                19,
+                "Service d: spec.clusterIP: the cluster IP 10.43.1.1 is already allocated at demo/all.yaml:14",
+            ),
             (19, "Service d: spec.ports[0].nodePort: 80 is not in the range of node ports"),
             (
                 29,
@@ -317,7 +329,7 @@ fn invalid_services_are_rejected() {
 }
 
 #[test]
-fn missing_namespace_load_balancer_and_unmatched_selector_warn() {
+fn warns_about_missing_namespace_load_balancer_and_unmatched_selector() {
     let text = "apiVersion: v1\nkind: Service\nmetadata: {name: a, namespace: o}\nspec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 1}]}\n---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: b}\nspec: {selector: {matchLabels: {app: a}}}\n";
     let plan = plan_text(text, &[]).unwrap();
     assert_diagnostics(
@@ -333,7 +345,7 @@ fn missing_namespace_load_balancer_and_unmatched_selector_warn() {
 }
 
 #[test]
-fn stub_without_readiness_probe_warns() {
+fn stub_without_a_readiness_probe_causes_a_warning() {
     let service = "---\napiVersion: v1\nkind: Service\nmetadata: {name: a}\nspec: {selector: {app: a}, ports: [{port: 80}]}\n";
     let warned = |probe: &str| {
         let pod =
@@ -347,7 +359,7 @@ fn stub_without_readiness_probe_warns() {
 }
 
 #[test]
-fn config_error_is_located_inside_config_map() {
+fn config_error_reports_its_line_inside_the_config_map() {
     let text = format!(
         "{}---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: m}}\ndata:\n  nginx.conf: |\n    listen 80\n    bad thing\n",
         pod(
@@ -365,7 +377,7 @@ fn config_error_is_located_inside_config_map() {
 }
 
 #[test]
-fn target_port_without_listener_warns() {
+fn service_target_port_that_no_container_listens_on_causes_a_warning() {
     let text = format!(
         "{}---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: m}}\ndata: {{nginx.conf: listen 80}}\n---\napiVersion: v1\nkind: Service\nmetadata: {{name: s}}\nspec: {{selector: {{app: a}}, ports: [{{name: x, port: 80}}, {{name: z, port: 81, targetPort: 8080}}]}}\n",
         pod(
@@ -378,13 +390,13 @@ fn target_port_without_listener_warns() {
         &text,
         &[(
             18,
-            "Service s: port 81 targets port 8080 of a, and nothing listens on it\n    help: a listens on 80",
+            "Service s: port 81 targets port 8080 of a, and nothing listens on the target port\n    help: a listens on 80",
         )],
     );
 }
 
 #[test]
-fn pod_name_selector_matches_stateful_set_pod() {
+fn service_can_select_a_stateful_set_pod_by_its_pod_name_label() {
     let service = |pod: &str| {
         format!(
             "apiVersion: v1\nkind: Service\nmetadata: {{name: s}}\nspec:\n  selector: {{statefulset.kubernetes.io/pod-name: {pod}}}\n  ports: [{{port: 80}}]\n---\napiVersion: apps/v1\nkind: StatefulSet\nmetadata: {{name: a}}\nspec:\n  serviceName: s\n  replicas: 2\n  selector: {{matchLabels: {{app: a}}}}\n  template:\n    metadata: {{labels: {{app: a}}}}\n    spec:\n      containers: [{{name: c, image: nginx}}]\n"

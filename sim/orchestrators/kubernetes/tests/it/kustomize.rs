@@ -36,7 +36,7 @@ impl Directory {
 const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: q}\nspec:\n  containers:\n  - name: c\n    image: nginx\n    envFrom: [{configMapRef: {name: settings}}, {secretRef: {name: login}}]\n    volumeMounts: [{name: v, mountPath: /etc/nginx}]\n  volumes: [{name: v, configMap: {name: settings}}]\n";
 
 #[test]
-fn kustomization_is_applied() {
+fn kustomization_adds_its_resources_and_generated_secrets_and_config_maps() {
     let directory = Directory::new(&[
         (
             "top/kustomization.yaml",

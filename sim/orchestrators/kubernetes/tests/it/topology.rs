@@ -5,7 +5,7 @@ use squall_host::Origin;
 use crate::common::kubernetes::plan_text;
 
 #[test]
-fn pod_topology_lists_service_probe_and_container_ports() {
+fn ports_of_a_pod_are_collected_from_its_service_probes_and_container_spec() {
     let text = "
 apiVersion: apps/v1
 kind: Deployment

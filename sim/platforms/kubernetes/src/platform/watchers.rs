@@ -70,6 +70,10 @@ impl ClusterPlatform {
         let host = pod.host(now);
         let was_running = known.is_some_and(|known| known.is_running);
         let is_new = known.is_none_or(|known| known.id != now.id);
+        let known_oom_kill = known.and_then(|known| known.oom_killed_id.as_ref());
+        if now.oom_killed_id.as_ref().is_some_and(|id| Some(id) != known_oom_kill) {
+            self.record_event(&host, Event::OomKilled);
+        }
         if was_running && (is_new || !now.is_running) {
             let exit = now.exit.filter(|_| !is_new).or(now.last_exit).unwrap_or(1);
             self.record_event(&host, Event::ContainerExited(exit));

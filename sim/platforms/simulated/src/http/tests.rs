@@ -216,7 +216,7 @@ fn delay(delay: Duration) -> HttpEffect {
 }
 
 #[test]
-fn http_rules_respond_delay_and_abort() {
+fn http_faults_can_replace_delay_or_abort_a_response() {
     simulate(1, async |fixture: Fixture| {
         assert_eq!(fixture.get("/").await.unwrap().status, 200);
         let mut not_found = rule(MessageSide::Request, answer(503));
@@ -242,7 +242,7 @@ fn http_rules_respond_delay_and_abort() {
 }
 
 #[test]
-fn http_faults_skip_existing_connections_and_stop_when_removed() {
+fn http_fault_affects_only_new_connections_and_stops_when_removed() {
     simulate(1, async |fixture: Fixture| {
         let mut before = fixture.open().await;
         assert_eq!(before.get("/").await.unwrap().status, 200);
@@ -261,7 +261,7 @@ fn http_faults_skip_existing_connections_and_stop_when_removed() {
 }
 
 #[test]
-fn http_faults_skip_other_ports_and_local_connections() {
+fn http_fault_does_not_affect_other_ports_or_local_connections() {
     simulate(1, async |fixture: Fixture| {
         let mut other = rule(MessageSide::Request, answer(503));
         other.port = Some(81);
@@ -314,7 +314,7 @@ fn http_rules_rewrite_requests_and_responses() {
 }
 
 #[test]
-fn dead_service_resets_connections_and_rules_survive_restart() {
+fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
     simulate(1, async |fixture: Fixture| {
         fixture.set(vec![rule(MessageSide::Response, delay(Duration::from_secs(1)))]);
         let mut open = fixture.open().await;
@@ -371,7 +371,7 @@ fn dead_service_resets_connections_and_rules_survive_restart() {
 }
 
 #[test]
-fn http_rule_probability_follows_the_seed() {
+fn seed_determines_which_requests_a_probabilistic_http_fault_affects() {
     let drawn = |seed| {
         simulate(seed, async |fixture: Fixture| {
             let mut some = rule(MessageSide::Request, answer(503));

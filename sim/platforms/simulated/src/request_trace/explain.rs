@@ -3,7 +3,8 @@
 
 use std::io::ErrorKind;
 
-use squall_record::{Event, HttpResult, RequestTrace, RunRecord};
+use squall_container::images::haproxy::{ServerStateChange, server_state_change};
+use squall_record::{Event, Failure, HttpResult, RequestTrace, RunRecord};
 
 use super::exchange::{ExchangeEnd, TracedExchange};
 use super::fault::{MatchedFault, format_time, is_stopped, latest_active_fault};
@@ -51,7 +52,11 @@ pub(super) fn explain_outcome(
     }
     let got = match sample.outcome {
         HttpResult::Status(status) => format!("got {status}"),
-        HttpResult::Failure(failure) => format!("failed ({failure})"),
+        HttpResult::Reported(outcome) => format!("was reported as {outcome}"),
+        HttpResult::Failure(failure) => match rejection_reason(record, request) {
+            Some(reason) => format!("failed ({failure}: {reason})"),
+            None => format!("failed ({failure})"),
+        },
     };
     let reasons = if reasons.is_empty() {
         "no packets were sent for it".to_owned()
@@ -61,6 +66,27 @@ pub(super) fn explain_outcome(
     let after = format_duration(sample.latency_us);
     let doubt = doubt.unwrap_or_default();
     trace.why = format!("Request {request} {got} after {after}: {reasons}{doubt}");
+}
+
+/// Returns the reason why the client rejected a response. Unless an operation or a violation has
+/// it, the record contains only the first few reasons of each phase.
+fn rejection_reason(record: &RunRecord, request: usize) -> Option<String> {
+    let sample = &record.requests[request];
+    if !matches!(sample.outcome, HttpResult::Failure(Failure::Unexpected | Failure::Tls)) {
+        return None;
+    }
+    let mut properties = record.summary.invariants.iter().filter(|one| one.property.is_some());
+    let violation = properties.find(|one| one.blames == [request]).map(|one| &one.detail);
+    if let Some(reason) = sample.operation.as_ref().and_then(|one| one.error.as_ref()).or(violation)
+    {
+        return Some(reason.clone());
+    }
+    let phase =
+        record.summary.phases.iter().rfind(|phase| phase.from_ms * 1000 <= sample.sent_us)?;
+    match phase.answers.get(&sample.outcome.to_string())?.as_slice() {
+        [reason] => Some(reason.clone()),
+        reasons => Some(format!("reasons in this phase include {}", reasons.join("; "))),
+    }
 }
 
 struct Analysis<'a> {
@@ -227,7 +253,9 @@ impl Analysis<'_> {
         let note = before.find(|timed| {
             let is_failure = match &timed.event {
                 Event::ContainerExited(_) | Event::ProcessFailed(_) | Event::Unhealthy => true,
-                Event::ServerChanged(line) => !line.contains(" is UP"),
+                Event::ServerChanged(line) => {
+                    server_state_change(line) != Some(ServerStateChange::Up)
+                }
                 _ => false,
             };
             timed.host == exchange.to && is_failure

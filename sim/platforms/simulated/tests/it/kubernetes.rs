@@ -173,7 +173,7 @@ phases:
 ";
 
 #[test]
-fn virtual_service_faults_apply_across_pod_replacement() {
+fn istio_faults_still_apply_after_a_pod_is_replaced() {
     let record = run_scenario("kube-routes", ROUTES);
     assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
     assert_eq!(backends(&record, 0, "good").len(), 2, "the pod was replaced");
@@ -187,7 +187,7 @@ fn virtual_service_faults_apply_across_pod_replacement() {
     let statuses = |client| -> BTreeSet<u16> {
         let statuses = during(client).filter_map(|sample| match sample.outcome {
             HttpResult::Status(status) => Some(status),
-            HttpResult::Failure(_) => None,
+            HttpResult::Failure(_) | HttpResult::Reported(_) => None,
         });
         statuses.collect()
     };

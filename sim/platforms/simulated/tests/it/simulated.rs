@@ -34,7 +34,7 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     }))
 }
 
-fn exec(
+pub(crate) fn exec(
     _: &Host,
     _: &BTreeMap<String, String>,
     _: &[String],
@@ -91,7 +91,7 @@ phases:
 ";
 
 #[test]
-fn generated_request_values_follow_the_seed() {
+fn generated_request_values_are_determined_by_the_seed() {
     let requests = |seed| {
         let record = run_scenario("generate", seed, GENERATED);
         let sent = record.requests.into_iter().map(|sample| {
@@ -434,10 +434,10 @@ phases:
             "5: no service publishes the port 9999 / published: 8080",
             "6: the name `noe` does not resolve / did you mean `one`?",
             "7: the client `two` has the same name as a service / give it another name",
-            "12: no service `thre` in the system / services: one, two",
-            "13: no service `other` in the system / it is a client; services: one, two",
-            "14: no service `tow` in the system / did you mean `two`? services: one, two",
-            "15: no service `names-one-1` in the system / services: one, two",
+            "12: no service `thre` exists in the system under test / services: one, two",
+            "13: no service `other` exists in the system under test / it is a client; services: one, two",
+            "14: no service `tow` exists in the system under test / did you mean `two`? services: one, two",
+            "15: no service `names-one-1` exists in the system under test / services: one, two",
         ]
     );
 }
@@ -514,7 +514,7 @@ phases:
 ";
 
 #[test]
-fn pod_chaos_on_compose_fails_and_restarts_containers() {
+fn chaos_mesh_pod_faults_stop_and_restart_compose_containers() {
     let record = run_scenario("pods", 1, PODS);
     assert_eq!(
         record.summary.verdict,
@@ -539,11 +539,11 @@ fn selector_without_matches_is_an_input_error() {
         ),
         (
             "{action: pod-kill, mode: all, selector: {namespaces: [production]}}",
-            "scenario.yaml:11: no namespace `production`",
+            "scenario.yaml:11: the system has no namespace `production`",
         ),
         (
             "{action: container-kill, containerNames: [sidecar], mode: all, selector: {labelSelectors: {app: one}}}",
-            "scenario.yaml:11: no selected pod has a container `sidecar`",
+            "scenario.yaml:11: no pod that the selector matches has a container `sidecar`",
         ),
     ] {
         let Err(bad) = open(&files("unmatched", &of(spec))) else { panic!("{spec} is good") };
@@ -556,7 +556,7 @@ fn selector_without_matches_is_an_input_error() {
 }
 
 #[test]
-fn chaos_schedules_start_at_simulation_start() {
+fn cron_schedules_count_from_the_date_on_which_the_simulation_starts() {
     let when: squall_chaos::schedule::ScheduleTrigger = "0 0 2 1 *".parse().unwrap();
     let day = Duration::from_secs(24 * 3600);
     assert_eq!(when.next(Duration::ZERO), Some(day));

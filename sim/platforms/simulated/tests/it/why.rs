@@ -238,7 +238,7 @@ fn trace_shows_a_refused_connection() {
 
 /// The proxy is killed while it waits for a server, so the server is not the cause.
 #[test]
-fn failure_is_attributed_to_killed_caller_not_its_server() {
+fn failure_is_attributed_to_the_killed_proxy_rather_than_its_upstream() {
     let (_, trace) = slowest("waiting", "http://proxy/slow", "{at: 1s, kill: proxy}");
     let expected = "load called proxy, which was killed at ";
     assert!(trace.why.contains(expected), "{}", trace.why);
@@ -248,7 +248,7 @@ fn failure_is_attributed_to_killed_caller_not_its_server() {
 /// A request that is delayed by several seconds must be attributed to the slow call, not to an
 /// earlier error that was handled immediately.
 #[test]
-fn failure_is_attributed_to_slow_call_not_handled_error() {
+fn failure_is_attributed_to_a_slow_call_rather_than_a_handled_error() {
     let (_, trace) = slowest("patient", "http://patient/", "");
     let expected = "patient called one, which did not respond within 2.0";
     assert!(trace.why.contains(expected), "{}", trace.why);

@@ -1,10 +1,11 @@
-//! A timeline diagram of part of a history: one lane per client and instance, one bar per
+//! A timeline diagram of part of a history: one lane per process, client and instance, one bar per
 //! operation.
 //!
 //! | module | contents |
 //! |---|---|
 //! | here | the diagram's data model |
 //! | [`window`] | the time window; by default, around the requests that violate an invariant |
+//! | [`violation`] | a diagram of only the operations in a violation |
 //! | [`instances`] | reads and writes parsed from instance logs |
 //! | `scale` | maps time to columns |
 //! | `rows` | assigns overlapping bars to rows |
@@ -19,23 +20,29 @@ mod rows;
 mod scale;
 pub mod svg;
 pub mod text;
+pub mod violation;
 pub mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_record::{Cause, Outcome, RequestRecord, RunRecord};
 
+use crate::operation;
+use crate::untrusted::one_line;
 use instances::InstanceStep;
 pub use window::DiagramWindow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryDrawing {
     pub stretch: DiagramWindow,
-    /// The diagram's lanes: clients, then service instances, each sorted by name, then one lane for
+    /// The diagram's lanes: clients and processes, then service instances, each sorted by name, then one lane for
     /// faults.
     pub lanes: Vec<DrawingLane>,
     /// The instances' reads and writes, in log order.
     pub steps: Vec<InstanceStep>,
+    /// Empty if the axis is linear in time. Otherwise the times of the window and the bars are only
+    /// positions, and this list has the real time in microseconds of each position.
+    pub ticks: Vec<(u64, u64)>,
 }
 
 /// The operations of one client or instance.
@@ -78,34 +85,44 @@ pub enum BarEnd {
 pub fn draw(record: &RunRecord, clients: &[String], stretch: DiagramWindow) -> HistoryDrawing {
     let blamed = record.summary.invariants.iter();
     let blamed: BTreeSet<usize> = blamed.flat_map(|one| one.blames.iter().copied()).collect();
-    let mut lanes: BTreeMap<&str, Vec<HistoryBar>> = BTreeMap::new();
+    let mut lanes: BTreeMap<_, Vec<HistoryBar>> = BTreeMap::new();
     for (place, sample) in record.requests.iter().enumerate() {
-        let bar = request_bar(sample, blamed.contains(&place));
         if is_selected(sample, clients) {
-            lanes.entry(sample.client.as_str()).or_default().push(bar);
+            let bar = request_bar(sample, blamed.contains(&place));
+            lanes.entry(lane_key(sample)).or_default().push(bar);
         }
     }
     let mut steps = instances::steps(&record.log);
-    let reported = instances::bars(&steps);
-    let faults = record.events.iter();
-    let faults = faults.filter(|one| one.event.cause() != Cause::Note);
-    let faults = faults.map(|one| HistoryBar {
-        from_us: one.at_us,
-        to_us: one.at_us,
-        end: BarEnd::Instant,
-        label: format!("{} {}", one.host, one.event),
-        is_marked: false,
-    });
-    let faults = [("faults", faults.collect())];
-    let all = lanes.into_iter().chain(reported).chain(faults);
+    let reported = instances::bars(&steps).into_iter().chain([("faults", fault_bars(record))]);
+    let reported = reported.map(|(name, bars)| (name.to_owned(), bars));
+    let all = lanes.into_iter().map(|((.., name), bars)| (name, bars)).chain(reported);
     let lanes = all.map(|(name, mut bars)| {
         bars.retain(|bar| stretch.overlaps(bar));
-        let name = name.to_owned();
         DrawingLane { name, bars }
     });
     let lanes = lanes.filter(|lane| !lane.bars.is_empty()).collect();
     steps.retain(|step| (stretch.from_us..=stretch.to_us).contains(&step.at_us));
-    HistoryDrawing { lanes, steps, stretch }
+    HistoryDrawing { lanes, steps, stretch, ticks: Vec::new() }
+}
+
+/// Returns the sort key of a request's lane, which ends with the lane's name. The length makes
+/// process 9 sort before process 10.
+fn lane_key(sample: &RequestRecord) -> (&str, usize, String) {
+    let source = sample.operation.as_ref().map_or(&sample.client, |one| &one.source);
+    let name = operation::process(sample);
+    (source.as_str(), name.len(), name)
+}
+
+fn fault_bars(record: &RunRecord) -> Vec<HistoryBar> {
+    let faults = record.events.iter().filter(|one| one.event.cause() != Cause::Note);
+    let bars = faults.map(|one| HistoryBar {
+        from_us: one.at_us,
+        to_us: one.at_us,
+        end: BarEnd::Instant,
+        label: one_line(&format!("{} {}", one.host, one.event), usize::MAX),
+        is_marked: false,
+    });
+    bars.collect()
 }
 
 fn is_selected(sample: &RequestRecord, clients: &[String]) -> bool {
@@ -113,14 +130,15 @@ fn is_selected(sample: &RequestRecord, clients: &[String]) -> bool {
 }
 
 fn request_bar(sample: &RequestRecord, is_marked: bool) -> HistoryBar {
-    let outcome = sample.classify();
-    let label = match (outcome, sample.value) {
-        (Outcome::Ok, Some(value)) => value.to_string(),
-        (Outcome::Indeterminate, _) => "?".to_owned(),
+    let outcome = operation::outcome(sample);
+    let label = match (&sample.operation, outcome, sample.value) {
+        (Some(one), ..) => operation::label(one, operation::LABEL_MAX),
+        (_, Outcome::Ok, Some(value)) => value.to_string(),
+        (_, Outcome::Indeterminate, _) => "?".to_owned(),
         _ => sample.outcome.to_string(),
     };
     HistoryBar {
-        from_us: sample.sent_us,
+        from_us: operation::invoked_us(sample),
         to_us: sample.ended_us(),
         end: match outcome {
             Outcome::Indeterminate => BarEnd::Indeterminate,

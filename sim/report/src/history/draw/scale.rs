@@ -1,21 +1,29 @@
-//! Maps time to columns or pixels. The scale is linear so that durations can be compared.
+//! Maps time to columns or pixels. The scale is linear so that durations can be compared,
+//! unless the drawing has ticks.
 
-use super::{DiagramWindow, seconds};
+use super::{HistoryDrawing, seconds};
 
 /// Maps a time window onto a fixed number of horizontal positions.
 pub(super) struct TimeScale {
     from_us: u64,
     span_us: u64,
     places: usize,
+    ticks: Vec<(u64, u64)>,
 }
 
 impl TimeScale {
-    pub(super) fn new(stretch: &DiagramWindow, places: usize) -> Self {
+    pub(super) fn new(drawing: &HistoryDrawing, places: usize) -> Self {
+        let stretch = &drawing.stretch;
         Self {
             from_us: stretch.from_us,
             span_us: stretch.to_us.saturating_sub(stretch.from_us).max(1),
             places,
+            ticks: drawing.ticks.clone(),
         }
+    }
+
+    pub(super) fn is_linear(&self) -> bool {
+        self.ticks.is_empty()
     }
 
     /// Returns the position of a time, clamped to `0..places`.
@@ -46,6 +54,21 @@ impl TimeScale {
             let us = self.from_us.saturating_add(self.span_us / 4 * quarter);
             (us, format!("{} s", self.seconds(us)))
         })
+    }
+
+    /// Returns the axis labels with their times, at least `gap` positions apart.
+    pub(super) fn labels(&self, gap: usize) -> Vec<(u64, String)> {
+        if self.is_linear() {
+            return self.quarters().collect();
+        }
+        let mut labels: Vec<(u64, String)> = Vec::new();
+        for (tick, time_us) in &self.ticks {
+            let free = labels.last().map_or(0, |(last, _)| self.at(*last) + gap);
+            if (free..=self.places - gap).contains(&self.at(*tick)) {
+                labels.push((*tick, format!("{} s", seconds(*time_us, true))));
+            }
+        }
+        labels
     }
 
     /// Formats a time in seconds, with a precision that matches the window's length.

@@ -15,28 +15,35 @@ const MARGIN: usize = 12;
 const CHAR_WIDTH: usize = 8;
 const ROWS_MAX: usize = 24;
 
+/// Minimum distance between two axis labels.
+const TICK_GAP: usize = 14 * CHAR_WIDTH;
+
 const INK: &str = "#24292f";
 const MARKED: &str = "#cf222e";
 const PALE: &str = "#ddf4ff";
 const PALE_MARKED: &str = "#ffebe9";
 
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
-    let scale = TimeScale::new(&drawing.stretch, WIDTH);
+    let scale = TimeScale::new(drawing, WIDTH);
     let place = |bar: &HistoryBar| place(&scale, bar);
     let lanes = drawing.lanes.iter();
     let lanes: Vec<_> = lanes.map(|lane| (lane, rows(&lane.bars, place, ROWS_MAX))).collect();
     let height = |(rows, left_out): &(Vec<_>, usize)| rows.len() + usize::from(*left_out > 0);
     let all: usize = lanes.iter().map(|(_, rows)| height(rows)).sum();
     let top = MARGIN + 2 * ROW;
-    let (wide, high) = (NAMES + WIDTH + 2 * MARGIN, top + all * ROW + MARGIN);
+    // Crop the part of the name column that no name uses.
+    let longest = drawing.lanes.iter().map(|lane| lane.name.chars().count()).max().unwrap_or(0);
+    let left = NAMES.saturating_sub((longest + 1) * CHAR_WIDTH);
+    let (wide, high) = (NAMES - left + WIDTH + 2 * MARGIN, top + all * ROW + MARGIN);
     writeln!(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{wide}\" height=\"{high}\" \
-         viewBox=\"0 0 {wide} {high}\" font-family=\"monospace\" font-size=\"13\">"
+         viewBox=\"{left} 0 {wide} {high}\" font-family=\"monospace\" font-size=\"13\">"
     )?;
-    writeln!(out, "<rect width=\"{wide}\" height=\"{high}\" fill=\"white\"/>")?;
-    text(out, MARGIN, MARGIN + 12, INK, &drawing.stretch.why)?;
-    for (us, label) in scale.quarters() {
+    writeln!(out, "<rect x=\"{left}\" width=\"{wide}\" height=\"{high}\" fill=\"white\"/>")?;
+    let order = if drawing.ticks.is_empty() { "" } else { " (in event order, not to scale)" };
+    text(out, left + MARGIN, MARGIN + 12, INK, &format!("{}{order}", drawing.stretch.why))?;
+    for (us, label) in scale.labels(TICK_GAP) {
         let x = x(&scale, us);
         writeln!(
             out,
@@ -48,7 +55,7 @@ pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
     }
     let mut y = top;
     for (lane, laid) in &lanes {
-        text(out, MARGIN, y + 16, INK, &short(&lane.name, NAMES / CHAR_WIDTH))?;
+        text(out, left + MARGIN, y + 16, INK, &short(&lane.name, NAMES / CHAR_WIDTH))?;
         let (rows, left_out) = laid;
         for row in rows {
             for placed in row {

@@ -1,6 +1,7 @@
 //! Renders the diagram as monospaced text.
 //!
-//! A bar that is shorter than its label is extended to the right. There are no colours: marked bars
+//! A bar that is shorter than its label is extended to the right, unless the diagram shows the order
+//! of events: there, the label goes next to the bar. There are no colours: marked bars
 //! use `═` and an exclamation mark.
 
 use std::io::{self, Write};
@@ -9,6 +10,7 @@ use super::instances::InstanceStep;
 use super::rows::rows;
 use super::scale::TimeScale;
 use super::{BarEnd, DrawingLane, HistoryBar, HistoryDrawing, short};
+use crate::untrusted::printable;
 
 const WIDTH: usize = 84;
 
@@ -24,19 +26,30 @@ const STEPS_MAX: usize = 40;
 const LEGEND: &str =
     "├─7─┤ returned 7   ├503┤ failed   ├─?─> indeterminate   • an instant   ╞═7!═╡ marked";
 
+/// The legend of a diagram whose axis is not linear in time.
+const ORDER_LEGEND: &str =
+    "├──┤ completed   ├─?─> indeterminate   • an instant   in event order, not to scale";
+
+/// Minimum number of columns between two labels on such an axis.
+const TICK_GAP: usize = 15;
+
 pub fn write(drawing: &HistoryDrawing, out: &mut impl Write) -> io::Result<()> {
-    let scale = TimeScale::new(&drawing.stretch, WIDTH);
-    writeln!(out, "{}", drawing.stretch.why)?;
+    let scale = TimeScale::new(drawing, WIDTH);
+    writeln!(out, "{}", printable(&drawing.stretch.why))?;
     writeln!(out)?;
     let names = drawing.lanes.iter().map(|lane| short(&lane.name, NAME_MAX));
     let names: Vec<String> = names.collect();
     let indent = names.iter().map(|name| name.chars().count()).max();
     let indent = indent.unwrap_or(0) + 2;
-    line(out, indent, "", &axis(&scale))?;
+    let is_linear = scale.is_linear();
+    line(out, indent, "", &if is_linear { axis(&scale) } else { tick_axis(&scale) })?;
     for (lane, name) in drawing.lanes.iter().zip(names) {
         write_lane(lane, &name, indent, &scale, out)?;
     }
     writeln!(out)?;
+    if !is_linear {
+        return writeln!(out, "{ORDER_LEGEND}");
+    }
     writeln!(out, "{LEGEND}   a column is {}", column(&scale))?;
     write_steps(&drawing.steps, &scale, out)
 }
@@ -104,6 +117,13 @@ fn axis(scale: &TimeScale) -> String {
         .collect()
 }
 
+fn tick_axis(scale: &TimeScale) -> String {
+    let labels = scale.labels(TICK_GAP).into_iter();
+    labels.fold(String::new(), |axis, (at, label)| {
+        format!("{axis:width$}│{label}", width = scale.at(at))
+    })
+}
+
 fn column(scale: &TimeScale) -> String {
     match scale.place_us() {
         us @ 0..1000 => format!("{us} µs"),
@@ -115,9 +135,25 @@ fn column(scale: &TimeScale) -> String {
 fn place(scale: &TimeScale, bar: &HistoryBar) -> (usize, usize) {
     let least = label(bar).chars().count() + if bar.end == BarEnd::Instant { 1 } else { 2 };
     let from = scale.at(bar.from_us);
+    if let Some(wide) = narrow_width(scale, bar) {
+        let label = least - 1;
+        return if from + wide + label <= WIDTH {
+            (from, from + wide + label)
+        } else {
+            (from.saturating_sub(label), from + wide)
+        };
+    }
     let wide = (scale.at(bar.to_us) + 1 - from).max(least).min(WIDTH);
     let from = from.min(WIDTH - wide);
     (from, from + wide)
+}
+
+/// Returns the width of a bar whose label goes next to it, because a longer bar would suggest an
+/// overlap that did not occur.
+fn narrow_width(scale: &TimeScale, bar: &HistoryBar) -> Option<usize> {
+    let wide = scale.at(bar.to_us) + 1 - scale.at(bar.from_us);
+    let is_narrow = bar.end != BarEnd::Instant && wide < label(bar).chars().count() + 2;
+    (is_narrow && !scale.is_linear()).then_some(wide)
 }
 
 fn bar_chars(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
@@ -133,6 +169,13 @@ fn bar_chars(scale: &TimeScale, bar: &HistoryBar, wide: usize) -> Vec<char> {
         (_, BarEnd::Indeterminate) => '>',
         _ => right,
     };
+    if let Some(narrow) = narrow_width(scale, bar) {
+        let shape = format!("{left}{}{right}", line.to_string().repeat(narrow.saturating_sub(2)));
+        let label: String = label.chars().take((wide - narrow).saturating_sub(1)).collect();
+        let is_after = place(scale, bar).0 == scale.at(bar.from_us);
+        let text = if is_after { format!("{shape} {label}") } else { format!("{label} {shape}") };
+        return text.chars().collect();
+    }
     let within = wide.saturating_sub(2);
     let empty = within.saturating_sub(label.chars().count());
     let mut letters = vec![left];

@@ -4,6 +4,7 @@
 use squall_record::{Outcome, RequestRecord, RunRecord};
 
 use super::{HistoryBar, is_selected};
+use crate::operation;
 
 /// Number of requests that a history diagram shows around the selected time.
 const REQUESTS: usize = 16;
@@ -56,8 +57,8 @@ impl DiagramWindow {
     /// Returns a window that covers these requests, with a margin of 1/`part` on each side.
     /// Timeouts of indeterminate requests do not extend it.
     fn covering(samples: &[&RequestRecord], part: u64, why: String) -> Option<Self> {
-        let from_us = samples.iter().map(|sample| sample.sent_us).min()?;
-        let ends = samples.iter().map(|sample| match sample.classify() {
+        let from_us = samples.iter().map(|sample| operation::invoked_us(sample)).min()?;
+        let ends = samples.iter().map(|sample| match operation::outcome(sample) {
             Outcome::Indeterminate => sample.sent_us,
             _ => sample.ended_us(),
         });

@@ -26,6 +26,7 @@ const span = (time) => time < 1000 ? `${Number(time.toFixed(1))} ms` : `${Number
 const faultName = (fault) => `${fault.targets.join(', ')}: ${fault.what}`;
 const tip = (title, lines) =>
   make('div', {class: 'tip'}, make('b', {}, title), ...lines.filter(Boolean).map((line) => make('div', {}, line)));
+const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
 const font = () => getComputedStyle(document.body).fontFamily;
 
 // ——— Runs ———
@@ -35,15 +36,18 @@ const runs = [...document.querySelectorAll('article')].map((article) => {
   const first = data.phases.length ? ms(data.phases[0].from) : 0;
   const last = ms(data.end);
   // Skip most of the startup, which can be long compared with the phases.
-  return {article, data, name: article.dataset.name, first, last, start: Math.max(0, first - (last - first) / 20)};
+  // Programs can report operations before the first phase.
+  const earliest = [data.ok[0], data.failed[0]].filter(Boolean).map((point) => ms(point[1]));
+  const start = Math.max(0, Math.min(first, ...earliest) - (last - first) / 20);
+  return {article, data, name: article.dataset.name, first, last, start};
 });
 
 // Decodes a point into an object with named fields.
-function request({data}, [place, sent, latency, outcome, client, backend, database]) {
+function request({data}, [place, sent, latency, outcome, client, backend, database, label, reported]) {
   const name = (place) => place < 0 ? null : data.names[place];
   return {
     place, sent: ms(sent), latency: ms(latency), outcome: name(outcome), client: name(client), backend: name(backend),
-    database: name(database),
+    database: name(database), label: name(label), reported, noun: reported ? 'operation' : 'request',
   };
 }
 
@@ -165,7 +169,8 @@ class Charts {
     const all = [...phases, ...faults];
     let placed = [];
     const plot = this.panel(run, 'timeline', 'Phases and faults', [hint('click to zoom')], {
-      hasTimes: false,
+      // The panels below have the time axis, if there are any.
+      hasTimes: !(run.data.ok.length + run.data.failed.length + run.data.lanes.length),
       before: () => {
         placed = this.rows(run, plot.clientWidth);
         const most = placed.reduce((most, {row}) => Math.max(most, row), 0);
@@ -206,7 +211,7 @@ class Charts {
     const keys = kinds.map(({name}) => ({
       'ok': key('var(--point)', name, 'dot'), 'failed': cross(name), 'notable': key('none', name, 'ring'),
     })[name]);
-    this.panel(run, 'latency', 'Latency of each request', [...keys, hint('click a point to see its request')], {
+    this.panel(run, 'latency', `Latency of each ${data.noun}`, [...keys, hint(`click a point to see its ${data.noun}`)], {
       y: {type: 'log', min: this.least, max: this.most, axisLabel: {formatter: span}},
       series: (colour) => kinds.map(({name, list, symbol, size, opacity, border, ...kind}, at) => ({
         type: 'scatter',
@@ -226,7 +231,7 @@ class Charts {
           const one = request(run, list[dataIndex]);
           const served = [one.backend, one.database].filter(Boolean).join(', ');
           return tip(`${span(one.latency)} · ${one.outcome}`,
-            [served, `request ${one.place} of ${one.client}`, `sent at ${clock(one.sent)}`]);
+            [one.label, served, `${one.noun} ${one.place} of ${one.client}`, `sent at ${clock(one.sent)}`]);
         }},
       })),
       click: ({seriesName, dataIndex}) => {
@@ -244,7 +249,7 @@ class Charts {
     const column = (at) => from + at * step;
     // Stack the series of one panel.
     const stack = `${this.panels.length}`;
-    this.panel(run, 'served', `Requests per second${by && `, by ${by}`}`, keys, {
+    this.panel(run, 'served', `${capitalize(run.data.noun)}s per second${by && `, by ${by}`}`, keys, {
       y: {type: 'value', min: 0, splitNumber: 3, minInterval: 1},
       tooltip: {trigger: 'axis'},
       tip([{dataIndex}]) {
@@ -408,12 +413,13 @@ function openRequest(run, place) {
   const one = request(run, point);
   const more = data.details[place] ?? {};
   const rows = [
-    ['outcome', one.outcome], ['latency', span(one.latency)], ['sent', clock(one.sent)], ['client', one.client],
+    ['operation', one.label], ['outcome', one.outcome], ['latency', span(one.latency)], ['sent', clock(one.sent)],
+    [one.label ? 'process' : 'client', one.client],
     ['backend', one.backend], ['database', one.database], ['why it is listed', more.why],
   ].filter(([, value]) => value).map(([what, value]) => make('div', {}, make('dt', {}, what), make('dd', {}, value)));
   const text = (what, text) => text ? [make('h3', {}, what), make('pre', {}, text)] : [];
-  open(`Request ${place}`, make('dl', {}, ...rows), ...text('Request', more.request),
-    ...text('Response', more.response), ...path(run, place));
+  open(`${capitalize(one.noun)} ${place}`, make('dl', {}, ...rows), ...text('Request', more.request),
+    ...text('Response', more.response), ...text('Operation', more.operation), ...one.reported ? [] : path(run, place));
 }
 
 // Returns the request's trace if it was recorded, otherwise the command that produces it.

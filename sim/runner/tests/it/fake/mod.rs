@@ -21,7 +21,9 @@ use squall_host::output::{OutputDriver, StandardOutput};
 use squall_host::shutdown::Trigger;
 use squall_host::{Host, Program, Shutdown};
 use squall_runner::journal::Journal;
-use squall_runner::platform::{Platform, PodHosts, SystemFuture, SystemUnderTest};
+use squall_runner::platform::{
+    CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
+};
 use squall_scenario::file::KubectlCommand;
 use squall_scenario::file::ProcessAction;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
@@ -120,6 +122,14 @@ impl Platform for Handle {
             MachineExit::Status(0)
         })
     }
+    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
+        let text = command.args.join(" ");
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let status = i32::from(text.contains("false"));
+            Ok(CommandOutput::with_stdout(status, format!("{text} on host {}\n", node.0)))
+        })
+    }
     fn machines_changed(&self) -> BoxFuture<'static, ()> {
         Box::pin(std::future::pending())
     }
@@ -182,17 +192,6 @@ impl SystemUnderTest for Handle {
                 _ => {}
             }
             Ok(())
-        })
-    }
-    fn exec(&self, target: &str, command: Vec<String>) -> SystemFuture<CommandOutput> {
-        let (target, text) = (target.to_owned(), command.join(" "));
-        Box::pin(async move {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            Ok(CommandOutput {
-                status: i32::from(text.contains("false")),
-                stdout: format!("{text} in {target}\nand more\n"),
-                stderr: "an error\n".to_owned(),
-            })
         })
     }
     fn members(&self) -> Vec<PodHosts> {

@@ -11,7 +11,8 @@ use super::header_name;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(try_from = "Either<JsonPath, RawExtractor>", into = "Either<JsonPath, RawExtractor>")]
 pub enum ResponseExtractor {
-    /// A path of keys and indexes into a JSON body: `$.backend_id`, `$.servers[0].name`.
+    /// A path of keys and indexes into a JSON body: `$.backend_id`, `$.servers[0].name`. The step
+    /// `*`, written `[*]`, selects all elements of an array.
     Json(Vec<String>),
     /// The value of a response header.
     Header(HeaderName),
@@ -43,7 +44,9 @@ impl ResponseExtractor {
             }
             if let Some(indexes) = indexes {
                 for index in indexes.strip_suffix(']')?.split("][") {
-                    index.parse::<u32>().ok()?;
+                    if index != "*" {
+                        index.parse::<u32>().ok()?;
+                    }
                     steps.push(index.to_owned());
                 }
             }
@@ -53,7 +56,8 @@ impl ResponseExtractor {
 }
 
 /// A parsed JSON path, such as `$.a.b[0]`.
-pub(in crate::file) struct JsonPath(Vec<String>);
+#[derive(Clone)]
+pub(in crate::file) struct JsonPath(pub(super) Vec<String>);
 
 scalar!(
     JsonPath,
@@ -68,9 +72,9 @@ scalar!(
     },
     |path| {
         // Write numeric steps as indexes; a numeric key parses to the same step.
-        let steps = path.0.iter().map(|step| match step.parse::<u32>() {
-            Ok(_) => format!("[{step}]"),
-            Err(_) => format!(".{step}"),
+        let steps = path.0.iter().map(|step| {
+            let is_index = step == "*" || step.parse::<u32>().is_ok();
+            if is_index { format!("[{step}]") } else { format!(".{step}") }
         });
         format!("${}", steps.collect::<String>())
     }
@@ -110,7 +114,7 @@ impl TryFrom<Either<JsonPath, RawExtractor>> for ResponseExtractor {
                 Ok(Self::Log { of, matches })
             }
             _ => Err(output(InvalidValue::new(
-                "expected exactly one source for the value",
+                "expected exactly one key that selects where in the response the value is read",
                 "write `header: X-Upstream-Addr`, `metric: NAME`, `matches: PATTERN`, or `log: PROXY` with `matches`",
             ))),
         }
@@ -145,7 +149,7 @@ fn metric(name: String) -> Result<String, InvalidValue> {
 }
 
 /// Validates that `text` is a regular expression with a capture group.
-fn pattern(text: String) -> Result<String, InvalidValue> {
+pub(super) fn pattern(text: String) -> Result<String, InvalidValue> {
     let error = regex::Regex::new(&text).map_err(|error| error.to_string());
     let why = match &error {
         Ok(pattern) if pattern.captures_len() > 1 => return Ok(text),

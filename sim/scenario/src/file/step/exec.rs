@@ -1,4 +1,6 @@
-//! The `exec` step: runs a command in a container, like `docker exec`.
+//! Commands that run in a container, like `docker exec`: the `exec` step and `workload`.
+
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -6,20 +8,119 @@ use squall_yaml::{InvalidValue, scalar};
 
 use crate::file::Located;
 use crate::file::values::{As, CommandLine};
+use crate::units::Time;
 
-/// A command to run in a container.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+/// The time limit of a workload that sets no `within`.
+pub const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// A command to run in a container. Its exit status is a property.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct ExecStep {
     /// The service, container or role in which to run the command. Its first running container is
-    /// used.
+    /// used. Alias: `service`.
+    #[serde(alias = "service")]
     pub target: Located<String>,
-    /// The program and its arguments: a list, or a string that is split as in Compose. No shell is
-    /// involved.
+    /// The program and its arguments: a list or a string. A string with shell syntax, such as `&&`
+    /// or `$NAME`, runs in `sh -c`.
     #[serde(with = "As::<CommandLine>")]
     pub command: Vec<String>,
+    /// Name of the command in logs and in its property, `NAME exits with 0`. Default: the command
+    /// line.
+    pub name: Option<String>,
     /// Required exit status, or `any`. Default: 0.
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
     pub status: Option<i32>,
+    /// Time after which the command is killed and the run is inconclusive. Default: until 120s
+    /// after the last phase.
+    pub within: Option<Time>,
+    /// Schedule the command as a driver of a test template. A fault or an `eventually` property may
+    /// kill a driver without making the run inconclusive. Default: none.
+    pub driver: Option<DriverMode>,
+}
+
+/// How a driver is scheduled relative to other drivers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum DriverMode {
+    /// Runs concurrently with other parallel drivers, and waits for serial ones.
+    Parallel,
+    /// Waits until no parallel or serial driver is running.
+    Serial,
+    /// Runs concurrently with any driver.
+    Anytime,
+}
+
+impl ExecStep {
+    /// Creates a command that must exit with 0.
+    pub fn new(target: Located<String>, command: Vec<String>) -> Self {
+        Self { target, command, name: None, status: success(), within: None, driver: None }
+    }
+
+    /// Returns the arguments joined by spaces, without quoting.
+    pub fn command_line(&self) -> String {
+        self.command.join(" ")
+    }
+
+    /// Returns the script of a command of the form `sh -c SCRIPT`.
+    pub fn script(&self) -> Option<&str> {
+        match self.command.as_slice() {
+            [shell, flag, script] if shell == "sh" && flag == "-c" => Some(script),
+            _ => None,
+        }
+    }
+
+    /// Returns the name of the property that checks the exit status, unless any status is accepted.
+    pub fn property_name(&self) -> Option<String> {
+        let line = || {
+            self.script()
+                .map_or_else(|| self.command_line(), str::to_owned)
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
+        let name = self.name.clone().unwrap_or_else(line);
+        Some(format!("{name} exits with {}", self.status?))
+    }
+
+    /// Returns a short name for log lines: `name`, or the program's file name.
+    pub fn label(&self) -> &str {
+        let program = self.command.first().and_then(|path| path.rsplit('/').next());
+        self.name.as_deref().or(program).unwrap_or_default()
+    }
+}
+
+/// A command whose exit status is a property, such as a test suite or a load generator.
+#[derive(Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Workload")]
+pub(in crate::file) struct RawWorkload {
+    /// The service, container or role in which to run the command. Its first running container is
+    /// used.
+    #[serde(alias = "target")]
+    service: Located<String>,
+    /// The program and its arguments: a list or a string. A string with shell syntax, such as `&&`
+    /// or `$NAME`, runs in `sh -c`.
+    #[serde(with = "As::<CommandLine>")]
+    command: Vec<String>,
+    /// Name of the command in logs and in its property, `NAME exits with 0`. Default: the command
+    /// line.
+    name: Option<String>,
+    /// Required exit status, or `any`. Default: 0.
+    #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
+    status: Option<i32>,
+    /// Time after which the command is killed and the run is inconclusive. Default: 1h.
+    within: Option<Time>,
+}
+
+impl From<RawWorkload> for ExecStep {
+    fn from(RawWorkload { service, command, name, status, within }: RawWorkload) -> Self {
+        Self { name, status, within, ..Self::new(service, command) }
+    }
+}
+
+impl From<ExecStep> for RawWorkload {
+    fn from(ExecStep { target, command, name, status, within, .. }: ExecStep) -> Self {
+        Self { service: target, command, name, status, within }
+    }
 }
 
 fn success() -> Option<i32> {
@@ -28,13 +129,6 @@ fn success() -> Option<i32> {
 
 fn is_success(status: &Option<i32>) -> bool {
     *status == success()
-}
-
-impl ExecStep {
-    /// Returns the arguments joined by spaces, without quoting.
-    pub fn command_line(&self) -> String {
-        self.command.join(" ")
-    }
 }
 
 /// A required exit status; `None` accepts any.
@@ -79,6 +173,9 @@ mod tests {
         assert_eq!(read(&line).unwrap(), words);
         assert_eq!(read(&format!("[{}]", words.join(", "))).unwrap(), words);
         assert_eq!(read("[date, '+%H %M']").unwrap(), ["date", "+%H %M"]);
+        assert_eq!(read("a && b | c").unwrap(), ["sh", "-c", "a && b | c"]);
+        assert_eq!(read("A=1 b").unwrap(), ["sh", "-c", "A=1 b"]);
+        assert_eq!(read("psql -c 'a; $1'").unwrap(), ["psql", "-c", "a; $1"]);
         assert!(read("\"\"").is_err() && read("[]").is_err() && read("\"it's\"").is_err());
     }
 }

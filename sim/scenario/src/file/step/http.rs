@@ -126,7 +126,7 @@ impl RawHttpFault {
         };
         if effect == http::HttpEffect::default() {
             return Err(InvalidValue::new(
-                "the `http` fault has no effect",
+                "the `http` fault has no effect, because it specifies no action",
                 "write `abort: true`, `delay: 1s`, `respond: 503`, `replace: …` or `patch: …`",
             ));
         }

@@ -77,7 +77,7 @@ impl TryFrom<RawLinkEnds> for Links {
                 Ok(Self::one_way(from.map(names), towards.map(names)))
             }
             _ => Err(InvalidValue::new(
-                "missing or conflicting link selector",
+                "the keys that select the network links are missing or conflict",
                 "write `target: A`, `to: A`, `from: A`, or `between: A` with `and: B`",
             )),
         }

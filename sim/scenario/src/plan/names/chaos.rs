@@ -52,7 +52,7 @@ impl TargetLookup<'_> {
         if !names.contains(name) && !names.contains(&full) {
             let known: Vec<&str> = names.iter().map(String::as_str).collect();
             let help = suggestion(&full, &known);
-            let message = format!("no service `{name}` in the namespace {namespace}");
+            let message = format!("no service `{name}` exists in the namespace {namespace}");
             self.problems.add_with_help(service.line, message, help);
         }
     }
@@ -91,7 +91,7 @@ impl TargetLookup<'_> {
         {
             let known: Vec<&str> = known.iter().map(|name| name.as_str()).collect();
             let help = format!("there is `{}`", known.join("` and `"));
-            let message = format!("no namespace `{}`", namespace.value);
+            let message = format!("the system has no namespace `{}`", namespace.value);
             self.problems.add_with_help(namespace.line, message, help);
             return;
         }
@@ -124,7 +124,10 @@ impl TargetLookup<'_> {
                     known.push(name);
                 }
             }
-            let message = format!("no selected pod has a container `{}`", container.value);
+            let message = format!(
+                "no pod that the selector matches has a container `{container}`",
+                container = container.value
+            );
             let help = format!("there are `{}`", known.join("`, `"));
             self.problems.add_with_help(container.line, message, help);
         }

@@ -74,7 +74,10 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
         (names(), any::<bool>()).prop_map(|(names, on)| StepAction::Power(names, on)),
         loads(clients).prop_map(StepAction::Load),
         (name(), vec(text(), 1..4), proptest::option::of(-1..256_i32)).prop_map(
-            |(of, command, status)| StepAction::Exec(ExecStep { target: of, command, status })
+            |(of, command, status)| StepAction::Exec(ExecStep {
+                status,
+                ..ExecStep::new(of, command)
+            })
         ),
     ]
 }

@@ -18,6 +18,7 @@ use squall_check::*;
 use squall_kubernetes::ClusterParameters;
 use squall_record::Verdict;
 use squall_scenario::Scenario;
+use squall_scenario::file::client::{BodyTemplate, FlowRequest};
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault, KINDS};
 use squall_scenario::file::{
     CpuSettings, ExpectedQuantity, GeneratedVariable, HttpUrl, KnownFailure, KubernetesManifests,
@@ -31,7 +32,7 @@ use squall_yaml::{SingleOrMany, YamlKey, YamlNode, YamlValue};
 
 /// Generates a scenario in which every line number is 0.
 pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
-    vec(client(), 0..3).prop_flat_map(|mut clients| {
+    vec(client().boxed(), 0..3).prop_flat_map(|mut clients| {
         for (number, client) in clients.iter_mut().enumerate() {
             client.name.value.push_str(&number.to_string());
         }
@@ -95,6 +96,10 @@ pub(crate) fn scenario() -> impl Strategy<Value = Scenario> {
                     roles,
                     phases,
                     invariants,
+                    properties: Vec::new(),
+                    default_properties: Default::default(),
+                    commands: Vec::new(),
+                    antithesis: Default::default(),
                 }
             },
         )
@@ -159,7 +164,7 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     system.scale.values_mut().for_each(|replicas| replicas.line = 0);
     for client in &mut scenario.clients {
         client.name.line = 0;
-        client.url.line = 0;
+        client.requests_mut().for_each(|request| request.url.line = 0);
     }
     for role in &mut scenario.roles {
         nowhere(&mut role.name);
@@ -357,22 +362,26 @@ fn extract() -> impl Strategy<Value = ResponseExtractor> {
 
 /// Generates a client that uses all of its generated variables.
 fn client() -> impl Strategy<Value = ScenarioClient> {
-    (steady_client(), prop_oneof![Just(RequestVariables::default()), request_variables()]).prop_map(
-        |(mut client, draws)| {
+    (steady_client().boxed(), prop_oneof![Just(RequestVariables::default()), request_variables()])
+        .prop_map(|(mut client, draws)| {
             for (number, variable) in draws.variables.iter().enumerate() {
                 let place = format!("${{{}}}", variable.name);
+                let request = client.requests_mut().next().unwrap();
                 match (&variable.values, number % 3) {
-                    (VariableValues::Range(..), 0) => client.url.value.path.push_str(&place),
-                    (VariableValues::Range(..), 1) => client.headers.push((
+                    (VariableValues::Range(..), 0) => request.url.value.path.push_str(&place),
+                    (VariableValues::Range(..), 1) => request.headers.push((
                         HeaderName::try_from(format!("generated-{number}")).unwrap(),
                         HeaderValue::try_from(place).unwrap(),
                     )),
-                    _ => client.body.push_str(&place),
+                    _ => {
+                        if let BodyTemplate::Text(body) = &mut request.body {
+                            body.push_str(&place);
+                        }
+                    }
                 }
             }
             ScenarioClient { generated: draws, ..client }
-        },
-    )
+        })
 }
 
 fn request_variables() -> impl Strategy<Value = RequestVariables> {
@@ -401,7 +410,8 @@ fn request_variables() -> impl Strategy<Value = RequestVariables> {
 fn steady_client() -> impl Strategy<Value = ScenarioClient> {
     let method = prop_oneof![Just(Method::GET), Just(Method::POST), Just(Method::HEAD)];
     let url = ("[a-z]{1,6}|::1|10\\.0\\.0\\.1", any::<u16>(), "/[a-z/]{0,9}(\\?[a-z]=1)?");
-    let url = url.prop_map(|(host, port, path)| HttpUrl { host, port, path });
+    let url =
+        url.prop_map(|(host, port, path)| HttpUrl { is_https: port % 2 == 1, host, port, path });
     let headers = vec(("[a-z]{1,5}", "[!-~]([ -~]{0,8}[!-~])?"), 0..3).prop_map(|mut headers| {
         headers.sort();
         headers.dedup_by(|a, b| a.0 == b.0);
@@ -429,14 +439,9 @@ fn steady_client() -> impl Strategy<Value = ScenarioClient> {
     let body = prop_oneof![Just(String::new()), body];
     (name(), method, url, headers, body, pace(), 1..9_u32, timeout, any::<bool>(), places).prop_map(
         |(name, method, url, headers, body, pace, users, timeout, keep_alive, places)| {
+            let body = BodyTemplate::Text(body);
+            let request = FlowRequest { headers, body, ..FlowRequest::new(method, url.into()) };
             ScenarioClient {
-                name,
-                method,
-                url: Located { line: 0, value: url },
-                headers,
-                body,
-                generated: RequestVariables::default(),
-                pace,
                 users: if matches!(pace, RequestPace::Open { .. }) { 1 } else { users },
                 timeout,
                 keep_alive,
@@ -445,6 +450,7 @@ fn steady_client() -> impl Strategy<Value = ScenarioClient> {
                 backend: places.0,
                 database: places.1,
                 value: places.2,
+                ..ScenarioClient::new(name, request, pace)
             }
         },
     )
@@ -679,8 +685,8 @@ fn count_invariant(all: Vec<String>, counting: Vec<String>) -> impl Strategy<Val
         |(writes, reads, calls, at_most, kind)| {
             let counted = Counted { writes: (&*writes).into(), reads: reads.into() };
             match kind {
-                0 => NoLostWrite(counted).into(),
-                1 => NoRepeatedWrite(counted).into(),
+                0 => CounterInvariant::default().into(),
+                1 => CounterInvariant { allow_duplicates: true, ..Default::default() }.into(),
                 2 => MonotonicReads(counted).into(),
                 _ => BoundedRetries {
                     requests: writes.into(),

@@ -89,7 +89,7 @@ impl Service {
     /// Starts the service and waits until it has created its tables.
     pub(crate) async fn ready(leader: SocketAddr, env: &[(&str, &str)]) -> Self {
         let service = Self::start(leader, env).await;
-        until(async || service.log.text().contains("tables: there")).await;
+        until(async || service.log.text().contains("the tables exist")).await;
         service
     }
 

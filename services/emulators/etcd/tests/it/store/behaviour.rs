@@ -9,7 +9,7 @@ use super::model::Model;
 
 proptest! {
     #[test]
-    fn store_responses_match_model(steps in steps(60)) {
+    fn store_responds_to_random_requests_like_a_reference_model(steps in steps(60)) {
         let mut store = EtcdStore::new();
         let mut model = Model::new();
         for step in &steps {
@@ -43,7 +43,7 @@ proptest! {
     }
 
     #[test]
-    fn historical_reads_match_model(actions in actions(60), reads in proptest::collection::vec(range(), 20)) {
+    fn reads_at_past_revisions_agree_with_a_reference_model(actions in actions(60), reads in proptest::collection::vec(range(), 20)) {
         let mut store = EtcdStore::new();
         let mut model = Model::new();
         for action in &actions {
@@ -70,7 +70,7 @@ proptest! {
 
     /// The `HashKV` of a revision does not change with later writes.
     #[test]
-    fn hash_kv_of_a_revision_is_stable(actions in actions(60)) {
+    fn later_writes_do_not_change_the_hash_of_an_earlier_revision(actions in actions(60)) {
         let mut store = EtcdStore::new();
         let mut hashes = Vec::new();
         for action in actions.iter().filter(|action| !matches!(action, ReplicatedAction::Compact(_))) {

@@ -20,7 +20,7 @@ enum From {
 proptest! {
     /// The store's watch events match the model's for any start revision, key range and batch size.
     #[test]
-    fn watch_events_match_model(
+    fn store_emits_the_same_watch_events_as_a_reference_model(
         actions in actions(60),
         from in prop_oneof![(0_i64..40).prop_map(From::Start), (-1_i64..3).prop_map(From::Compaction)],
         (key, range_end) in span(),

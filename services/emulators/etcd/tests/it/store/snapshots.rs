@@ -110,7 +110,7 @@ proptest! {
     /// A generated snapshot is either rejected or yields a usable store. Small field values keep
     /// the snapshots valid or nearly valid.
     #[test]
-    fn generated_snapshot_is_rejected_or_usable(
+    fn random_snapshot_is_rejected_or_restores_a_working_store(
         revision in 1_i64..6,
         compacted in -1_i64..6,
         versions in proptest::collection::vec((0_i64..6, 0_i64..6, 0_i64..3, 0_i64..2), 0..4),
@@ -122,7 +122,7 @@ proptest! {
 
     /// A mutated snapshot with a valid checksum is either rejected or yields a usable store.
     #[test]
-    fn mutated_snapshot_is_rejected_or_usable(
+    fn mutated_snapshot_is_rejected_or_restores_a_working_store(
         before in actions(40),
         changes in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
         after in steps(20),
@@ -169,7 +169,7 @@ fn inconsistent_snapshot_error_describes_the_problem() {
         ("has no key", forge(2, -1, &[], &[no_key])),
         ("out of order", forge(3, -1, &[], &[a(3, 3, 1, 0), a(2, 2, 1, 0)])),
         ("out of order", forge(2, -1, &[], &[a(3, 3, 1, 0)])),
-        ("a deletion with more", forge(3, -1, &[], &[a(2, 2, 1, 0), a(2, 3, 0, 0)])),
+        ("is a deletion, but has", forge(3, -1, &[], &[a(2, 2, 1, 0), a(2, 3, 0, 0)])),
         ("deletes a key that does not", forge(3, -1, &[], &[a(0, 2, 0, 0)])),
         ("does not follow", forge(3, -1, &[], &[a(2, 2, 1, 0), a(2, 3, 3, 0)])),
         ("does not follow", forge(3, -1, &[], &[a(2, 2, 1, 0), a(3, 3, 2, 0)])),

@@ -302,7 +302,7 @@ fn switchover_promotes_requested_candidate() {
 }
 
 #[test]
-fn only_initialize_key_holder_bootstraps() {
+fn only_member_that_creates_initialize_key_bootstraps_cluster() {
     let mut member = local("pg1", PostmasterState::Down);
     (member.has_data, member.system_id) = (false, None);
     let none = ClusterSnapshot::default();
@@ -322,14 +322,14 @@ fn only_initialize_key_holder_bootstraps() {
 }
 
 #[test]
-fn system_id_mismatch_exits_agent() {
+fn agent_exits_if_its_system_id_differs_from_that_of_the_cluster() {
     let mut member = local("pg1", up(false, 900));
     member.system_id = Some("7300000000000000002".to_owned());
     assert_eq!(decide_action(cluster(), member, &replies()).0, DecisionAction::Exit);
 }
 
 #[test]
-fn crashed_primary_restarts_or_fails_over() {
+fn crashed_primary_is_restarted_and_gives_up_the_leader_key_if_that_fails() {
     let member = local("pg0", PostmasterState::Down);
     let (act, message) = decide_action(cluster(), member.clone(), &replies());
     assert_eq!(act, DecisionAction::Start(None));
@@ -569,7 +569,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn no_member_promotes_or_leads_without_leader_key(
+    fn member_never_promotes_or_stays_leader_without_the_leader_key(
         cluster in any_cluster(), local in any_local(), replies in any_replies(),
     ) {
         let (act, _, owns) = run_cycle(cluster, local, &replies);
@@ -577,7 +577,7 @@ proptest! {
     }
 
     #[test]
-    fn primary_without_leader_key_always_stops(
+    fn primary_without_the_leader_key_is_always_demoted_or_exits(
         cluster in any_cluster(), mut local in any_local(), replies in any_replies(), at in 990..1_010_u64,
     ) {
         local.dynamic.pause = None;

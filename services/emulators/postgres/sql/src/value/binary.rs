@@ -102,8 +102,9 @@ fn parse_array(ty: Ty, bytes: &[u8]) -> Result<Value> {
     }
     let count = usize::try_from(word(12)?).map_err(|_| invalid_binary(ty))?;
     if count > ARRAY_ELEMENTS_MAX {
-        return Err(pg_error!("54000": "array size exceeds the maximum allowed")
-            .detail(format!("Squall's PostgreSQL takes {ARRAY_ELEMENTS_MAX} elements.")));
+        return Err(pg_error!("54000": "array size exceeds the maximum allowed").detail(format!(
+            "The PostgreSQL emulator accepts at most {ARRAY_ELEMENTS_MAX} elements."
+        )));
     }
     let mut at = 20;
     let mut items = Vec::new();
@@ -203,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn binary_format_round_trips() {
+    fn values_are_unchanged_after_binary_encoding_and_decoding() {
         let cases = [
             (Ty::Bool, "t"),
             (Ty::Int2, "-7"),

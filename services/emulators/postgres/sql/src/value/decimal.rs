@@ -43,7 +43,7 @@ pub fn parse(text: &str) -> Result<Decimal> {
 /// Returns the numeric overflow error (22003).
 pub fn overflow() -> PgError {
     pg_error!("22003": "value overflows numeric format")
-        .hint("Squall's PostgreSQL holds 28 decimal digits")
+        .hint("the PostgreSQL emulator supports at most 28 decimal digits")
         .mark_unsupported()
 }
 

@@ -72,7 +72,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn lsn_text_round_trips(place in proptest::num::u64::ANY) {
+        fn lsn_is_unchanged_after_printing_and_parsing(place in proptest::num::u64::ANY) {
             proptest::prop_assert_eq!(Lsn(place).to_string().parse::<Lsn>().unwrap(), Lsn(place));
         }
     }

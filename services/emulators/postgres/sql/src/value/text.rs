@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn text_round_trip_yields_canonical_form() {
+    fn parsed_values_are_printed_in_canonical_form() {
         let cases = [
             (Ty::Bool, "yes", "t"),
             (Ty::Uuid, "A0EEBC999C0B4EF8BB6D6BB9BD380A11", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"),
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_input_has_expected_sqlstate() {
+    fn invalid_text_is_rejected_with_the_sqlstate_that_postgresql_uses() {
         let code = |ty, text| parse(ty, text, 0).unwrap_err().code;
         assert_eq!(code(Ty::Int4, "abc"), "22P02");
         assert_eq!(code(Ty::Int4, "3000000000"), "22003");

@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_round_trip() {
+    fn date_is_unchanged_after_conversion_to_a_day_number_and_back() {
         for (year, month, day) in [(1, 1, 1), (1969, 12, 31), (2000, 2, 29), (9999, 12, 31)] {
             let mut out = String::new();
             write_date(&mut out, days_of(year, month, day).unwrap());
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn timestamps_round_trip() {
+    fn timestamp_with_offset_is_printed_in_utc_and_invalid_text_is_rejected() {
         let us = parse_timestamptz("2025-09-10 01:33:07.822576+02", 0).unwrap();
         let mut out = String::new();
         write_timestamp(&mut out, us);

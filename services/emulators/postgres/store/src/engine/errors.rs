@@ -22,7 +22,7 @@ pub fn translate(store: &SqliteStore, error: rusqlite::Error, table: Option<&str
         ErrorCode::OperationInterrupted => {
             pg_error!("54000": "the statement takes more than {STATEMENT_STEPS_MAX} steps")
                 .mark_unsupported()
-                .hint("Squall's PostgreSQL bounds every statement, so that none runs for ever")
+                .hint("the PostgreSQL emulator limits the work of each statement")
         }
         ErrorCode::DiskFull => pg_error!("53100": "could not extend the database: it is full"),
         ErrorCode::OutOfMemory => pg_error!("53200": "out of memory"),
@@ -62,7 +62,7 @@ fn from_message(message: &str) -> PgError {
     {
         return pg_error!("54001": "stack depth limit exceeded");
     }
-    pg_error!("0A000": "Squall's PostgreSQL cannot run this statement: {message}")
+    pg_error!("0A000": "the PostgreSQL emulator cannot run this statement: {message}")
         .mark_unsupported()
 }
 

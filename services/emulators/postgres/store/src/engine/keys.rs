@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn row_locks_cover_unique_keys_and_parent_rows() {
+    fn changing_a_row_locks_its_unique_keys_and_the_rows_it_references() {
         let connection = Connection::open_in_memory().unwrap();
         connection
             .execute_batch(

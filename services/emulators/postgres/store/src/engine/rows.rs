@@ -48,7 +48,7 @@ impl EncodedRows {
         if self.data.len() + body.len() > RESULT_BYTES_MAX {
             return Err(
                 pg_error!("54000": "the result of this statement is too large").detail(format!(
-                    "Squall's PostgreSQL answers one statement with at most {RESULT_BYTES_MAX} bytes."
+                    "The PostgreSQL emulator limits the result of a statement to {RESULT_BYTES_MAX} bytes."
                 )),
             );
         }

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timeline_history_round_trips() {
+    fn timeline_history_is_unchanged_after_printing_and_parsing() {
         let history = TimelineHistory(vec![(1, Lsn(0x300_0000)), (3, Lsn(0x400_0000))]);
         assert_eq!(TimelineHistory::parse(&history.text()), history);
         assert_eq!(history.end_of(1), Some(Lsn(0x300_0000)));

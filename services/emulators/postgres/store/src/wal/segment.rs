@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wal_copy_and_truncation_span_multiple_segments() {
+    fn wal_can_be_copied_and_truncated_across_segment_boundaries() {
         let make = |start, bytes: &[u8]| WalSegment {
             timeline: 1,
             start: Lsn(start),

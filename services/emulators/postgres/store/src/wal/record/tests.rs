@@ -71,7 +71,7 @@ fn record() -> impl Strategy<Value = WalRecord> {
 
 proptest! {
     #[test]
-    fn wal_record_round_trips(record in record()) {
+    fn wal_record_is_unchanged_after_encoding_and_decoding(record in record()) {
         let bytes = record.encode();
         prop_assert_eq!(bytes.len() % ALIGNMENT, 0);
         let (again, length) = WalRecord::decode(&bytes, record.lsn).unwrap();

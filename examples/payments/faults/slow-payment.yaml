@@ -1,0 +1,11 @@
+scenario: slow-payment
+description: The payment service pauses for longer than the shop's timeout, so an order is charged twice.
+expected: {verdict: failed}
+system:
+  compose: ../docker-compose.yml
+  real: [shop, payments, tests]
+phases:
+  - phase: the payment service pauses
+    workload: {service: tests, command: python3 -m pytest -q --tb=line}
+    steps:
+      - {at: 1s, pause: payments, for: 2s}

@@ -1,0 +1,40 @@
+/* Sends messages with raw x86-64 Linux syscalls. */
+
+#include <stddef.h>
+
+/* Must match `MESSAGE_DIRECTORY` and `LIBRARY_FILE` in src/lib.rs. */
+#define MESSAGE_FILE "/dev/antithesis/library.jsonl"
+
+enum { SYS_write = 1, SYS_close = 3, SYS_writev = 20, SYS_nanosleep = 35 };
+enum { SYS_exit_group = 231, SYS_openat = 257, SYS_getrandom = 318 };
+enum { O_WRONLY = 01, O_CREAT = 0100, O_APPEND = 02000, O_CLOEXEC = 02000000 };
+enum { AT_FDCWD = -100, EINTR = 4 };
+
+struct iovec {
+    const void *base;
+    size_t length;
+};
+
+/* Makes a syscall, and restarts it if a signal interrupts it. */
+static long raw_syscall(long number, long a, long b, long c, long d) {
+    long result;
+    do {
+        register long r10 __asm__("r10") = d;
+        __asm__ volatile("syscall"
+                         : "=a"(result)
+                         : "a"(number), "D"(a), "S"(b), "d"(c), "r"(r10)
+                         : "rcx", "r11", "memory");
+    } while (result == -EINTR);
+    return result;
+}
+
+/* Appends to the message file in one atomic write. Returns a negative errno on failure. The fd is
+ * not kept open, because programs close and reuse fds that they do not know. */
+static long append(const struct iovec *parts, long count) {
+    long flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC;
+    long fd = raw_syscall(SYS_openat, AT_FDCWD, (long)MESSAGE_FILE, flags, 0666);
+    if (fd < 0) return fd;
+    long result = raw_syscall(SYS_writev, fd, (long)parts, count, 0);
+    raw_syscall(SYS_close, fd, 0, 0, 0);
+    return result;
+}

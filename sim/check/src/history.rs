@@ -1,0 +1,133 @@
+//! Runs the checkers of `squall-history` as invariants. Each submodule holds the parameters of one.
+
+pub mod bank;
+pub mod counter;
+pub mod linearizable;
+pub mod list_append;
+pub mod lock;
+pub mod queue;
+pub mod set;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use squall_history::{Anomaly, Finding, History, check_functions};
+use squall_record::PlatformKind;
+use squall_yaml::SingleOrMany;
+
+use crate::prelude::*;
+use crate::targets::is_called;
+
+/// Runs `checker` on the operations that have one of `functions` and were reported by a client or
+/// container that matches `of`. An empty `of` matches all.
+pub fn check_history(
+    run: &RunRecord,
+    of: &SingleOrMany<String>,
+    functions: &[&str],
+    checker: impl FnOnce(&History<'_>) -> Finding,
+) -> Result<InvariantResult, String> {
+    let mut history = select(run, &of.0, functions)?;
+    let finding = check_functions(&history, functions, checker);
+    history.entries.retain(|entry| functions.contains(&entry.f.as_str()));
+    let counts = finding.counts().into_iter();
+    let result = match finding {
+        Finding::Valid(detail) => {
+            let successful = history.entries.iter().filter(|entry| entry.outcome == Outcome::Ok);
+            let last_us = successful.map(|entry| entry.completed_us).max();
+            match requests::faults_us(run).next().filter(|at_us| last_us < Some(*at_us)) {
+                Some(at_us) => InvariantResult::inconclusive(format!(
+                    "{detail}, but no operation succeeded after the first fault, at {}",
+                    seconds(at_us)
+                )),
+                None => InvariantResult::pass(detail),
+            }
+        }
+        Finding::Invalid(anomalies) => failure(anomalies, timing_problem(run, &history)),
+        Finding::Inconclusive(reason) => InvariantResult::inconclusive(reason),
+    };
+    let result = result.metric("operations", history.entries.len());
+    Ok(counts.fold(result, |result, (class, count)| result.metric(class, count)))
+}
+
+/// Returns the operations of the sources that match `of`, if one with `functions` succeeded.
+fn select<'a>(
+    run: &'a RunRecord,
+    of: &[String],
+    functions: &[&str],
+) -> Result<History<'a>, String> {
+    let reported = run.requests.iter().filter(|one| one.operation.is_some());
+    let all: BTreeSet<&str> = reported.map(|one| one.client.as_str()).collect();
+    let mut clients = all.clone();
+    clients.retain(|name| of.is_empty() || of.iter().any(|pattern| is_called(run, name, pattern)));
+    if all.is_empty() {
+        let f = functions.first().unwrap_or(&"read");
+        return Err(format!(
+            "no operations were reported; give a client an `operation`, or print a line such as \
+             {{\"process\":0,\"type\":\"invoke\",\"f\":\"{f}\",\"value\":…}} before each request, \
+             and one with the `type` ok, fail or info after it"
+        ));
+    } else if clients.is_empty() {
+        return Err(format!(
+            "`of` ({}) matches no source of operations; they were reported by: {}",
+            of.join(", "),
+            Vec::from_iter(all).join(", ")
+        ));
+    }
+    let history = History::new(&run.requests, |one| clients.contains(one.client.as_str()));
+    let mut known = history.entries.iter().filter(|one| functions.contains(&one.f.as_str()));
+    if known.clone().any(|entry| entry.outcome == Outcome::Ok) {
+        return Ok(history);
+    }
+    let by = if of.is_empty() { String::new() } else { format!(" of {}", of.join(", ")) };
+    let seen: BTreeSet<&str> = history.entries.iter().map(|one| one.operation.f.as_str()).collect();
+    let error = known.find_map(|one| Some(format!("; {one} failed: {}", one.error.as_ref()?)));
+    Err(format!(
+        "no successful operation{by} has the `f` {}; the history has: {}{}",
+        functions.join(" or "),
+        Vec::from_iter(seen).join(", "),
+        error.unwrap_or_default()
+    ))
+}
+
+/// Describes the most severe anomaly that `timing_problem` cannot have caused, and counts the rest.
+fn failure(mut anomalies: Vec<Anomaly>, timing_problem: Option<String>) -> InvariantResult {
+    anomalies.sort_by_key(|anomaly| anomaly.depends_on_timing && timing_problem.is_some());
+    let mut anomalies = anomalies.into_iter();
+    let first = anomalies.next().unwrap_or_default();
+    let mut detail = format!("{} {}: {}", first.count, first.class, first.detail);
+    let others: Vec<_> = anomalies.map(|one| format!("{} {}", one.count, one.class)).collect();
+    if !others.is_empty() {
+        detail += &format!("; also {}", others.join(", "));
+    }
+    let result = match timing_problem.filter(|_| first.depends_on_timing) {
+        Some(problem) => InvariantResult::inconclusive(format!("{problem}; unconfirmed: {detail}")),
+        None => InvariantResult::fail(detail),
+    };
+    InvariantResult { cycle: first.cycle, ..result.blame(first.operations) }
+}
+
+/// Returns the reason why the order of operations from different sources is unreliable, if it is.
+/// A program's operations are timestamped when Squall receives its output.
+fn timing_problem(run: &RunRecord, history: &History<'_>) -> Option<String> {
+    let first = history.entries.first()?;
+    history.entries.iter().find(|entry| entry.source != first.source)?;
+    // For each container, the successful operations with zero latency minus those without.
+    let mut excess: BTreeMap<&str, i64> = BTreeMap::new();
+    for request in history.entries.iter().map(|entry| &run.requests[entry.id]) {
+        if let HttpResult::Reported(outcome) = request.outcome {
+            let sign = if request.latency_us == 0 { 1 } else { -1 };
+            *excess.entry(request.client.as_str()).or_default() +=
+                sign * i64::from(outcome == Outcome::Ok);
+        }
+    }
+    if let Some((container, _)) = excess.iter().find(|(_, excess)| **excess > 0) {
+        return Some(format!(
+            "most operations of {container} have zero latency, so it buffers its output: \
+             flush after each line"
+        ));
+    }
+    let platform = run.summary.platform;
+    (platform != PlatformKind::Simulation && !excess.is_empty())
+        .then(|| format!("the order of operations from different programs is not exact {platform}"))
+}

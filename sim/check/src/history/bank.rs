@@ -1,0 +1,32 @@
+//! The `bank` invariant. See [`squall_history::bank`].
+
+use squall_history::Limits;
+use squall_history::bank::{BankOptions, FUNCTIONS, check};
+use squall_yaml::SingleOrMany;
+
+use crate::history::check_history;
+use crate::prelude::*;
+
+/// The balances in every `read` add up to the same total, whichever `transfer` operations ran.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub struct BankInvariant {
+    /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
+    pub of: SingleOrMany<String>,
+    /// The sum of all balances. Default: the sum in the first read.
+    pub total: Option<i64>,
+    /// Whether a negative balance is a violation.
+    pub non_negative: bool,
+}
+
+impl InvariantCheck for BankInvariant {
+    const NAME: &str = "bank";
+    const CHECKS_HISTORY: bool = true;
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let last_fault_us = requests::faults_us(run).max();
+        let options =
+            BankOptions { total: self.total, non_negative: self.non_negative, last_fault_us };
+        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+    }
+}

@@ -1,0 +1,35 @@
+//! The `set` invariant. See [`squall_history::set`].
+
+use squall_history::Limits;
+use squall_history::set::{FUNCTIONS, SetOptions, check};
+use squall_yaml::SingleOrMany;
+
+use crate::history::check_history;
+use crate::prelude::*;
+
+/// The final `read` of each node contains every acknowledged `add` once, and nothing that was not
+/// added.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub struct SetInvariant {
+    /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
+    pub of: SingleOrMany<String>,
+    /// How long an element may take to appear in reads. Default: derived from the history.
+    pub lag: Option<Time>,
+    /// Whether a read may contain an element more often than it was added.
+    pub allow_duplicates: bool,
+    /// Whether to ignore elements that no operation tried to add.
+    pub allow_preexisting: bool,
+}
+
+impl InvariantCheck for SetInvariant {
+    const NAME: &str = "set";
+    const CHECKS_HISTORY: bool = true;
+
+    fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
+        let Self { allow_duplicates, allow_preexisting, .. } = *self;
+        let (lag_us, last_fault_us) = (self.lag.map(us), requests::faults_us(run).max());
+        let options = SetOptions { lag_us, allow_duplicates, allow_preexisting, last_fault_us };
+        check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
+    }
+}

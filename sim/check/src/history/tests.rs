@@ -1,0 +1,98 @@
+//! Tests of history selection, and of the handling of unreliable timestamps.
+
+use serde_json::{Value, json};
+use squall_record::PlatformKind;
+use squall_yaml::{FileProblems, SingleOrMany, YamlNode, YamlValue};
+
+use crate::fixtures::{empty, evaluate, fault, record};
+use crate::prelude::*;
+use crate::{Invariant, InvariantRegistry, LockInvariant, SetInvariant};
+
+/// Returns a record of consecutive operations, given as `(container, f, value)`.
+fn reported(operations: &[(&str, &str, Value)]) -> RunRecord {
+    let requests = operations.iter().zip(0..).map(|((container, f, value), at_s)| {
+        let operation = json!({
+            "source": container, "process": "0", "f": f, "output": value, "outcome": "ok",
+            "invoked_us": at_s * 1_000_000, "invoke_index": 2 * at_s, "complete_index": 2 * at_s + 1,
+        });
+        let operation = Some(serde_json::from_value(operation).unwrap());
+        let outcome = HttpResult::Reported(Outcome::Ok);
+        RequestRecord { operation, outcome, ..empty(at_s, container) }
+    });
+    record(requests.collect())
+}
+
+#[test]
+fn selects_operations_by_container_and_function() {
+    let run =
+        reported(&[("a1", "add", json!(1)), ("b", "add", json!(2)), ("a2", "read", json!([1]))]);
+    let all = evaluate(&SetInvariant::default(), &run);
+    assert_eq!((all.passed, all.blames, all.metrics["lost"]), (Some(false), vec![1, 2], 1));
+    let of = SingleOrMany(vec!["a*".to_owned()]);
+    assert_eq!(evaluate(&SetInvariant { of, ..SetInvariant::default() }, &run).passed, Some(true));
+    let none = evaluate(&LockInvariant::default(), &run);
+    let detail =
+        "no successful operation has the `f` acquire or release; the history has: add, read";
+    assert_eq!((none.passed, none.detail.as_str()), (None, detail));
+}
+
+#[test]
+fn empty_selection_names_the_sources_or_the_line_format() {
+    let set = SetInvariant { of: SingleOrMany(vec!["test".to_owned()]), ..SetInvariant::default() };
+    let detail = evaluate(&set, &reported(&[("tests", "add", json!(1))])).detail;
+    assert!(detail.ends_with("they were reported by: tests"), "{detail}");
+    assert!(evaluate(&set, &reported(&[])).detail.contains(r#""type":"invoke","f":"add""#));
+    assert!(Invariant::from(set).checks_history());
+    assert!(!Invariant::from(crate::NoServerError).checks_history());
+}
+
+#[test]
+fn unknown_function_makes_a_violation_inconclusive() {
+    let run =
+        reported(&[("a", "add", json!(1)), ("a", "remove", json!(1)), ("a", "read", json!([]))]);
+    assert_eq!(evaluate(&SetInvariant::default(), &run).passed, None);
+}
+
+#[test]
+fn inconclusive_when_all_operations_precede_the_first_fault() {
+    let mut run = reported(&[("a", "release", json!(0)), ("b", "acquire", json!(0))]);
+    assert_eq!(evaluate(&LockInvariant::default(), &run).passed, Some(true));
+    run.requests.extend(reported(&[("b", "release", json!(0))]).requests);
+    run.requests[2].operation.as_mut().unwrap().invoke_index = 9;
+    run.events.push(fault(5));
+    assert!(evaluate(&LockInvariant::default(), &run).detail.contains("after the first fault"));
+}
+
+#[test]
+fn unreliable_timestamps_make_only_timing_dependent_failures_inconclusive() {
+    for (reader, read, expected) in
+        [("b", json!([]), None), ("a", json!([]), Some(false)), ("b", json!([2, 2]), Some(false))]
+    {
+        let mut buffered = reported(&[("a", "add", json!(1)), (reader, "read", read)]);
+        let mut docker = buffered.clone();
+        docker.summary.platform = PlatformKind::Docker;
+        assert_eq!(evaluate(&SetInvariant::default(), &docker).passed, expected);
+        buffered.requests[1].latency_us = 0;
+        let result = evaluate(&SetInvariant::default(), &buffered);
+        assert_eq!(result.passed, expected);
+        assert_eq!(result.detail.contains("flush after each line"), expected.is_none());
+        docker.requests.iter_mut().for_each(|one| one.outcome = HttpResult::Status(200));
+        assert_eq!(evaluate(&SetInvariant::default(), &docker).passed, Some(false));
+    }
+}
+
+#[test]
+fn parameters_round_trip() {
+    let text = "invariants: [lock, {set: {of: 'a*', lag: 2s}}, {queue: {of: [a, b], ordered: true}}, \
+                {linearizable: {initial: 0}}, {bank: {total: 100}}]";
+    let parse = |root: &YamlNode| {
+        let (registry, mut problems) = (InvariantRegistry::default(), FileProblems::new("x.yaml"));
+        let parsed = registry.parse(root, &mut problems).into_iter().map(|one| one.value);
+        problems.finish(Some(parsed.collect::<Vec<_>>())).unwrap()
+    };
+    let mut root = squall_yaml::parse("x.yaml", text).unwrap();
+    let invariants = parse(&root);
+    let YamlValue::Map(entries) = &mut root.value else { unreachable!() };
+    entries[0].1.value = YamlValue::List(invariants.iter().map(Invariant::to_yaml).collect());
+    assert_eq!((invariants.len(), parse(&root)), (5, invariants));
+}

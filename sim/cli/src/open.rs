@@ -1,0 +1,150 @@
+//! Opens a scenario for any command that runs it: applies the options, plans it, finds its test
+//! harness, and measures its workloads if faults will be generated for them.
+
+use std::borrow::Cow;
+use std::path::Path;
+use std::time::Duration;
+
+use squall_explore::isolated::{self, ChildLimits};
+use squall_explore::{BASELINE_SEED, FailedCheck, RunGenerator};
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::{Summary, Verdict};
+use squall_scenario::file::ScenarioProgram;
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
+
+use crate::exit::print_stderr;
+use crate::explore::{self, SEED};
+use crate::options::{RunSelection, test_workload};
+
+/// Limits of the run that measures the workloads.
+const BASELINE_LIMITS: ChildLimits =
+    ChildLimits { real_time: Duration::from_secs(1_200), memory_bytes: 8 << 30 };
+
+/// Opens a scenario for the simulation.
+pub(crate) fn simulated(
+    file: &Path,
+    selection: &RunSelection,
+    programs: &ProgramRegistry,
+) -> Result<RunGenerator, Diagnostics> {
+    let scenario = read(file, selection, programs)?;
+    let mut generator = generator(explore::plan_scenario(scenario, file, programs)?)?;
+    if selection.explore && generator.needs_baseline() {
+        let baseline = run_baseline(&generator, file, selection)?;
+        generator.set_baseline(&baseline);
+    }
+    Ok(generator)
+}
+
+/// Opens a scenario for Docker or Kubernetes. `programs` is the registry of the simulation.
+pub(crate) fn real(
+    file: &Path,
+    selection: &RunSelection,
+    programs: &ProgramRegistry,
+) -> Result<RunGenerator, Diagnostics> {
+    let mut real = ProgramRegistry::for_real_platform();
+    real.invariants = programs.invariants.clone();
+    let scenario = read(file, selection, &real)?;
+    let plan = explore::plan_scenario(scenario.clone(), file, &real)?;
+    // The platform obtains its own images. Local copies are needed only to find the harness.
+    real.images = programs.images.clone();
+    let harness = TestHarness::discover(&explore::plan_scenario(scenario.clone(), file, &real)?)?;
+    let mut real = RunGenerator::new(plan, harness)?;
+    if selection.explore && real.needs_baseline() {
+        // A measurement on the platform would give the same seed different faults each time.
+        let simulated = generator(explore::plan_scenario(scenario, file, programs)?)?;
+        real.set_baseline(&run_baseline(&simulated, file, selection)?);
+    }
+    Ok(real)
+}
+
+/// Adds the harness in a plan's containers to the plan.
+pub(crate) fn generator(plan: ScenarioPlan) -> Result<RunGenerator, Diagnostics> {
+    let harness = TestHarness::discover(&plan)?;
+    RunGenerator::new(plan, harness)
+}
+
+/// Returns the plan and the seed of the selected run.
+pub(crate) fn select(
+    generator: &RunGenerator,
+    selection: &RunSelection,
+) -> Result<(ScenarioPlan, u64), Diagnostics> {
+    let scenario = &generator.base().scenario;
+    if selection.explore && !generator.has_budget() {
+        let origin = Origin::new(scenario.file.clone(), 0);
+        let problem = Diagnostic::at(origin, "nothing to explore: no phase has an `explore`");
+        let help = "add the faults and their targets to a phase: `explore: {faults: [kill], services: [NAME]}`";
+        return Err(problem.help(help).into());
+    }
+    let seed = selection.seed.or(scenario.seed).unwrap_or(SEED);
+    Ok((generator.plan(seed, selection.explore).map(Cow::into_owned)?, seed))
+}
+
+/// Returns a note that lists the services that generated faults do not target, if there are any.
+pub(crate) fn untargeted_note(generator: &RunGenerator) -> Option<String> {
+    let phases = generator.base().scenario.phases.iter();
+    let mut budgets = phases.filter_map(|phase| phase.explore.as_ref());
+    let names = &generator.layout().untargeted;
+    (!names.is_empty() && budgets.any(|budget| budget.services.is_empty())).then(|| {
+        let names = Vec::from_iter(names.iter().map(String::as_str)).join(", ");
+        format!(
+            "note: generated faults target only servers, not {names}; set `explore.services` to change that"
+        )
+    })
+}
+
+fn read(
+    file: &Path,
+    selection: &RunSelection,
+    programs: &ProgramRegistry,
+) -> Result<Scenario, Diagnostics> {
+    let variant = selection.variant.as_deref();
+    let mut scenario = Scenario::open_as(file, variant, &programs.invariants, &|project| {
+        programs.host_network_ports(project)
+    })?;
+    if let Some(program) = &selection.default_program {
+        scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
+    }
+    if let Some(test) = &selection.test {
+        let workload = test_workload(test).map_err(Diagnostic::new)?;
+        let service = workload.target.value.clone();
+        if scenario.use_test(workload, file.parent().unwrap_or(Path::new("")))? {
+            print_stderr(format_args!(
+                "note: service `{service}` runs only the `--test` command, not its own command"
+            ));
+        }
+    }
+    Ok(scenario)
+}
+
+/// Runs the scenario without generated faults, and reports if that does not pass.
+fn run_baseline(
+    generator: &RunGenerator,
+    file: &Path,
+    selection: &RunSelection,
+) -> Result<Summary, Diagnostics> {
+    let plan = generator.plan(BASELINE_SEED, false)?;
+    let selection = RunSelection { explore: false, ..selection.with_seed(BASELINE_SEED) };
+    let replay = format!("replay: {}", explore::command("run", file, &selection));
+    let outcome = isolated::run(&BASELINE_LIMITS, || {
+        let record = explore::simulate(&plan, BASELINE_SEED);
+        record.map(|record| record.summary).map_err(|error| error.to_string())
+    });
+    let summary = outcome
+        .map_err(|error| error.to_string())
+        .and_then(|outcome| outcome.value().map_err(|(what, _)| what)?)
+        .map_err(|error| {
+            let message = format!("cannot measure the workload in a run without faults: {error}");
+            Diagnostic::at(Origin::new(plan.scenario.file.clone(), 0), message).help(&replay)
+        })?;
+    let (result, checks) = match summary.verdict {
+        Verdict::Passed => return Ok(summary),
+        Verdict::Failed => ("fails", FailedCheck::from_summary(&summary)),
+        Verdict::Inconclusive => ("is inconclusive", FailedCheck::inconclusive_in(&summary)),
+    };
+    let checks: Vec<String> = checks.iter().map(|check| format!(": {check}")).take(1).collect();
+    print_stderr(format_args!(
+        "note: the scenario {result} even without generated faults{}\n  {replay}",
+        checks.concat()
+    ));
+    Ok(summary)
+}

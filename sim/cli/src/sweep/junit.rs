@@ -1,0 +1,81 @@
+//! Writes a sweep's result as JUnit XML: one test suite per scenario, with one test case for its
+//! runs and one for each property.
+
+use std::io::{self, Write};
+
+use squall_explore::sweep::{
+    PropertyTally, SweepEnding, SweepSummary, SweepVerdict, VerdictCounts, label,
+};
+use squall_report::junit::{JunitCase, write_suites};
+use squall_report::untrusted::printable;
+
+use super::{print, properties};
+
+pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+    let suites = summary.scenarios.iter().map(|(scenario, counts)| {
+        let own = summary.properties.iter().filter(|one| one.scenario() == *scenario);
+        let runs = scenario_case(summary, scenario, counts);
+        let has_failed = runs.element == Some("failure");
+        let cases = own.map(|one| property_case(one, counts.runs, has_failed));
+        (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
+    });
+    write_suites(out, "sweep", &Vec::from_iter(suites), "", String::new())
+}
+
+/// Returns the case that corresponds to the exit status of a sweep of only this scenario.
+fn scenario_case(
+    summary: &SweepSummary,
+    scenario: &str,
+    counts: &VerdictCounts,
+) -> JunitCase<'static> {
+    let allowed = summary.allow_failure.get(scenario).map_or(0, |allowed| allowed.runs);
+    let has_failed = counts.failed > allowed
+        || (allowed > 0 && summary.ended == SweepEnding::Failure)
+        || summary.fails_too_often(scenario);
+    let mut own = summary.properties.iter().filter(|one| one.scenario() == scenario);
+    let (runs, undecided) = (counts.runs, counts.not_passed() - counts.failed);
+    let error = |message: &str| (Some("error"), message.to_owned());
+    let (element, message) = if has_failed {
+        (Some("failure"), format!("{} of {runs} runs failed", counts.failed))
+    } else if undecided > 0 {
+        error(&format!("{undecided} of {runs} runs were inconclusive or had a simulator error"))
+    } else if runs == 0 {
+        (Some(if summary.is_partial() { "skipped" } else { "error" }), "no runs".to_owned())
+    } else if summary.ended == SweepEnding::Interrupted {
+        error("the sweep was interrupted")
+    } else if counts.has_only_no_effect() && summary.counts.has_only_no_effect() {
+        error("no fault had an effect")
+    } else if !summary.is_partial() && own.any(PropertyTally::is_never_satisfied) {
+        error("a property was never satisfied")
+    } else {
+        (None, String::new())
+    };
+    let failures = summary.failures.iter().filter(|failure| {
+        label(&failure.file, failure.variant.as_deref()) == scenario
+            && failure.verdict != SweepVerdict::NoEffect
+    });
+    let evidence = failures.flat_map(|failure| {
+        let what = printable(&format!("{}: {}", failure.name, failure.text));
+        [what, format!("replay: {}", print::replay("run", failure))]
+    });
+    JunitCase { name: "all runs", element, message, evidence: evidence.collect() }
+}
+
+fn property_case(property: &PropertyTally, runs: u64, has_scenario_failed: bool) -> JunitCase<'_> {
+    let failed = format!("failed in {} of {runs} runs", property.failed);
+    let (element, message) = if property.failed > 0 && has_scenario_failed {
+        (Some("failure"), failed)
+    } else if property.inconclusive > 0 {
+        (Some("error"), format!("inconclusive in {} of {runs} runs", property.inconclusive))
+    } else if property.failed > 0 {
+        (Some("skipped"), format!("{failed}, which `allow_failure` permits"))
+    } else if property.is_never_satisfied() {
+        (Some("skipped"), format!("never satisfied in {runs} runs"))
+    } else {
+        (None, String::new())
+    };
+    let location = property.location.iter().map(|at| format!("declared in {}", printable(at)));
+    let replay = property.failing.map(|example| properties::replay(property, example));
+    let evidence = location.chain(replay.map(|command| format!("replay: {command}"))).collect();
+    JunitCase { name: &property.name, element, message, evidence }
+}

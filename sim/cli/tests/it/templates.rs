@@ -1,0 +1,87 @@
+//! Tests workloads that need no scenario: test templates, `--test`, and services that run tests.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use squall_testing::{has_package, has_program};
+
+use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::images::{BUSYBOX, save};
+
+/// Runs `squall`, and returns its exit status and all its output, or `None` without guests.
+fn squall(project: &Path, args: &[&str]) -> Option<(i32, String)> {
+    let output =
+        command(project, args).env("SQUALL_IMAGES", project.join("store")).output().unwrap();
+    let text = unwrapped(&(out(&output) + &err(&output)));
+    had_real_programs(&output).then(|| (output.status.code().unwrap(), text))
+}
+
+#[test]
+fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
+    if !has_package("busybox-static", BUSYBOX) {
+        return;
+    }
+    let project = directory("template");
+    save(&project.join("web.tar"));
+    let setup = r#"sleep 2; touch /tmp/up; echo '{"antithesis_setup": {"status": "complete"}}' >$ANTITHESIS_OUTPUT_DIR/sdk.jsonl; sleep 999"#;
+    let compose = "services:
+  client:
+    image: acme/web:1
+    user: root
+    entrypoint: /opt/antithesis/test/v1/t/helper_main
+    healthcheck: {disable: true}
+    volumes: ['./t:/opt/antithesis/test/v1/t']";
+    let scenario = "scenario: x\nsystem: {compose: compose.yaml, images: web.tar}\nphases: [{phase: run, for: 5s}]";
+    fs::write(project.join("compose.yaml"), compose).unwrap();
+    fs::write(project.join("x.yaml"), scenario).unwrap();
+    fs::create_dir(project.join("t")).unwrap();
+    for (name, script) in [
+        ("helper_main", setup),
+        ("first_init", "test -e /tmp/up && touch /tmp/rows"),
+        ("singleton_driver_add", "echo >>/tmp/rows"),
+        ("finally_empty", "test ! -s /tmp/rows"),
+        ("eventually_exists", "test -e /tmp/rows"),
+    ] {
+        let path = project.join("t").join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let generate =
+        |seed: &str| squall(&project, &["generate", "x.yaml", "--seed", seed]).unwrap().1;
+    let mut seeds = (0..20).map(|seed| seed.to_string());
+    let seed = seeds.find(|seed| generate(seed).contains("finally_empty")).unwrap();
+    let args = ["run", "x.yaml", "--seed", &seed, "--format", "json"];
+    let Some((status, text)) = squall(&project, &args) else { return };
+    let unmet = text.split_once("\"unmet\"").map_or("", |(_, unmet)| unmet);
+    assert!(status == 1 && unmet.contains("eventually_exists exits with 0"), "{text}");
+    let (status, text) =
+        squall(&project, &["shrink", "x.yaml", "--seed", &seed, "--max-runs", "8"]).unwrap();
+    assert!(status == 1 && text.contains(": finally_empty exits with 0"), "{text}");
+    let shrunk = fs::read_to_string(project.join("x-shrunk.yaml")).unwrap();
+    assert!(shrunk.contains("first_init") && shrunk.contains("singleton_driver_add"), "{shrunk}");
+}
+
+#[test]
+fn test_flag_overrides_a_service_command_and_appears_in_the_replay_command() {
+    if !has_program("curl") {
+        return;
+    }
+    let project = directory("test-option");
+    let compose = "services:\n  web: {image: nginx}\n  tests: {image: busybox, command: sh -c 'sleep 3; exit 1'}";
+    fs::write(project.join("compose.yaml"), compose).unwrap();
+    let Some((status, text)) = squall(&project, &["run", "."]) else { return };
+    assert!(
+        status == 1 && text.contains("no-unexpected-exit") && text.contains("--test"),
+        "{text}"
+    );
+    let test = "tests: sh -c 'sleep 4; curl -so /dev/null -m 1 http://web/'";
+    let Some((status, text)) = squall(&project, &["run", ".", "--test", test]) else { return };
+    assert_eq!(status, 0, "{text}");
+    let args = ["sweep", ".", "--test", test, "--explore", "--until-failure", "--shrink"];
+    let (status, text) = squall(&project, &args).unwrap();
+    let quoted =
+        r"--test 'tests: sh -c '\''sleep 4; curl -so /dev/null -m 1 http://web/'\''' --explore";
+    assert!(status == 1 && text.contains(quoted) && text.contains("runs: 1 step"), "{text}");
+    assert!(text.contains("replayed to the same trace"), "{text}");
+}

@@ -1,0 +1,97 @@
+//! Tests that the stub, shrinking and the preparation of services preserve the result of a user's
+//! tests.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+
+const IDLE: &str = "tests: {image: example/tests, command: [sleep, infinity]}";
+const HEAD: &str = "scenario: x\nsystem: {compose: compose.yaml}\n";
+
+fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
+    let project = directory(&format!("user-tests-{name}"));
+    fs::write(project.join("compose.yaml"), format!("services: {{{services}}}")).unwrap();
+    if let Some(scenario) = scenario {
+        fs::write(project.join("x.yaml"), format!("{HEAD}{scenario}")).unwrap();
+    }
+    project
+}
+
+/// Asserts the exit status and a part of the output. Returns false without guests.
+#[track_caller]
+fn check(project: &Path, args: &[&str], status: i32, part: &str) -> bool {
+    let output = command(project, args).env("SQUALL_ENGINES", "").output().unwrap();
+    let text = unwrapped(&(out(&output) + &err(&output)));
+    let has_run = had_real_programs(&output);
+    assert!(!has_run || (output.status.code() == Some(status) && text.contains(part)), "{text}");
+    has_run
+}
+
+#[test]
+fn workload_runs_against_the_stub_only_if_it_is_selected() {
+    let services = format!("web: {{image: example/web, command: no-such-server}}, {IDLE}");
+    let project = project("stub", &services, None);
+    let args = ["run", ".", "--test", "tests: true"];
+    check(&project, &args, 254, "`stub: [SERVICE]`");
+    check(&project, &[&args[..], &["--default-program", "stub"]].concat(), 0, "");
+    check(&project, &["validate", "."], 0, "a Compose file");
+}
+
+#[test]
+fn test_service_without_an_image_runs_or_is_inconclusive() {
+    let services = |command| {
+        format!(
+            "web: {{image: nginx, ports: ['80:80']}}, tests: {{image: a/b, command: {command}}}"
+        )
+    };
+    let script = project("script", &services("[sh, -c, 'sleep 3; exit 1']"), None);
+    check(&script, &["run", "."], 1, "no-unexpected-exit");
+    let other = project("other", &services("no-such-runner"), None);
+    check(&other, &["run", "."], 2, "the stub replaced tests");
+    check(&other, &["run", ".", "--default-program", "stub"], 0, "");
+}
+
+#[test]
+fn workload_in_a_file_enables_its_service_and_a_sweep_writes_junit() {
+    let services =
+        "web: {image: nginx}, tests: {image: example/tests, command: 'false', profiles: [ci]}";
+    let scenario = "workload: {service: tests, command: [sh, -c, 'sleep 2; exit 3'], name: suite}
+properties: [{sometimes: retried, log: retry}]";
+    let project = project("profile", services, Some(scenario));
+    if !check(&project, &["run", "x.yaml"], 1, "this run has no faults") {
+        return;
+    }
+    check(&project, &["sweep", "x.yaml", "--seeds", "0..2", "--junit", "j.xml"], 1, "own command");
+    let xml = fs::read_to_string(project.join("j.xml")).unwrap();
+    assert!(xml.contains(r#"failures="2" errors="0" skipped="1""#), "{xml}");
+    assert!(xml.contains("replay: squall run x.yaml --seed 0"), "{xml}");
+    check(&project, &["shrink", "x.yaml", "--max-runs", "2"], 1, "replayed to the same trace");
+}
+
+#[test]
+fn shrinking_keeps_the_command_that_causes_the_failure() {
+    let write = "service: tests, command: [sh, -c, 'echo 1 > /tmp/n']";
+    let steps = |command: &str| {
+        let read = format!("{{at: 2s, exec: {{service: tests, command: {command}}}}}");
+        format!("phases: [{{phase: a, for: 3s, steps: [{{exec: {{{write}}}}}, {read}]}}]")
+    };
+    let top_level = format!(
+        "workload: {{{write}}}\nphases: [{{phase: a, for: 1s}}]
+properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}]"
+    );
+    for scenario in [
+        steps("[sh, -c, 'echo checking; grep -sx 0 /tmp/n']"), // only the status differs
+        steps("[sh, -c, 'cat /tmp/n; echo found $(cat /tmp/n); false']"), // only the output differs
+        steps("[sh, -c, 'grep -sx 0 /tmp/n || exit 1']"),      // nothing differs
+        top_level,
+    ] {
+        let project = project("shrink", IDLE, None);
+        let head = "scenario: x\nsystem: {compose: compose.yaml, real: [tests]}\n";
+        fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
+        if check(&project, &["shrink", "x.yaml", "--max-runs", "8"], 1, "fails in the same way") {
+            let shrunk = fs::read_to_string(project.join("x-shrunk.yaml")).unwrap();
+            assert!(shrunk.contains("echo 1") && !shrunk.contains("0 requests"), "{shrunk}");
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! Tests that commands, properties and reported operations decide the verdict of a run.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use squall_testing::{has_package, has_program};
+
+use crate::common::{directory, err, had_real_programs, out, squall};
+
+const IDLE: &str = "  tests: {image: example/tests, command: [sleep, infinity]}\n";
+
+/// An nginx emulator, and a shell command that succeeds if it responds.
+const WEB: &str = "  web: {image: nginx}\n";
+const GET: &str = "curl -so /dev/null -m 1 http://web/";
+
+/// The JSON summary of a run.
+struct Run(Value);
+
+impl Run {
+    /// Runs a scenario in which `tests` is a guest. Returns `None` if this machine cannot run guests.
+    fn new(name: &str, services: &str, scenario: &str, files: &[(&str, &str)]) -> Option<Self> {
+        let project = directory(&format!("workload-{name}"));
+        let head = "scenario: x\nsystem: {compose: compose.yaml, real: [tests]}\n";
+        fs::write(project.join("compose.yaml"), format!("services:\n{services}")).unwrap();
+        fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
+        for (name, text) in files {
+            fs::write(project.join(name), text).unwrap();
+        }
+        let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
+        let parse =
+            || serde_json::from_str(&out(&output)).unwrap_or_else(|_| panic!("{}", err(&output)));
+        had_real_programs(&output).then(|| Self(parse()))
+    }
+
+    /// Asserts the verdict, and returns the check whose name contains `name`.
+    #[track_caller]
+    fn expect(&self, verdict: &str, name: &str) -> &Value {
+        assert_eq!(self.0["verdict"], verdict, "{:#}", self.0);
+        let checks = ["invariants", "unmet"].map(|key| self.0[key].as_array());
+        let mut checks = checks.into_iter().flatten().flatten();
+        let found = checks.find(|check| check["name"].as_str().unwrap().contains(name));
+        found.unwrap_or_else(|| panic!("no check `{name}` in {:#}", self.0))
+    }
+}
+
+fn shell(script: &str) -> String {
+    format!("service: tests, command: [sh, -c, {script:?}]")
+}
+
+#[test]
+fn service_that_exits_with_an_error_fails_the_run_unless_the_property_is_off() {
+    let services =
+        "  tests: {image: example/tests, command: [sh, -c, 'sleep 3; echo oops; exit 1']}\n";
+    let phases = "phases: [{phase: all, for: 10s}]\n";
+    let Some(run) = Run::new("exit", services, phases, &[]) else { return };
+    assert_eq!(
+        run.expect("failed", "no-unexpected-exit")["property"]["example"]["details"],
+        "oops"
+    );
+    let off = format!("{phases}default_properties: {{no-unexpected-exit: false}}");
+    assert_eq!(Run::new("exit", services, &off, &[]).unwrap().0["verdict"], "inconclusive");
+}
+
+#[test]
+fn exit_status_of_a_shell_workload_decides_and_a_timeout_is_inconclusive() {
+    for (script, within, verdict) in [
+        ("sleep 90", "1h", "passed"),
+        ("exit 99", "1h", "failed"),
+        ("sleep 90", "5s", "inconclusive"),
+    ] {
+        let scenario = format!("workload: {{{}, within: {within}}}", shell(script));
+        let Some(run) = Run::new("shell", IDLE, &scenario, &[]) else { return };
+        run.expect(verdict, "exits with 0");
+    }
+}
+
+#[test]
+fn workload_whose_container_is_killed_is_inconclusive() {
+    let workload = format!("workload: {{{}}}", shell("sleep 5"));
+    let scenario = format!("phases: [{{phase: a, {workload}, steps: [{{at: 1s, kill: tests}}]}}]");
+    let Some(run) = Run::new("killed", IDLE, &scenario, &[]) else { return };
+    assert!(run.expect("inconclusive", "exits with 0")["passed"].is_null());
+    assert!(run.0["faults_had_no_effect"].is_null(), "a running command uses its container");
+}
+
+#[test]
+fn node_test_runner_decides_the_run() {
+    if !has_program("node") {
+        return;
+    }
+    for (sum, verdict) in [(2, "passed"), (3, "failed")] {
+        let test =
+            format!("require('node:test')('sum', () => require('assert').equal(1 + 1, {sum}))");
+        let scenario = "workload: {service: tests, command: node --test sum.test.js}";
+        let services = "  tests: {build: ., command: [sleep, infinity]}\n";
+        let files = [("sum.test.js", test.as_str()), ("Dockerfile", "FROM node\nCOPY . .\n")];
+        let Some(run) = Run::new("node", services, scenario, &files) else { return };
+        run.expect(verdict, "node --test");
+    }
+}
+
+#[test]
+fn failing_exec_step_fails_the_run() {
+    let step =
+        format!("{{at: 1s, exec: {{{}, name: audit}}}}", shell("echo order 7 is unpaid; exit 1"));
+    let scenario = format!("phases: [{{phase: a, for: 2s, steps: [{step}]}}]");
+    let Some(run) = Run::new("exec", IDLE, &scenario, &[]) else { return };
+    let example = &run.expect("failed", "audit exits with 0")["property"]["example"];
+    assert_eq!(example["details"], "order 7 is unpaid");
+}
+
+#[test]
+fn ending_heals_all_faults_and_evaluates_each_kind_of_property() {
+    if !has_program("curl") {
+        return;
+    }
+    let (get, count) = (shell(GET), shell("echo 1"));
+    let scenario = format!(
+        "phases: [{{phase: a, for: 5s, steps: [{{at: 1s, kill: web}}, {{at: 2s, isolate: web}}]}}]
+properties:
+  - {{always: web stays up, {get}, every: 500ms}}
+  - {{eventually: web returns, {get}, within: 5s}}
+  - {{eventually: impossible, {count}, stdout: '0', within: 3s}}
+  - {{finally: web is up, {get}}}
+  - {{finally: one row, {count}, stdout: '1'}}
+  - {{unreachable: output of the tests, log: '^1$', service: 'test*'}}
+  - {{unreachable: output of web, log: '^1$', service: web}}
+  - {{sometimes: a failover, log: promoted}}
+"
+    );
+    let Some(run) = Run::new("ending", &format!("{IDLE}{WEB}"), &scenario, &[]) else { return };
+    for (name, passed) in [
+        ("web stays up", false),
+        ("web returns", true),
+        ("impossible", false),
+        ("web is up", true),
+        ("one row", true),
+        ("output of the tests", false),
+        ("output of web", true),
+    ] {
+        assert_eq!(run.expect("failed", name)["passed"], passed, "{name}: {:#}", run.0);
+    }
+    assert_eq!(run.0["unmet"][0]["name"], "a failover");
+}
+
+#[test]
+fn stop_faults_heals_active_faults_and_suppresses_new_ones() {
+    if !has_program("curl") {
+        return;
+    }
+    let script =
+        format!("sleep 1; {GET} && exit 1; $ANTITHESIS_STOP_FAULTS 10; {GET} && sleep 5 && {GET}");
+    let steps = "[{isolate: web}, {at: 4s, kill: web}]";
+    let scenario =
+        format!("phases: [{{phase: a, workload: {{{}}}, steps: {steps}}}]", shell(&script));
+    let Some(run) = Run::new("quiet", &format!("{IDLE}{WEB}"), &scenario, &[]) else { return };
+    run.expect("passed", "exits with 0");
+}
+
+#[test]
+fn serial_driver_excludes_parallel_drivers() {
+    let parallel = shell("touch /tmp/$$.busy; sleep 2; rm /tmp/$$.busy");
+    let serial = shell("! ls /tmp/*.busy");
+    for (mode, verdict) in [("serial", "passed"), ("anytime", "failed")] {
+        let steps = format!(
+            "[{{exec: {{{parallel}, driver: parallel}}}}, {{at: 1s, exec: {{{serial}, name: alone, driver: {mode}}}}}]"
+        );
+        let scenario = format!("phases: [{{phase: a, for: 5s, steps: {steps}}}]");
+        let Some(run) = Run::new("serial", IDLE, &scenario, &[]) else { return };
+        run.expect(verdict, "alone");
+    }
+}
+
+#[test]
+fn set_checker_names_the_element_that_a_reported_history_lost() {
+    let history = r#"
+op() { echo "{\"process\":0,\"type\":\"$1\",\"f\":\"$2\",\"value\":$3}"; sleep 0.1; }
+for n in 41 42 43; do op invoke add $n; op ok add $n; done
+op invoke read null; op ok read "$1"
+"#;
+    for (read, verdict) in [("[41,42,43]", "passed"), ("[41,43]", "failed")] {
+        let command = format!("[sh, -c, {history:?}, sh, '{read}']");
+        let scenario =
+            format!("workload: {{service: tests, command: {command}}}\ninvariants: [set]");
+        let Some(run) = Run::new("set", IDLE, &scenario, &[]) else { return };
+        let detail = run.expect(verdict, "set")["detail"].as_str().unwrap();
+        assert_eq!(detail.contains("lost: 42"), verdict == "failed", "{detail}");
+    }
+}
+
+#[test]
+fn worker_that_exits_with_its_dependency_fails_the_run_unless_it_is_restarted() {
+    if !has_program("curl") {
+        return;
+    }
+    let script = format!("sleep 1; while {GET}; do sleep 1; done; exit 1");
+    let scenario = "phases: [{phase: a, for: 20s, steps: [{at: 5s, kill: web, for: 3s}]}]
+properties: [{unreachable: a panic, log: panicked}]";
+    for (restart, verdict) in [("no", "failed"), ("always", "passed")] {
+        let worker = format!(
+            "  tests: {{image: example/worker, restart: '{restart}', command: [sh, -c, {script:?}]}}\n"
+        );
+        let Some(run) = Run::new("worker", &format!("{WEB}{worker}"), scenario, &[]) else {
+            return;
+        };
+        assert_eq!(run.expect(verdict, "no-unexpected-exit")["passed"], verdict == "passed");
+    }
+}
+
+#[test]
+fn pgbench_fails_the_run_when_its_database_is_killed() {
+    if !has_program("pgbench") {
+        return;
+    }
+    let db = "  db:
+    image: postgres:15
+    environment: {POSTGRES_HOST_AUTH_METHOD: trust}
+    healthcheck: {test: pg_isready -h localhost, interval: 1s}\n";
+    let bench = shell("echo 'select 1' | pgbench -h db -U postgres -n -f - -R 10 -T 3 postgres");
+    for (steps, verdict) in [("[]", "passed"), ("[{at: 1s, kill: db}]", "failed")] {
+        let scenario = format!("phases: [{{phase: a, workload: {{{bench}}}, steps: {steps}}}]");
+        let Some(run) = Run::new("pgbench", &format!("{IDLE}{db}"), &scenario, &[]) else { return };
+        run.expect(verdict, "exits with 0");
+    }
+}
+
+#[test]
+#[ignore = "needs k6"]
+fn k6_threshold_decides_the_run() {
+    let script = "import http from 'k6/http';
+import { sleep } from 'k6';
+export const options = { duration: '3s', thresholds: { http_req_failed: ['rate==0'] } };
+export default function () { http.get('http://web/', { timeout: '1s' }); sleep(0.1); }";
+    let k6 = "  tests: {build: ., command: [sleep, infinity]}\n";
+    let files = [("load.js", script), ("Dockerfile", "FROM grafana/k6\nCOPY . .\n")];
+    let workload = "{service: tests, command: k6 run -q --no-usage-report load.js}";
+    for (steps, verdict, status) in
+        [("[]", "passed", "0"), ("[{at: 1s, kill: web}]", "failed", "99")]
+    {
+        let scenario = format!("phases: [{{phase: a, workload: {workload}, steps: {steps}}}]");
+        let run = Run::new("k6", &format!("{WEB}{k6}"), &scenario, &files).unwrap();
+        assert_eq!(run.expect(verdict, "k6 run")["detail"], format!("exited with status {status}"));
+    }
+}
+
+#[test]
+fn pytest_finds_the_duplicate_charge_only_under_a_fault() {
+    if !has_package("python3-pytest", "/usr/bin/pytest-3") {
+        return;
+    }
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/payments");
+    let output = squall(&example, &["run", "scenario.yaml"]);
+    if had_real_programs(&output) {
+        assert_eq!(output.status.code(), Some(0), "{}", out(&output));
+        let output = squall(&example, &["run", "faults/slow-payment.yaml"]);
+        assert_eq!(output.status.code(), Some(1), "{}", out(&output));
+        assert!(out(&output).contains("AssertionError: charged twice"), "{}", out(&output));
+    }
+}
+
+#[test]
+fn command_string_with_shell_operators_runs_in_a_shell() {
+    let scenario = "workload: {service: tests, command: true && false}";
+    let Some(run) = Run::new("operators", IDLE, scenario, &[]) else { return };
+    run.expect("failed", "true && false exits with 0");
+}
+
+#[test]
+fn always_property_covers_a_workload_that_outlasts_the_phases_and_must_finish() {
+    for (check, verdict) in [("test ! -e /tmp/bad", "failed"), ("sleep infinity", "inconclusive")] {
+        let scenario = format!(
+            "workload: {{{}}}
+phases: [{{phase: a, for: 1s}}]
+properties: [{{always: all is well, service: tests, command: {check}}}]",
+            shell("sleep 8; touch /tmp/bad; sleep 8")
+        );
+        let Some(run) = Run::new("always", IDLE, &scenario, &[]) else { return };
+        assert_ne!(run.expect(verdict, "all is well")["passed"], true);
+    }
+}

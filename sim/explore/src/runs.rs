@@ -1,0 +1,111 @@
+//! Turns a planned scenario into the plan of one seed, with its test commands and generated faults.
+//!
+//! Every front end runs scenarios through a [`RunGenerator`], so that none omits the commands.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use squall_host::Diagnostics;
+use squall_record::Summary;
+use squall_scenario::file::PhaseLength;
+use squall_scenario::{Scenario, ScenarioPlan, TestHarness};
+
+use crate::commands::{self, DRIVER_PHASE, generate_commands};
+use crate::generate::generate;
+use crate::layout::SystemLayout;
+
+/// The seed of the run without faults that measures the workloads.
+pub const BASELINE_SEED: u64 = 0;
+
+/// Duration of the default scenario for a system that has assertions but no test template.
+const ASSERTIONS_PHASE: Duration = Duration::from_secs(180);
+
+/// A scenario from which each seed generates a run.
+#[derive(Clone, Debug)]
+pub struct RunGenerator {
+    plan: ScenarioPlan,
+    harness: TestHarness,
+    layout: SystemLayout,
+}
+
+impl RunGenerator {
+    /// Combines a plan with the harness that was found in its containers. A default scenario is
+    /// replaced by one for the harness.
+    pub fn new(mut plan: ScenarioPlan, harness: TestHarness) -> Result<Self, Diagnostics> {
+        let has_templates = !harness.templates.is_empty();
+        if has_templates || harness.uses_sdk {
+            let mut scenario = Scenario::clone(&plan.scenario);
+            scenario.antithesis.sdk.get_or_insert(true);
+            if scenario.is_generated() && !scenario.has_workload() {
+                let (description, length) = if has_templates {
+                    ("The commands of a test template run against the system.", DRIVER_PHASE)
+                } else {
+                    ("The system runs while its assertions are checked.", ASSERTIONS_PHASE)
+                };
+                scenario.use_single_phase(description, "run", PhaseLength::For(length));
+            }
+            plan = plan.with_scenario(scenario)?;
+        }
+        let commands = harness.commands().cloned().collect();
+        // Validate the commands of all templates now, and not only when a seed selects them.
+        let with_commands =
+            plan.with_scenario(Scenario { commands, ..(*plan.scenario).clone() })?;
+        if plan.scenario.default_properties.commands_succeed {
+            let names =
+                harness.commands().filter_map(|command| commands::exec(command).property_name());
+            plan.expected_commands = names.collect();
+        }
+        Ok(Self { layout: SystemLayout::from_plan(&with_commands), plan, harness })
+    }
+
+    /// Returns the plan without generated commands and faults. It must not be run.
+    pub fn base(&self) -> &ScenarioPlan {
+        &self.plan
+    }
+
+    pub fn harness(&self) -> &TestHarness {
+        &self.harness
+    }
+
+    pub fn layout(&self) -> &SystemLayout {
+        &self.layout
+    }
+
+    /// Returns true if any phase has an `explore` budget.
+    pub fn has_budget(&self) -> bool {
+        self.plan.scenario.phases.iter().any(|phase| phase.explore.is_some())
+    }
+
+    /// Returns true if faults can be generated only after [`RunGenerator::set_baseline`].
+    pub fn needs_baseline(&self) -> bool {
+        let mut phases = self.plan.scenario.phases.iter();
+        phases.any(|phase| phase.explore.is_some() && phase.length.workload().is_some())
+    }
+
+    /// Takes the durations of the workloads from a run of [`BASELINE_SEED`] without generated
+    /// faults.
+    pub fn set_baseline(&mut self, summary: &Summary) {
+        let durations = summary.phases.iter().map(|phase| {
+            (phase.name.clone(), Duration::from_millis(phase.to_ms.saturating_sub(phase.from_ms)))
+        });
+        self.layout.baseline = durations.collect();
+    }
+
+    /// Returns the plan of one seed. It has generated faults only if `explore` is true.
+    pub fn plan(&self, seed: u64, explore: bool) -> Result<Cow<'_, ScenarioPlan>, Diagnostics> {
+        let has_harness = self.harness != TestHarness::default();
+        if !explore && !has_harness {
+            return Ok(Cow::Borrowed(&self.plan));
+        }
+        let mut scenario = Scenario::clone(&self.plan.scenario);
+        if has_harness {
+            scenario = generate_commands(&scenario, &self.harness, seed);
+        }
+        if explore {
+            scenario = generate(&scenario, &self.layout, seed);
+        }
+        let mut plan = self.plan.with_scenario(scenario)?;
+        plan.allow_ineffective_faults |= explore;
+        Ok(Cow::Owned(plan))
+    }
+}

@@ -1,0 +1,115 @@
+//! The operations of a run, in invocation order.
+
+use std::fmt;
+use std::ops::Deref;
+
+use serde_json::Value;
+use squall_record::{Operation, Outcome, RequestRecord};
+
+use crate::text::{seconds, short};
+use crate::values::Interner;
+
+/// A history: operations in invocation order.
+#[derive(Clone, Debug, Default)]
+pub struct History<'a> {
+    pub entries: Vec<Entry<'a>>,
+}
+
+/// An operation with its position in the run record.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry<'a> {
+    /// Index into the record's `requests`.
+    pub id: usize,
+    pub operation: &'a Operation,
+    /// The time of the completion, in microseconds since the start of the run.
+    pub completed_us: u64,
+}
+
+impl<'a> History<'a> {
+    /// Collects the operations of the requests that `select` accepts.
+    pub fn new(requests: &'a [RequestRecord], select: impl Fn(&RequestRecord) -> bool) -> Self {
+        let selected = requests.iter().enumerate().filter(|(_, request)| select(request));
+        let entries = selected.filter_map(|(id, request)| {
+            let operation = request.operation.as_deref()?;
+            Some(Entry { id, operation, completed_us: request.ended_us() })
+        });
+        let mut entries: Vec<Entry<'a>> = entries.collect();
+        entries.sort_by_key(|entry| entry.invoke_index);
+        Self { entries }
+    }
+
+    /// Creates a history in which an operation's id is its index in `operations`, and its
+    /// latency is zero.
+    pub fn from_operations(operations: &'a [Operation]) -> Self {
+        let entries = operations.iter().enumerate();
+        let entries = entries.map(|(id, operation)| Entry {
+            id,
+            operation,
+            completed_us: operation.invoked_us,
+        });
+        let mut entries: Vec<Entry<'a>> = entries.collect();
+        entries.sort_by_key(|entry| entry.invoke_index);
+        Self { entries }
+    }
+
+    /// Groups the operations that have one of `functions` by key, in order of first use.
+    pub(crate) fn by_key(&self, functions: &[&str]) -> Vec<Vec<Entry<'a>>> {
+        let (mut keys, mut groups) = (Interner::default(), Vec::new());
+        for entry in self.entries.iter().filter(|entry| functions.contains(&entry.f.as_str())) {
+            let key = keys.intern(&entry.operation.key);
+            groups.resize_with(keys.len(), Vec::new);
+            groups[key].push(*entry);
+        }
+        groups
+    }
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+
+    /// Returns the index by which the operation has taken effect, or `u64::MAX` if there is none.
+    pub(crate) fn end_index(&self) -> u64 {
+        self.complete_index.filter(|_| self.is_ok()).unwrap_or(u64::MAX)
+    }
+
+    /// Returns true if the operation succeeded before `other` was invoked.
+    pub(crate) fn precedes(&self, other: &Entry<'_>) -> bool {
+        self.end_index() < other.invoke_index
+    }
+
+    /// Returns the value of the invocation or, if it has none, of a successful completion.
+    pub(crate) fn argument(&self) -> &'a Value {
+        let Operation { input, output, .. } = self.operation;
+        if input.is_null() && self.is_ok() { output } else { input }
+    }
+
+    /// Returns the reason for an inconclusive result if the value is not of the `expected` form.
+    pub(crate) fn malformed(&self, value: &Value, expected: &str) -> String {
+        format!("{self} has the value {}; expected {expected}", short(value))
+    }
+}
+
+/// Formats the operation as `the add of key 2 by tests/0 on n1 at 3.120 s`.
+impl fmt::Display for Entry<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the {}", self.f)?;
+        if !self.key.is_null() {
+            write!(f, " of key {}", short(&self.key))?;
+        }
+        write!(f, " by {}/{}", self.source, self.process)?;
+        if let Some(node) = &self.node {
+            write!(f, " on {node}")?;
+        }
+        write!(f, " at {}", seconds(self.invoked_us))
+    }
+}
+
+impl Deref for Entry<'_> {
+    type Target = Operation;
+
+    fn deref(&self) -> &Operation {
+        self.operation
+    }
+}

@@ -1,0 +1,95 @@
+//! Checks that each key is a linearizable register (Herlihy and Wing, 1990).
+//!
+//! | module | contents |
+//! |---|---|
+//! | `register` | the sequential model, and the operations on one key |
+//! | `search` | the search for a linearization |
+//! | `minimize` | the reduction of a failure to a few operations |
+
+mod minimize;
+mod register;
+mod search;
+
+use serde_json::Value;
+
+use crate::budget::Budget;
+use crate::text::{seconds, short};
+use crate::violations::spans_sources;
+use crate::{Anomaly, Entry, Finding, History, Limits};
+use register::Register;
+use search::Search;
+
+/// The functions that the checker reads. `get` is an alias of `read`; `put` and `set` are aliases
+/// of `write`.
+pub const FUNCTIONS: &[&str] = &["read", "write", "cas", "get", "put", "set", "append", "delete"];
+
+/// The maximum number of operations that a detail lists.
+const LISTED: usize = 6;
+
+/// Finds `non-linearizable` keys. Every key starts with the value `initial`.
+pub fn check(history: &History<'_>, initial: &Value, limits: Limits) -> Finding {
+    let mut budget = Budget::new(limits);
+    let (mut anomaly, mut count, mut problem) = (None::<Anomaly>, 0, None);
+    let (mut operation_count, mut has_observation) = (0, false);
+    let keys = history.by_key(FUNCTIONS);
+    for entries in &keys {
+        let depends_on_timing = spans_sources(entries);
+        let checked = Register::new(entries, initial, &mut budget).and_then(|register| {
+            operation_count += register.calls.len();
+            has_observation |= register.has_observation();
+            let search = Search::new(&register, &mut budget)?;
+            let required = register.calls.iter().map(|one| one.entry.end_index() < u64::MAX);
+            let required: Vec<bool> = required.collect();
+            let Some(stuck) = search.run(&required, &mut budget)? else { return Ok(()) };
+            count += 1;
+            if anomaly.as_ref().is_none_or(|one| one.depends_on_timing && !depends_on_timing) {
+                let example = minimize::example(&register, &search, stuck, limits);
+                anomaly = Some(Anomaly {
+                    class: "non-linearizable",
+                    detail: describe(register.calls[stuck].entry, &example, initial),
+                    operations: example.iter().map(|entry| entry.id).collect(),
+                    depends_on_timing,
+                    ..Anomaly::default()
+                });
+            }
+            Ok(())
+        });
+        problem = problem.or(checked.err());
+    }
+    match (anomaly, problem) {
+        (Some(anomaly), _) => Finding::Invalid(vec![Anomaly { count, ..anomaly }]),
+        (None, Some(reason)) => Finding::Inconclusive(reason),
+        (None, None) if !has_observation => {
+            Finding::Inconclusive("no key has both an update and a successful read".to_owned())
+        }
+        (None, None) if keys.len() == 1 => {
+            Finding::Valid(format!("{operation_count} operations are linearizable"))
+        }
+        (None, None) => Finding::Valid(format!(
+            "{operation_count} operations on {} keys are linearizable",
+            keys.len()
+        )),
+    }
+}
+
+/// Describes the operation that no linearization can include, and the rest of the example.
+fn describe(stuck: Entry<'_>, example: &[Entry<'_>], initial: &Value) -> String {
+    let is_read = |entry: &Entry<'_>| matches!(entry.f.as_str(), "read" | "get");
+    let value =
+        |entry: &Entry<'_>| short(if is_read(entry) { &entry.output } else { entry.argument() });
+    let others = example.iter().filter(|entry| entry.id != stuck.id).map(|entry| {
+        let end = if entry.is_ok() { seconds(entry.completed_us) } else { "?".to_owned() };
+        format!("{} {} ({} to {end})", entry.f, value(entry), seconds(entry.invoked_us))
+    });
+    let mut others: Vec<String> = others.collect();
+    if others.len() > LISTED {
+        others.splice(..others.len() - LISTED, ["…".to_owned()]);
+    }
+    let context = if others.is_empty() {
+        format!("the initial value {}", short(initial))
+    } else {
+        others.join(", ")
+    };
+    let verb = if is_read(&stuck) { "return" } else { "succeed with" };
+    format!("{stuck} cannot {verb} {}, given {context}", value(&stuck))
+}

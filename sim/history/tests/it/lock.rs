@@ -1,0 +1,93 @@
+//! Tests of the lock checker.
+
+use std::collections::BTreeSet;
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use squall_history::lock::{LockOptions, check};
+use squall_history::{Finding, History, Limits};
+use squall_record::{Operation, Outcome};
+
+use crate::fixtures::*;
+
+fn with(first_fault_us: Option<u64>) -> impl Fn(&str) -> Finding {
+    let options = LockOptions { first_fault_us };
+    move |text| check(&History::from_operations(&parse(text)), options, Limits::default())
+}
+
+#[test]
+fn finds_two_holders() {
+    assert_verdicts(
+        with(None),
+        &[
+            ("acquire; release; acquire process=1", "valid"),
+            ("acquire; acquire process=1; release", "two-holders"),
+            ("acquire; acquire fail; acquire process=1; release process=1; release", "two-holders"),
+            ("acquire; acquire source=other", "two-holders"),
+            ("acquire; acquire fail process=1; acquire info process=2; release", "valid"),
+            ("acquire; acquire process=1 at=2-9; release info at=3-4", "valid"),
+            ("acquire key=a; acquire fail key=a process=1; acquire key=b process=1", "valid"),
+            ("acquire; release; acquire", "inconclusive"),
+            ("acquire fail; acquire fail process=1", "inconclusive"),
+        ],
+    );
+    let found = anomaly(with(None)("acquire; acquire process=1; release"));
+    let expected = "the acquire by tests/1 at 2.000 s succeeded at 2.000 s, but tests/0 held the lock \
+                    from 0.000 s until 4.000 s";
+    assert_eq!((found.detail.as_str(), found.operations), (expected, vec![0, 1, 2]));
+}
+
+#[test]
+fn holder_without_a_release_may_have_crashed_after_a_fault() {
+    assert_verdicts(
+        with(Some(1_000_000)),
+        &[
+            ("acquire; acquire process=1; release process=1", "valid"),
+            ("acquire; acquire process=1; release", "two-holders"),
+            ("acquire; acquire fail; acquire process=1; release process=1; release", "valid"),
+            ("acquire; acquire process=1", "inconclusive"),
+        ],
+    );
+}
+
+#[test]
+fn reaching_a_limit_is_inconclusive() {
+    let operations = parse("acquire; acquire process=1");
+    for limits in TINY_LIMITS {
+        let finding = check(&History::from_operations(&operations), LockOptions::default(), limits);
+        assert!(detail(finding).contains("reached its limit"));
+    }
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    /// Each event invokes or completes an operation of one process. The oracle tracks the holders.
+    #[test]
+    fn agrees_with_brute_force(events in vec((0..3_usize, any::<bool>(), 0..3_usize), 0..24)) {
+        let (mut operations, mut pending) = (Vec::new(), [None::<Operation>, None, None]);
+        for ((process, is_acquire, outcome), now) in events.into_iter().zip(0..) {
+            if let Some(mut one) = pending[process].take() {
+                one.complete_index = Some(now);
+                one.outcome = [Outcome::Ok, Outcome::Failed, Outcome::Indeterminate][outcome];
+                operations.push(one);
+            } else {
+                let one = operation(now, now, if is_acquire { "acquire" } else { "release" }, 0.into());
+                let (outcome, name) = (Outcome::Indeterminate, process.to_string().into());
+                pending[process] = Some(Operation { process: name, outcome, complete_index: None, ..one });
+            }
+        }
+        operations.extend(pending.into_iter().flatten());
+        let (mut holders, mut expected) = (BTreeSet::new(), 0);
+        for (now, one) in (0..24).flat_map(|now| operations.iter().map(move |one| (now, one))) {
+            if one.invoke_index == now && (one.f.as_str() == "release" || one.outcome != Outcome::Failed) {
+                holders.remove(&one.process);
+            } else if one.complete_index == Some(now) && is_ok(one, "acquire") {
+                expected += usize::from(!holders.is_empty());
+                holders.insert(&one.process);
+            }
+        }
+        let finding = check(&History::from_operations(&operations), LockOptions::default(), Limits::default());
+        prop_assert_eq!(count(&finding, "two-holders"), expected);
+    }
+}

@@ -1,0 +1,11 @@
+//! Tests of the checkers: injected anomalies, limits, and comparisons with brute-force oracles.
+#![allow(clippy::unwrap_used)]
+
+mod bank;
+mod fixtures;
+mod linearizable;
+mod lock;
+mod porcupine;
+mod queue;
+mod select;
+mod set;

@@ -1,0 +1,55 @@
+//! `post_start` hooks. Compose runs them whenever it starts a container. The Docker daemon does not,
+//! so a restart by the restart policy runs no hooks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::machine::NodeId;
+use squall_record::Event;
+use tokio::time::{sleep, timeout};
+
+use super::ComposeSupervisor;
+use super::container::SupervisedContainer;
+
+/// Time that Docker takes to start a command in a container.
+const EXEC_DELAY: Duration = Duration::from_millis(50);
+
+impl ComposeSupervisor {
+    /// Starts a container and runs its hooks in order. Fails at the first hook that fails, and
+    /// leaves the container running.
+    pub(super) async fn start_with_hooks(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
+        let has_started = self.start(node).await;
+        let result = if has_started { self.run_hooks(node).await } else { Ok(()) };
+        let was_pending = |member: &mut SupervisedContainer| {
+            result.is_ok() && std::mem::take(&mut member.has_pending_hooks)
+        };
+        if self.lock().member_mut(node).is_some_and(was_pending) {
+            self.notify_changed();
+        }
+        result
+    }
+
+    async fn run_hooks(&self, node: NodeId) -> Result<(), String> {
+        let Some(container) = self.lock().member(node).map(|member| member.container.clone())
+        else {
+            return Ok(());
+        };
+        let (name, limit) = (&container.name, self.daemon.startup_timeout);
+        for hook in &container.service.hook_commands {
+            let error = |why| format!("the post_start hook of {name} at {} {why}", hook.origin);
+            sleep(EXEC_DELAY).await;
+            if !self.lock().member(node).is_some_and(SupervisedContainer::has_process) {
+                return Err(error("cannot run: the container has exited".to_owned()));
+            }
+            let output = timeout(limit, self.machine.exec(node, hook.value.clone())).await;
+            let output = output.map_err(|_| error(format!("timed out after {limit:?}")))?;
+            if output.status != 0 {
+                let last_line = output.stdout.lines().chain(output.stderr.lines()).last();
+                let last_line = last_line.map(|line| format!(": {line}")).unwrap_or_default();
+                return Err(error(format!("exited with status {}{last_line}", output.status)));
+            }
+            self.note(node, name, Event::Note("post_start hook completed".to_owned()));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! Plans a service's `post_start` hooks.
+
+use squall_container::WithOrigin;
+
+use super::service::ServicePlanner;
+use crate::project::{ComposeHook, ComposeService};
+
+impl ServicePlanner<'_> {
+    /// Returns the command of each hook that can run, and reports the other hooks as ignored. A
+    /// container that runs its image supports any command.
+    pub(super) fn hook_commands(
+        &self,
+        service: &ComposeService,
+        runs_image: bool,
+    ) -> Vec<WithOrigin<Vec<String>>> {
+        let mut commands = Vec::new();
+        for hook in &service.post_start {
+            let command = full_command(&hook.value);
+            if !runs_image && (self.context.check_command)(&command).is_err() {
+                let what = "post_start: the command is skipped, because it requires the image";
+                self.notes.note_ignored(&hook.origin, what);
+                continue;
+            }
+            if hook.value.user.is_some() {
+                let what = "post_start: user; the command runs as the container's user";
+                self.notes.note_ignored(&hook.origin, what);
+            }
+            if hook.value.is_privileged {
+                self.notes.note_ignored(&hook.origin, "post_start: privileged");
+            }
+            commands.push(hook.with(command));
+        }
+        commands
+    }
+}
+
+/// Returns a command that sets the hook's working directory and variables, then runs the hook.
+fn full_command(hook: &ComposeHook) -> Vec<String> {
+    let mut command = Vec::new();
+    if let Some(directory) = &hook.working_dir {
+        command.extend(["sh", "-c", r#"cd "$0" && exec "$@""#, directory].map(str::to_owned));
+    }
+    if !hook.environment.is_empty() {
+        command.push("env".to_owned());
+        command.extend(hook.environment.iter().map(|(name, value)| format!("{name}={value}")));
+    }
+    command.extend(hook.command.iter().cloned());
+    command
+}

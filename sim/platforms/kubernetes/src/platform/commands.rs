@@ -1,0 +1,206 @@
+//! Runs the scenario's commands with `kubectl exec`.
+
+use std::time::Duration;
+
+use squall_container::machine::{MachineExit, NodeId};
+use squall_host::command::CommandOutput;
+use squall_platform_common::commands::{
+    CommandRecorder, CommandStream, KILL_TIMEOUT, LineSplitter, kill_script,
+};
+use squall_runner::platform::{CommandError, ContainerCommand, Platform};
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::{ClusterPlatform, POLL_INTERVAL};
+use crate::kubectl::PodShell;
+use crate::wrapper::{self, StderrLine};
+
+/// How long the API server may take to report that a container has stopped, after a command in that
+/// container has exited. The kubelet polls once per second.
+const STOP_REPORT_DELAY: Duration = Duration::from_secs(5);
+
+/// The container instance in which a command runs.
+struct CommandTarget {
+    host: String,
+    container_id: String,
+    shell: PodShell,
+}
+
+/// What a `kubectl exec` process reported, in addition to the command's output.
+#[derive(Default)]
+struct ExecReport {
+    has_started: bool,
+    /// The last line of stderr, which is the error if `kubectl` failed.
+    last_error: String,
+    /// The command's exit status, or `None` if `kubectl` failed.
+    status: Option<i32>,
+}
+
+impl ClusterPlatform {
+    /// Runs a command in a pod's first running container, and kills it if `dropped` is cancelled.
+    pub(super) async fn execute(
+        self,
+        node: NodeId,
+        command: ContainerCommand,
+        dropped: CancellationToken,
+    ) -> Result<CommandOutput, CommandError> {
+        let target = self.command_target(node).ok_or(CommandError::NotRunning)?;
+        let has_shell = self.has_shell(&target).await;
+        let provides_sdk = self.system().provides_sdk;
+        if provides_sdk && !has_shell {
+            self.fail_collection(&target, "cannot run `sh` in the container");
+        }
+        let args = if has_shell { wrapper::wrap(&command, provides_sdk) } else { command.args };
+        let mut recorder =
+            CommandRecorder::new(self.0.journal.clone(), self.0.began.0, &target.host, command.id);
+        let report = {
+            let run = self.stream_command(&target, command.id, &args, &mut recorder);
+            let mut run = std::pin::pin!(run);
+            match dropped.run_until_cancelled(&mut run).await {
+                Some(report) => report?,
+                None => {
+                    self.kill_command(&target, command.id, run).await;
+                    // The caller has dropped the future, so it does not see this result.
+                    return Ok(CommandOutput::default());
+                }
+            }
+        };
+        let has_started = report.has_started || (!has_shell && report.status.is_some());
+        let was_killed = report.status.is_none_or(|status| status == MachineExit::KILLED);
+        let has_stopped = was_killed && self.stops_soon(&target).await;
+        match (has_started, has_stopped, report.status) {
+            (false, true, _) => Err(CommandError::NotRunning),
+            (false, false, _) => Err(CommandError::CannotStart(report.last_error)),
+            (true, true, _) => Err(CommandError::ContainerStopped),
+            (true, false, Some(status)) => Ok(recorder.finish(status)),
+            (true, false, None) => {
+                let why = report.last_error;
+                self.fail(format!("{}: lost the connection to a command: {why}", target.host));
+                Err(CommandError::ContainerStopped)
+            }
+        }
+    }
+
+    fn command_target(&self, node: NodeId) -> Option<CommandTarget> {
+        let state = self.lock();
+        let pod = state.pods.get(&node)?;
+        let container = pod.running().next()?;
+        Some(CommandTarget {
+            host: pod.host(container),
+            container_id: container.id.clone(),
+            shell: PodShell::new(
+                &self.system().kubectl,
+                &pod.namespace,
+                &pod.name,
+                &container.name,
+            ),
+        })
+    }
+
+    /// Returns true if the container can run `sh`. Only a positive result is cached.
+    async fn has_shell(&self, target: &CommandTarget) -> bool {
+        if self.lock().hosts_with_shell.contains(&target.host) {
+            return true;
+        }
+        let has_shell = target.shell.run(&["sh", "-c", ":"], "").await.is_ok();
+        if has_shell {
+            self.lock().hosts_with_shell.insert(target.host.clone());
+        }
+        has_shell
+    }
+
+    /// Runs `kubectl exec` to completion, and records its output and messages.
+    async fn stream_command(
+        &self,
+        target: &CommandTarget,
+        command_id: u32,
+        args: &[String],
+        recorder: &mut CommandRecorder,
+    ) -> Result<ExecReport, CommandError> {
+        let error = |error| CommandError::CannotStart(format!("kubectl: {error}"));
+        let mut child = target.shell.spawn(args).map_err(error)?;
+        let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+        let (recorder, mut report) = (squall_host::Mutex::new(recorder), ExecReport::default());
+        let on_stdout = |line: &str| recorder.lock().record(CommandStream::Stdout, line);
+        let on_stderr = |line: &str| {
+            let (output, parsed) = wrapper::parse_stderr(line);
+            if !output.is_empty() {
+                recorder.lock().record(CommandStream::Stderr, output);
+                output.trim().clone_into(&mut report.last_error);
+            }
+            match parsed {
+                Some(StderrLine::Started) => report.has_started = true,
+                Some(StderrLine::Exited(status)) => report.status = Some(status),
+                Some(StderrLine::Uncollected(why)) => self.fail_collection(target, why),
+                Some(StderrLine::Message(json)) => {
+                    self.0.journal.record_message(self.now(), &target.host, command_id, json);
+                }
+                None => {}
+            }
+        };
+        tokio::join!(for_each_line(stdout, on_stdout), for_each_line(stderr, on_stderr));
+        // The command may have printed a line that resembles the status line of `kubectl`.
+        let own_status = child.wait().await.map_err(error)?.code();
+        report.status = own_status.filter(|own| *own == 0 || report.status == Some(*own));
+        Ok(report)
+    }
+
+    /// Kills a command and waits for `exit`. A failure makes the run inconclusive.
+    async fn kill_command(
+        &self,
+        target: &CommandTarget,
+        command_id: u32,
+        mut exit: impl Future + Unpin,
+    ) {
+        let (script, mut error) = (kill_script(command_id), "it is still running".to_owned());
+        // The script is repeated because the command's process may not exist yet.
+        let kill = async {
+            loop {
+                if let Err(why) = target.shell.run(&["sh", "-c", &script], "").await {
+                    error = why;
+                }
+                if timeout(Duration::from_secs(1), &mut exit).await.is_ok() {
+                    break;
+                }
+            }
+        };
+        if timeout(KILL_TIMEOUT / 2, kill).await.is_err() && self.is_running(target) {
+            self.fail(format!("{}: cannot kill a command: {error}", target.host));
+        }
+    }
+
+    fn fail_collection(&self, target: &CommandTarget, why: &str) {
+        let message = format!(
+            "{host}: cannot collect the assertions that commands reported in this container: {why}",
+            host = target.host
+        );
+        if !self.0.failures.all.lock().contains(&message) {
+            self.fail(message);
+        }
+    }
+
+    fn is_running(&self, target: &CommandTarget) -> bool {
+        let state = self.lock();
+        state.pods.values().flat_map(|pod| pod.running()).any(|it| it.id == target.container_id)
+    }
+
+    /// Returns true if the container has stopped, or does so within [`STOP_REPORT_DELAY`].
+    async fn stops_soon(&self, target: &CommandTarget) -> bool {
+        let deadline = Instant::now() + STOP_REPORT_DELAY;
+        while self.is_running(target) && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
+        !self.is_running(target)
+    }
+}
+
+/// Calls `on_line` with each line of a pipe, until the pipe is closed.
+async fn for_each_line(pipe: Option<impl AsyncRead + Unpin>, mut on_line: impl FnMut(&str)) {
+    let Some(mut pipe) = pipe else { return };
+    let (mut lines, mut buffer) = (LineSplitter::default(), vec![0; 16 << 10]);
+    while let Ok(count @ 1..) = pipe.read(&mut buffer).await {
+        lines.push(&buffer[..count]).iter().for_each(|line| on_line(line));
+    }
+    lines.finish().inspect(|line| on_line(line));
+}

@@ -1,0 +1,99 @@
+//! Runs a workload command in a container: in the sandbox of a guest, or else in the emulated shell.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use squall_guest::{GuestCommand, GuestHandle, SpawnError};
+use squall_host::command::CommandOutput;
+use squall_host::launch::chain;
+use squall_host::output::{OutputDriver, StandardOutput};
+use squall_host::{Host, Mutex};
+use squall_runner::platform::{CommandError, ContainerCommand};
+
+use crate::ContainerExec;
+use crate::commands::STATUS_NOT_FOUND;
+
+/// The number of bytes of stdout, and of stderr, that a command's result holds.
+const TAIL_MAX_BYTES: usize = 1 << 20;
+
+/// Runs a command in a guest's sandbox.
+pub(super) async fn in_guest(
+    host: &Host,
+    guest: &GuestHandle,
+    has_image: bool,
+    ContainerCommand { id, args }: ContainerCommand,
+) -> Result<CommandOutput, CommandError> {
+    let streams = [(); 2].map(|()| CommandStream::new(host, id));
+    let outputs = streams.clone().map(StandardOutput::new);
+    let result = guest.run(GuestCommand { id, args, outputs }).await;
+    let status = result.ok_or(CommandError::ContainerStopped)?;
+    let status = status.map_err(|error| cannot_spawn(&error, has_image))?;
+    let [stdout, stderr] = streams.map(|stream| stream.take_tail());
+    Ok(CommandOutput { status, stdout, stderr })
+}
+
+/// Runs a command in the emulated shell, which returns its output only when it exits.
+pub(super) async fn in_emulated_shell(
+    host: &Host,
+    exec: ContainerExec,
+    env: &BTreeMap<String, String>,
+    command: ContainerCommand,
+) -> Result<CommandOutput, CommandError> {
+    let output = exec(host, env, &command.args).await;
+    let lines = output.stdout.lines().chain(output.stderr.lines());
+    lines.for_each(|line| host.out.command_line(command.id, line));
+    if output.status != STATUS_NOT_FOUND {
+        return Ok(output);
+    }
+    // Arguments may contain secrets.
+    let program = command.args.first().map_or("", String::as_str);
+    Err(CommandError::CannotStart(format!(
+        "cannot run `{program}`: the container is emulated, and the emulated shell does not support \
+         this command; build or pull the container's image, or run locally installed programs with \
+         `programs: {{SERVICE: {{run: [sleep, infinity]}}}}` under `system`"
+    )))
+}
+
+fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
+    let (SpawnError::Process(cause) | SpawnError::Step(_, cause)) = error;
+    let hint = if !has_image && cause.kind() == std::io::ErrorKind::NotFound {
+        "; a container without an image has only the programs in the local `PATH`, its project and its \
+         `mounts`: install the program, or build the image"
+    } else {
+        ""
+    };
+    CommandError::CannotStart(format!("{}{hint}", chain(error)))
+}
+
+/// The stdout or stderr of a command. Forwards each line to the host, and retains the last ones.
+#[derive(Clone)]
+struct CommandStream {
+    out: StandardOutput,
+    command_id: u32,
+    tail: Arc<Mutex<VecDeque<u8>>>,
+}
+
+impl CommandStream {
+    fn new(host: &Host, command_id: u32) -> Self {
+        Self { out: host.out.clone(), command_id, tail: Arc::default() }
+    }
+
+    fn take_tail(&self) -> String {
+        let bytes = Vec::from(std::mem::take(&mut *self.tail.lock()));
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+}
+
+impl OutputDriver for CommandStream {
+    fn line(&self, line: &str) {
+        self.out.command_line(self.command_id, line);
+        let mut tail = self.tail.lock();
+        tail.extend(line.as_bytes());
+        tail.push_back(b'\n');
+        let excess = tail.len().saturating_sub(TAIL_MAX_BYTES);
+        tail.drain(..excess);
+    }
+}

@@ -1,0 +1,348 @@
+//! Client flows and operations against a small shop with a login.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use axum::extract::Path as UrlPath;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use http::{HeaderMap, StatusCode, header};
+use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
+use squall_record::{Failure, HttpResult, Outcome, RunRecord, Verdict};
+use squall_runner::RunOptions;
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+
+const COMPOSE: &str =
+    "services: {shop: {image: test/shop, ports: ['8080:80'], environment: {MODE: '${MODE:-}'}}}";
+const PASSWORD: &str = "open sesame";
+const UNEXPECTED: HttpResult = HttpResult::Failure(Failure::Unexpected);
+
+/// In the mode `idempotent`, the shop ignores a repeated order. In the mode `outbox`, it also lists
+/// an order only after 2 s. Sessions do not survive a restart.
+fn load(spec: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let mode = spec.env.get("MODE").cloned().unwrap_or_default();
+    let (is_idempotent, lag) = (!mode.is_empty(), if mode == "outbox" { 2 } else { 0 });
+    Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| async move {
+        let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
+        let sessions = Arc::new(Mutex::new(Vec::<String>::new()));
+        let orders = Arc::new(Mutex::new(Vec::<(String, Instant)>::new()));
+        let (known, stored) = (sessions.clone(), orders.clone());
+        let out = host.out.clone();
+        let print = move |line: String| async move { out.line(&line) };
+        let login = move |form: String| async move {
+            host.out.line(&format!("login {form}"));
+            let Some(name) = form.strip_suffix("&password=open%20sesame") else {
+                return Redirect::to("/login").into_response();
+            };
+            sessions.lock().unwrap().push(name.to_owned());
+            ([(header::SET_COOKIE, name.to_owned())], Redirect::to("/home")).into_response()
+        };
+        let home = move |headers: HeaderMap| async move {
+            let cookie = headers.get(header::COOKIE).map(|cookie| cookie.to_str().unwrap());
+            match cookie.filter(|cookie| known.lock().unwrap().iter().any(|one| one == cookie)) {
+                Some(cookie) => format!(r#"{{"session":"{cookie}"}}"#).into_response(),
+                None => Redirect::to("/login").into_response(),
+            }
+        };
+        let add = move |body: String| async move {
+            let mut orders = orders.lock().unwrap();
+            if !is_idempotent || orders.iter().all(|(order, _)| *order != body) {
+                orders.push((body, Instant::now() + Duration::from_secs(lag)));
+            }
+            StatusCode::CREATED
+        };
+        let list = move || async move {
+            let orders = stored.lock().unwrap();
+            let visible = orders.iter().filter(|(_, at)| *at <= Instant::now());
+            let visible: Vec<&str> = visible.map(|(order, _)| order.as_str()).collect();
+            format!(r#"{{"count":{},"orders":[{}]}}"#, visible.len(), visible.join(","))
+        };
+        let app = Router::new()
+            .route("/login", post(login).get(|| async { "Please log in" }))
+            .route("/print", post(print))
+            .route("/home", get(home))
+            .route("/orders", post(add).get(list))
+            .route("/echo/{text}", get(|UrlPath(text): UrlPath<String>| async { text }))
+            .route("/status/{status}", post(respond_with))
+            .route("/moved", post(|| async { Redirect::to("/missing") }))
+            .route("/loop", get(|| async { Redirect::to("/loop") }))
+            .route("/docs", get(|| async { Redirect::permanent("docs/") }))
+            .route("/docs/", get(|| async { "docs" }));
+        axum::serve(listener, app)
+            .with_graceful_shutdown(async move { shutdown.requested().await })
+            .await
+    }))
+}
+
+async fn respond_with(UrlPath(status): UrlPath<u16>) -> Response {
+    StatusCode::from_u16(status).unwrap().into_response()
+}
+
+fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnostics> {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("flows").join(test);
+    std::fs::create_dir_all(&directory).unwrap();
+    std::fs::write(directory.join("compose.yaml"), COMPOSE).unwrap();
+    std::fs::write(directory.join(".env"), format!("PASSWORD='{PASSWORD}'\nMODE={mode}")).unwrap();
+    let head = "scenario: x\nsystem: {compose: compose.yaml, programs: {test/shop: shop}}";
+    let scenario = Scenario::read("x.yaml".into(), &format!("{head}\n{scenario}"))?;
+    // Run the serialized form, which `shrink` and `generate` write.
+    let written = squall_scenario::file::write::write(&scenario, "");
+    let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
+    ScenarioPlan::new(scenario, &directory, &ProgramRegistry::new([("shop", load)], |_| Ok(())))
+}
+
+fn run(test: &str, mode: &str, scenario: &str) -> RunRecord {
+    let plan = plan(test, mode, scenario).unwrap_or_else(|problems| panic!("{problems}"));
+    let options = RunOptions { seed: 1, trace: None };
+    squall_platform_simulated::run(&plan, crate::simulated::exec, &options, Arc::new(())).unwrap()
+}
+
+fn login_scenario(password: &str, phases: &str) -> String {
+    format!(
+        "clients:
+  - name: users
+    base_url: http://localhost:8080
+    users: 2
+    think_time: 100ms
+    keep_body: true
+    login:
+      - post: {{url: /login, form: {{name: 'u${{user}}', password: '{password}'}}, expect: {{url: /home}}}}
+    flow:
+      - get:
+          url: /home
+          expect: {{json: {{$.session: 'name=u${{user}}'}}}}
+          capture: {{json: $.session, as: session}}
+      - think: 10ms
+      - get: {{url: '/echo/${{session}},${{PASSWORD}}', expect: {{body: 'name=u${{user}},open'}}}}
+phases:
+  - {{phase: one, requests: 4, expect: {{success: 100%}}}}
+{phases}"
+    )
+}
+
+fn logins(record: &RunRecord) -> usize {
+    record.log.lines.iter().filter(|line| line.text.starts_with("login")).count()
+}
+
+#[test]
+fn each_user_logs_in_once_and_again_after_its_session_is_lost() {
+    let phases = "  - {phase: two, for: 1s, expect: {success: 100%}}
+  - {phase: restart, for: 3s, steps: [restart: shop]}
+  - {phase: three, for: 1s, expect: {success: 100%}}";
+    let record = run("login", "", &login_scenario("${PASSWORD}", phases));
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    assert_eq!(logins(&record), 4);
+    assert_eq!(record.requests.iter().filter(|one| one.outcome == UNEXPECTED).count(), 2);
+    let text = format!("{record:?}");
+    assert!(!text.contains("sesame") && text.contains("password=${PASSWORD}"));
+}
+
+#[test]
+fn rejected_login_fails_every_iteration() {
+    let record = run("rejected", "", &login_scenario("wrong", ""));
+    assert_eq!(record.summary.verdict, Verdict::Failed);
+    assert_eq!(Vec::from_iter(record.requests.iter().map(|one| one.outcome)), [UNEXPECTED; 4]);
+    let reasons = &record.summary.phases[0].answers["unexpected response"];
+    assert_eq!(reasons, &["POST /login: the final URL is /login, not /home"]);
+}
+
+#[test]
+fn undefined_variables_are_reported() {
+    let error = |password| plan("undefined", "", &login_scenario(password, "")).unwrap_err();
+    assert!(error("${SQUALL_UNSET}").to_string().contains("`SQUALL_UNSET` is not set"));
+    assert!(error("${session}").to_string().contains("`${session}` is not defined"));
+}
+
+#[test]
+fn request_outcome_depends_on_its_redirect_and_no_effect_settings() {
+    use HttpResult::Status;
+    use Outcome::{Failed, Indeterminate, Ok};
+    let cases = [
+        ("get: URL/home", UNEXPECTED, Indeterminate),
+        ("get: URL/home, expect: {status: 200}", UNEXPECTED, Indeterminate),
+        ("get: URL/home, follow_redirects: false", UNEXPECTED, Indeterminate),
+        ("post: URL/login", UNEXPECTED, Indeterminate),
+        ("get: URL/loop", UNEXPECTED, Indeterminate),
+        ("get: URL/home, expect: {body: Welcome}", UNEXPECTED, Indeterminate),
+        ("get: URL/docs", Status(200), Ok),
+        ("get: URL/home, expect: {url: '/log*'}", Status(200), Ok),
+        ("get: URL/home, expect: {status: 200-399}", Status(303), Ok),
+        ("get: URL/home, follow_redirects: false, expect: {url: /login}", Status(303), Ok),
+        ("post: URL/moved", Status(404), Indeterminate),
+        ("post: URL/status/404", Status(404), Failed),
+        ("post: URL/status/404, no_effect: []", Status(404), Indeterminate),
+        ("post: URL/status/503, expect: {status: 200}", Status(503), Indeterminate),
+        ("post: URL/status/503, no_effect: [400-499, 503]", Status(503), Failed),
+    ];
+    let clients = cases.iter().enumerate().map(|(index, (keys, ..))| {
+        let keys = keys.replace("URL", "http://localhost:8080");
+        format!("  - {{name: c{index}, think_time: 1s, {keys}}}\n")
+    });
+    let clients: String = clients.collect();
+    let record =
+        run("single", "", &format!("clients:\n{clients}phases: [{{phase: p, requests: 1}}]"));
+    let results: BTreeMap<&str, _> = record
+        .requests
+        .iter()
+        .map(|one| (one.client.as_str(), (one.outcome, one.classify())))
+        .collect();
+    for (index, (keys, result, outcome)) in cases.into_iter().enumerate() {
+        assert_eq!(results[&*format!("c{index}")], (result, outcome), "{keys}");
+    }
+}
+
+const ORDERS: &str = r#"
+clients:
+  - name: buyers
+    think_time: 100ms
+    retries: 2
+    post: http://localhost:8080/orders
+    body: '{"id":"${id}"}'
+    operation: {f: add, value: ADDED}
+  - {name: office, get: 'http://localhost:8080/orders', rate: 1/s, operation: {f: read, value: 'READ'}}
+phases:
+  - phase: responses are aborted
+    for: 5s
+    steps: [{http: {target: shop, port: 80, method: POST, side: response, abort: true, percent: 30%}, for: 4s}]
+  - {phase: read back, for: 4s, load: {buyers: off}}
+"#;
+
+#[test]
+fn invariants_fail_if_a_retry_is_applied_twice_but_tolerate_lagging_reads() {
+    for (invariant, added, read, anomaly) in [
+        ("set", "'${id}'", "$.orders[*].id", "duplicated"),
+        ("counter", "1", "$.count", "high reads"),
+    ] {
+        let scenario = ORDERS.replace("ADDED", added).replace("READ", read);
+        let scenario = format!("{scenario}invariants: [{invariant}]");
+        let record = run("orders", "", &scenario);
+        let result = &record.summary.invariants[0];
+        assert!(result.passed == Some(false) && result.detail.contains(anomaly), "{result:?}");
+        let mut retried =
+            record.requests.iter().filter_map(|one| Some((one, one.operation.as_ref()?)));
+        assert!(retried.any(|(last, operation)| operation.invoked_us < last.sent_us));
+        for mode in ["idempotent", "outbox"] {
+            let summary = run("orders", mode, &scenario).summary;
+            assert_eq!(summary.verdict, Verdict::Passed, "{mode}: {:?}", summary.invariants);
+        }
+    }
+}
+
+/// Runs one client for a few iterations, with an invariant that accepts failed requests.
+fn run_client(test: &str, keys: &str) -> RunRecord {
+    run(test, "", &client_scenario(keys))
+}
+
+fn client_scenario(keys: &str) -> String {
+    format!(
+        "clients: [{{name: c, base_url: 'http://localhost:8080', think_time: 1s, {keys}}}]
+phases: [{{phase: p, for: 3s}}]
+invariants: [no-server-error]"
+    )
+}
+
+#[test]
+fn client_that_completes_no_iteration_is_inconclusive() {
+    for (keys, reason) in [
+        (
+            "login: [post: {url: /login, expect: {url: /home}}], flow: [get: /docs]",
+            "POST /login: the final URL is /login, not /home",
+        ),
+        ("login: [post: /status/401], flow: [get: /docs]", "POST /status/401: status 401"),
+        ("flow: [get: /home]", "GET /home: redirected to /login;"),
+        (
+            "flow: [get: {url: /home, expect: {body: Welcome}}]",
+            "redirected to /login, and the body",
+        ),
+        ("flow: [get: /docs, think: 1m, get: /docs]", "its load ended before the last step"),
+    ] {
+        let summary = run_client("incomplete", keys).summary;
+        assert_eq!(summary.verdict, Verdict::Inconclusive, "{keys}");
+        let detail = &summary.invariants.last().unwrap().detail;
+        assert!(detail.contains(reason), "{keys}: {detail}");
+    }
+    for keys in
+        ["flow: [post: /status/404]", "flow: [post: {url: /status/404, expect: {status: 404}}]"]
+    {
+        assert_eq!(run_client("incomplete", keys).summary.verdict, Verdict::Passed, "{keys}");
+    }
+}
+
+#[test]
+fn wrong_response_violates_a_property() {
+    for (check, reason) in [
+        ("expect: {json: {$.count: 1}}", "`$.count` in the body is not 1"),
+        ("expect: {body: '\"count\":1'}", "the body does not contain `\"count\":1`"),
+        ("expect: {status: 201}", "status 200 is not in `expect.status`"),
+        ("capture: {json: $.id, as: order}", "no value at `$.id` to capture as `order`"),
+    ] {
+        let flow =
+            format!("flow: [post: {{url: /orders, body: '1'}}, get: {{url: /orders, {check}}}]");
+        let record = run_client("wrong", &flow);
+        assert_eq!(record.summary.verdict, Verdict::Failed, "{check}");
+        let result = record.summary.invariants.last().unwrap();
+        assert_eq!(
+            (&*result.name, &*result.detail),
+            ("c: GET /orders responds as expected", reason)
+        );
+        let property = result.property.as_ref().unwrap();
+        assert!(property.location.as_ref().unwrap().starts_with("x.yaml:"));
+        let at_us = property.example.as_ref().unwrap().at_us;
+        assert_eq!(at_us, record.requests[result.blames[0]].ended_us());
+    }
+}
+
+#[test]
+fn other_success_status_after_a_retried_write_is_not_a_violation() {
+    let scenario = "
+clients: [{name: c, post: 'http://localhost:8080/status/200', expect: {status: 201}, think_time: 1m, retries: 1, timeout: 2s}]
+phases: [{phase: p, for: 5s, steps: [{http: {target: shop, port: 80, side: response, delay: 10s}, for: 1s}]}]";
+    let record = run("repeated", "", scenario);
+    let outcomes = Vec::from_iter(record.requests.iter().map(|one| one.outcome));
+    assert_eq!(outcomes, [HttpResult::Failure(Failure::Timeout), UNEXPECTED]);
+    assert_eq!(record.summary.verdict, Verdict::Inconclusive);
+}
+
+#[test]
+fn reason_is_in_the_operation_and_the_request_trace() {
+    let missing = "no value at `$.items[*].id` for the operation `read`";
+    for (step, reason) in [
+        ("{url: /orders, operation: {f: read, value: '$.items[*].id'}}", missing),
+        ("/home", "redirected to /login"),
+    ] {
+        let scenario = client_scenario(&format!("flow: [get: {step}]"));
+        let (record, plan) = (run("reason", "", &scenario), plan("reason", "", &scenario).unwrap());
+        if let Some(operation) = &record.requests[0].operation {
+            assert_eq!(operation.error.as_deref(), Some(missing));
+        }
+        let traces =
+            squall_platform_simulated::trace_requests(&plan, crate::simulated::exec, &record, [0]);
+        let why = &traces.unwrap()[&0].why;
+        assert!(why.contains(reason), "{why}");
+    }
+}
+
+#[test]
+fn truncated_secrets_and_reported_errors_are_masked() {
+    let lines = [
+        "ends with open ses",
+        r#""open s" is quoted"#,
+        "open source",
+        "{\"process\":0,\"type\":\"invoke\",\"f\":\"a\"}",
+        "{\"process\":0,\"type\":\"fail\",\"f\":\"a\",\"error\":\"bad open sesame\"}",
+    ];
+    let steps = lines.map(|line| format!("post: {{url: /print, body: {:?}}}", line));
+    let flow = format!("flow: [{}, get: '/echo/${{PASSWORD}}']", steps.join(", "));
+    let record = run_client("masked", &flow);
+    let log = Vec::from_iter(record.log.lines.iter().map(|line| line.text.as_str()));
+    for line in ["ends with ${PASSWORD}", "\"${PASSWORD}\" is quoted", "open source"] {
+        assert!(log.contains(&line), "{log:?}");
+    }
+    assert!(!format!("{record:?}").contains("sesame"));
+    let mut errors =
+        record.requests.iter().filter_map(|one| one.operation.as_ref()?.error.as_ref());
+    assert_eq!(errors.next().unwrap(), "bad ${PASSWORD}");
+}

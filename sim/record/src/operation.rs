@@ -1,0 +1,58 @@
+//! An operation in a Jepsen-style history: an invocation paired with its completion.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::name::Name;
+use crate::request::Outcome;
+
+/// An operation that a workload reported, such as `add 7` or `read`.
+///
+/// `invoke_index` and `complete_index` are positions in the sequence of all invocations and
+/// completions of a run. They order operations that have the same timestamp.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operation {
+    /// The output stream that reported the operation: a client, a container, or one execution of a
+    /// command in a container (`tests#3`).
+    pub source: Name,
+    /// The logical process within `source`. A process has at most one operation in flight.
+    pub process: Name,
+    /// The function: `read`, `write`, `add`, `txn`.
+    pub f: Name,
+    /// The `value` of the invocation.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub input: Value,
+    /// The `value` of the completion, or null if there was none.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub output: Value,
+    /// The key, queue or lock that the operation acts on, if the history has several.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub key: Value,
+    /// The replica that the operation was sent to, if the workload reported it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<Name>,
+    /// Jepsen's `ok`, `fail` or `info`. An operation that never completed is indeterminate.
+    pub outcome: Outcome,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// Microseconds since the start of the run. For an operation that a client retried, this is
+    /// the time of the first attempt.
+    pub invoked_us: u64,
+    pub invoke_index: u64,
+    /// `None` if no completion was reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub complete_index: Option<u64>,
+}
+
+/// An edge in a cycle of dependencies between operations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dependency {
+    /// Index into the record's `requests`.
+    pub from: usize,
+    /// Index into the record's `requests`.
+    pub to: usize,
+    /// `ww`, `wr`, `rw`, `process` or `realtime`.
+    pub kind: String,
+    /// The evidence for the edge: `read [1, 2] of key 4, before 3 was appended`.
+    pub reason: String,
+}

@@ -1,0 +1,390 @@
+//! Runs one iteration of a client's flow, and records its requests and operations.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde_json::Value;
+use squall_host::{Host, Shutdown};
+use squall_record::{Failure, HttpResult, Name, Operation, Outcome, PropertyExample};
+use squall_scenario::file::ScenarioClient;
+use squall_scenario::file::client::{FlowRequest, FlowStep, OperationValue, StatusRange};
+use squall_scenario::file::generate::{ID_VARIABLE, USER_VARIABLE};
+use tokio::time::{Instant, sleep_until};
+
+use crate::client::call::{CallFailure, RequestSender};
+use crate::client::check::{Accepted, check};
+use crate::client::cookies::CookieJar;
+use crate::client::extract::{Patterns, ResponseReader, normalize};
+use crate::client::generate::VariableGenerator;
+use crate::client::results::{StepViolation, step_name};
+use crate::client::session::{ClientSessions, Session};
+use crate::client::template::{Scope, Variables};
+use crate::recorder::{ExtractedValues, Recorder, Ticket};
+
+/// Maximum length in bytes of an example response body.
+const START_BYTES_MAX: usize = 200;
+
+/// Maximum size in bytes of a stored response body: enough for more than a thousand user accounts.
+const KEPT_BYTES_MAX: usize = 64 << 10;
+
+/// Runs the iterations of all users of one client.
+pub(super) struct FlowRunner {
+    pub(super) name: Name,
+    pub(super) sessions: ClientSessions,
+    shutdown: Shutdown,
+    client: Arc<ScenarioClient>,
+    generator: VariableGenerator,
+    sender: RequestSender,
+    patterns: Patterns,
+    recorder: Recorder,
+    /// Whether requests differ from each other, so that the record stores their text.
+    records_requests: bool,
+}
+
+/// The result of sending a request once.
+struct Attempt {
+    result: HttpResult,
+    effect: Outcome,
+    values: ExtractedValues,
+    /// The response's values, or the reason why the attempt failed.
+    accepted: Result<Accepted, String>,
+    /// Whether the response indicates that the session is no longer valid.
+    needs_login: bool,
+    /// Whether the response was rejected after a redirect, or despite a status below 400.
+    is_unexpected: bool,
+    /// The start of the body, if the response violates the step's checks.
+    wrong_body: Option<String>,
+}
+
+impl FlowRunner {
+    pub(super) fn new(
+        client: Arc<ScenarioClient>,
+        host: Host,
+        shutdown: Shutdown,
+        recorder: Recorder,
+        sessions: ClientSessions,
+    ) -> Self {
+        Self {
+            name: Name::from(client.name.value.as_str()),
+            generator: VariableGenerator::new(&client.generated),
+            sender: RequestSender::new(host, client.clone()),
+            patterns: Patterns::new(&client),
+            records_requests: client.has_placeholders() || client.requests().count() > 1,
+            client,
+            shutdown,
+            recorder,
+            sessions,
+        }
+    }
+
+    /// Logs in if necessary, and runs the flow until a step fails. No step but the first starts
+    /// after `end`.
+    pub(super) async fn iterate(&self, user: u32, session: &mut Session, end: Option<Instant>) {
+        let mut variables = self.variables(user);
+        let mut is_first = true;
+        if session.login.is_none() && !self.client.login.is_empty() {
+            session.cookies = CookieJar::default();
+            let login = &self.client.login;
+            let Some(captured) = self.run(login, &mut variables, session, &mut is_first, end).await
+            else {
+                return;
+            };
+            session.login = Some(captured);
+        }
+        variables.extend(session.login.clone().unwrap_or_default());
+        if self.run(&self.client.flow, &mut variables, session, &mut is_first, end).await.is_some()
+        {
+            self.sessions.update_tally(&self.name, |tally| tally.has_completed = true);
+        }
+    }
+
+    /// Records the first request of an iteration that cannot start because too many are in flight.
+    pub(super) fn record_overload(&self, user: u32) {
+        let variables = self.variables(user);
+        let first = self.client.requests().next();
+        let text = first.and_then(|request| self.recorded(request, self.scope(&variables)));
+        let ticket = self.recorder.record_sent(&self.name, text);
+        let result = HttpResult::Failure(Failure::Overload);
+        self.recorder.record_outcome(ticket, result, &ExtractedValues::default());
+    }
+
+    /// Sleeps until `at`. Returns false if shutdown is requested first.
+    pub(super) async fn sleep_until(&self, at: Instant) -> bool {
+        tokio::select! {
+            biased;
+            () = self.shutdown.requested() => false,
+            () = sleep_until(at) => true,
+        }
+    }
+
+    /// Runs `steps`. Returns the values that they captured, or `None` if they did not all succeed.
+    async fn run(
+        &self,
+        steps: &[FlowStep],
+        variables: &mut Variables,
+        session: &mut Session,
+        is_first: &mut bool,
+        end: Option<Instant>,
+    ) -> Option<Variables> {
+        let mut captured = Variables::new();
+        for step in steps {
+            let has_ended =
+                || self.shutdown.is_requested() || end.is_some_and(|at| at <= Instant::now());
+            if !std::mem::take(is_first) && has_ended() {
+                match step {
+                    FlowStep::Think(_) => continue,
+                    FlowStep::Request(_) => return None,
+                }
+            }
+            match step {
+                FlowStep::Think(pause) => {
+                    let at = Instant::now() + *pause;
+                    self.sleep_until(end.map_or(at, |end| end.min(at))).await;
+                }
+                FlowStep::Request(request) => {
+                    let values = self.request(request, self.scope(variables), session).await?;
+                    variables.extend(values.clone());
+                    captured.extend(values);
+                }
+            }
+        }
+        Some(captured)
+    }
+
+    /// Sends a request with its retries. Returns the captured values if it succeeded.
+    ///
+    /// The operation is attached to the latest attempt from the moment that it is sent, so that it
+    /// is indeterminate if the run ends first.
+    async fn request(
+        &self,
+        request: &FlowRequest,
+        scope: Scope<'_>,
+        session: &mut Session,
+    ) -> Option<Variables> {
+        let text = self.recorded(request, scope);
+        let mut operation = self.invoke(request, scope, session);
+        self.sessions.update_tally(&self.name, |tally| tally.has_sent = true);
+        let (mut retries, mut may_have_effect) = (0, false);
+        loop {
+            let ticket = self.recorder.record_sent(&self.name, text.clone());
+            self.recorder.update(ticket, |record| {
+                if let Some(operation) = operation.as_mut().filter(|_| retries == 0) {
+                    operation.invoked_us = record.sent_us;
+                }
+                record.operation.clone_from(&operation);
+            });
+            let mut attempt =
+                self.attempt(request, scope, &mut session.cookies, may_have_effect).await;
+            self.recorder.record_outcome(ticket, attempt.result, &attempt.values);
+            self.tally(request, ticket, &attempt);
+            may_have_effect |= attempt.effect != Outcome::Failed;
+            let is_answered = matches!(
+                attempt.result,
+                HttpResult::Status(..500) | HttpResult::Failure(Failure::Unexpected)
+            );
+            let is_last = is_answered
+                || attempt.accepted.is_ok()
+                || retries == self.client.retries
+                || self.shutdown.is_requested();
+            let mut completed = operation.take_if(|_| is_last);
+            if let Some(operation) = &mut completed {
+                self.complete(operation, &mut attempt, may_have_effect);
+                session.process.take_if(|_| operation.outcome == Outcome::Indeterminate);
+            }
+            self.recorder.update(ticket, |record| {
+                record.operation = completed;
+                record.effect = Some(attempt.effect).filter(|one| *one != record.classify());
+            });
+            if is_last {
+                session.login.take_if(|_| attempt.needs_login);
+                return attempt.accepted.ok().map(|accepted| accepted.captured);
+            }
+            retries += 1;
+        }
+    }
+
+    async fn attempt(
+        &self,
+        request: &FlowRequest,
+        scope: Scope<'_>,
+        cookies: &mut CookieJar,
+        is_repeated: bool,
+    ) -> Attempt {
+        let draft = match scope.request(request) {
+            Ok(draft) => draft,
+            Err(why) => return Attempt::failed(Failure::Unexpected, Outcome::Failed, Some(why)),
+        };
+        let exchange = match self.sender.call(draft.clone(), &request.expect, cookies).await {
+            Ok(exchange) => exchange,
+            Err(CallFailure { failure, redirects, detail }) => {
+                let is_unsent = failure == Failure::Tls
+                    || HttpResult::Failure(failure).classify() == Outcome::Failed;
+                // A server that redirected the request may have applied it.
+                let effect = if is_unsent && redirects == 0 {
+                    Outcome::Failed
+                } else {
+                    Outcome::Indeterminate
+                };
+                return Attempt::failed(failure, effect, detail.map(|why| self.masked(why)));
+            }
+        };
+        let (client, body) = (&self.client, exchange.response.body());
+        let status = exchange.response.status().as_u16();
+        let reader = ResponseReader::new(&exchange.response, &self.patterns);
+        let accepted = check(request, &draft, &exchange, &reader, scope, is_repeated);
+        let is_violation = accepted.as_ref().is_err_and(|mismatch| mismatch.is_violation);
+        let accepted = accepted.map_err(|mismatch| mismatch.reason);
+        let mut values = ExtractedValues {
+            backend: reader.scalar(client.backend.as_ref()).map(|name| self.masked(name)),
+            database: reader.scalar(client.database.as_ref()).map(|name| self.masked(name)),
+            value: reader.scalar(client.value.as_ref()).and_then(|text| text.parse().ok()),
+            // A truncated body could be misread as complete.
+            body: (client.keep_body && body.len() <= KEPT_BYTES_MAX)
+                .then(|| String::from_utf8_lossy(body).into_owned()),
+            start: Bytes::new(),
+        };
+        if client.backend.is_none() || !exchange.response.status().is_success() {
+            values.start = self.example(body);
+        }
+        let has_no_effect =
+            exchange.redirects == 0 && StatusRange::any_contains(&client.no_effect, status);
+        // An error status is recorded as it is, so that `no-server-error` sees it.
+        let (result, effect) = match &accepted {
+            _ if has_no_effect => (HttpResult::Status(status), Outcome::Failed),
+            _ if status >= 400 => (HttpResult::Status(status), Outcome::Indeterminate),
+            Ok(_) => (HttpResult::Status(status), Outcome::Ok),
+            Err(why) => {
+                values.start = self.example(format!("{}: {why}", step_name(request)).as_bytes());
+                (HttpResult::Failure(Failure::Unexpected), Outcome::Indeterminate)
+            }
+        };
+        let needs_login = accepted.is_err()
+            && (exchange.redirects > 0 || matches!(status, 300..=399 | 401 | 403));
+        let is_unexpected = accepted.is_err() && (exchange.redirects > 0 || status < 400);
+        let wrong_body =
+            is_violation.then(|| String::from_utf8_lossy(&self.example(body)).into_owned());
+        let accepted = accepted.map_err(|why| self.masked(why));
+        Attempt { result, effect, values, accepted, needs_login, is_unexpected, wrong_body }
+    }
+
+    /// Adds an attempt whose outcome has been recorded to the client's tally.
+    fn tally(&self, request: &FlowRequest, ticket: Ticket, attempt: &Attempt) {
+        let mut at_us = 0;
+        self.recorder.update(ticket, |record| at_us = record.ended_us());
+        let has_status = matches!(attempt.result, HttpResult::Status(_));
+        self.sessions.update_tally(&self.name, |tally| {
+            tally.has_regular_response |= has_status && !attempt.is_unexpected;
+            let Err(reason) = &attempt.accepted else {
+                return;
+            };
+            let first = if has_status || attempt.is_unexpected {
+                &mut tally.first_rejection
+            } else {
+                &mut tally.first_error
+            };
+            first.get_or_insert_with(|| format!("{}: {reason}", step_name(request)));
+            if let Some(body) = &attempt.wrong_body {
+                let (container, details) = (self.name.clone(), body.as_str().into());
+                tally.violations.entry(step_name(request)).or_insert_with(|| StepViolation {
+                    request: ticket.0,
+                    line: request.url.line,
+                    reason: reason.clone(),
+                    example: PropertyExample { at_us, container, details },
+                });
+            }
+        });
+    }
+
+    fn invoke(
+        &self,
+        request: &FlowRequest,
+        scope: Scope<'_>,
+        session: &mut Session,
+    ) -> Option<Box<Operation>> {
+        let template = request.operation.as_ref()?;
+        Some(Box::new(Operation {
+            source: self.name.clone(),
+            process: session.process.get_or_insert_with(|| self.sessions.next_process()).clone(),
+            f: template.f.as_str().into(),
+            input: match &template.value {
+                OperationValue::Input(value) => normalize(scope.json(value)),
+                OperationValue::Output(_) => Value::Null,
+            },
+            output: Value::Null,
+            key: normalize(Scope { environment: None, ..scope }.json(&template.key)),
+            node: template.node.as_deref().map(Name::from),
+            outcome: Outcome::Indeterminate,
+            error: None,
+            invoked_us: 0,
+            invoke_index: self.recorder.next_index(),
+            complete_index: None,
+        }))
+    }
+
+    fn complete(&self, operation: &mut Operation, last: &mut Attempt, may_have_effect: bool) {
+        operation.complete_index = Some(self.recorder.next_index());
+        match &mut last.accepted {
+            Ok(accepted) if last.effect == Outcome::Ok => {
+                operation.outcome = Outcome::Ok;
+                operation.output =
+                    accepted.output.take().unwrap_or_else(|| operation.input.clone());
+            }
+            accepted => {
+                operation.outcome =
+                    if may_have_effect { Outcome::Indeterminate } else { Outcome::Failed };
+                let why = accepted.as_ref().err().cloned();
+                operation.error = Some(why.unwrap_or_else(|| format!("status {}", last.result)));
+            }
+        }
+    }
+
+    /// Returns the variables of a new iteration. Generated variables shadow the built-in ones.
+    fn variables(&self, user: u32) -> Variables {
+        let mut variables = Variables::new();
+        if self.records_requests {
+            variables.insert(ID_VARIABLE.to_owned(), self.sessions.next_id().into());
+            variables.insert(USER_VARIABLE.to_owned(), user.into());
+        }
+        variables.extend(self.generator.next());
+        variables
+    }
+
+    fn scope<'a>(&'a self, variables: &'a Variables) -> Scope<'a> {
+        Scope { variables, environment: Some(&self.client.environment) }
+    }
+
+    fn recorded(&self, request: &FlowRequest, scope: Scope<'_>) -> Option<Name> {
+        self.records_requests.then(|| scope.recorded(request))
+    }
+
+    /// Copies the start of a body. Secrets are masked first, so that none is cut in two.
+    fn example(&self, body: &[u8]) -> Bytes {
+        let start = |text: &[u8]| Bytes::copy_from_slice(&text[..text.len().min(START_BYTES_MAX)]);
+        if self.client.environment.is_empty() {
+            return start(body);
+        }
+        let text = String::from_utf8_lossy(&body[..body.len().min(KEPT_BYTES_MAX)]);
+        start(self.masked(text.into_owned()).as_bytes())
+    }
+
+    fn masked(&self, mut text: String) -> String {
+        self.client.environment.mask_complete(&mut text);
+        text
+    }
+}
+
+impl Attempt {
+    /// Returns an attempt without a response. `detail` is shown as an example in reports.
+    fn failed(failure: Failure, effect: Outcome, detail: Option<String>) -> Self {
+        let start = detail.clone().unwrap_or_default().into();
+        Self {
+            result: HttpResult::Failure(failure),
+            effect,
+            values: ExtractedValues { start, ..ExtractedValues::default() },
+            accepted: Err(detail.unwrap_or_else(|| failure.to_string())),
+            needs_login: false,
+            is_unexpected: false,
+            wrong_body: None,
+        }
+    }
+}

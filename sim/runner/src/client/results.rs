@@ -1,0 +1,79 @@
+//! Turns what the clients observed into check results: wrong responses fail a run, and a client
+//! that completed no iteration makes it inconclusive.
+
+use std::collections::BTreeMap;
+
+use squall_record::{Invariant, Property, PropertyExample, PropertyKind};
+use squall_scenario::file::client::{FlowRequest, ResponseCheck};
+use squall_scenario::file::{Scenario, ScenarioClient};
+
+use crate::runner::run_check;
+
+/// What one client observed during a run.
+#[derive(Default)]
+pub(super) struct FlowTally {
+    pub(super) has_sent: bool,
+    pub(super) has_completed: bool,
+    /// Whether any response was not a rejected redirect or otherwise unexpected.
+    pub(super) has_regular_response: bool,
+    /// The reason for the first step that failed with a response.
+    pub(super) first_rejection: Option<String>,
+    /// The reason for the first step that failed without a response.
+    pub(super) first_error: Option<String>,
+    /// The first wrong response of each step, by [`step_name`].
+    pub(super) violations: BTreeMap<String, StepViolation>,
+}
+
+/// A response that violates the `expect` or `capture` of a step.
+pub(super) struct StepViolation {
+    /// Index into the record's `requests`.
+    pub(super) request: usize,
+    /// The step's line in the scenario file.
+    pub(super) line: u32,
+    pub(super) reason: String,
+    pub(super) example: PropertyExample,
+}
+
+/// Returns a step's method and path, with placeholders: `GET /orders/${order}`.
+pub(super) fn step_name(request: &FlowRequest) -> String {
+    format!("{} {}", request.method, request.url.path_only())
+}
+
+impl FlowTally {
+    /// Returns the checks that did not pass. Passed ones are omitted, because they would let a
+    /// scenario without checks pass.
+    pub(super) fn results(&self, scenario: &Scenario, client: &ScenarioClient) -> Vec<Invariant> {
+        let name = &client.name.value;
+        if self.violations.is_empty() && self.is_untested(client) {
+            let reason = self.first_rejection.as_deref().or(self.first_error.as_deref());
+            let reason = reason.unwrap_or("its load ended before the last step");
+            let detail = format!("{name} completed no iteration: {reason}");
+            return vec![run_check("flows-complete", None, detail)];
+        }
+        let results = self.violations.iter().map(|(step, violation)| Invariant {
+            name: format!("{name}: {step} responds as expected"),
+            passed: Some(false),
+            detail: violation.reason.clone(),
+            blames: vec![violation.request],
+            property: Some(Property {
+                kind: PropertyKind::Always,
+                location: (violation.line > 0)
+                    .then(|| format!("{}:{}", scenario.file, violation.line)),
+                example: Some(violation.example.clone()),
+            }),
+            ..Invariant::default()
+        });
+        results.collect()
+    }
+
+    /// A client that repeats one request without checks may be meant to fail throughout, so only
+    /// unexpected responses count against it.
+    fn is_untested(&self, client: &ScenarioClient) -> bool {
+        let has_checks =
+            |one: &FlowRequest| one.expect != ResponseCheck::default() || !one.capture.is_empty();
+        let is_flow =
+            client.login.len() + client.flow.len() > 1 || client.requests().any(has_checks);
+        let is_always_rejected = self.first_rejection.is_some() && !self.has_regular_response;
+        self.has_sent && !self.has_completed && (is_flow || is_always_rejected)
+    }
+}

@@ -1,0 +1,177 @@
+//! The part of the journal that interprets program output: messages, operations and the log
+//! patterns of properties.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use regex::Regex;
+use squall_host::output::MAIN_PROCESS;
+use squall_record::{Event, Name, PropertyExample};
+
+use super::{Journal, micros};
+use crate::message::{self, Assertion, Message};
+use crate::properties::PropertyTable;
+use crate::recorder::{Recorder, ReportedEvent};
+
+/// Maximum number of operation events that are buffered before the first phase.
+const EARLY_EVENTS_MAX: usize = 1_000_000;
+
+/// What programs have reported so far.
+#[derive(Debug, Default)]
+pub(crate) struct Reports {
+    pub(crate) properties: PropertyTable,
+    pub(crate) is_setup_complete: bool,
+    /// No fault may be active until this time since the start of the run.
+    pub(crate) quiet_until: Duration,
+    pub(crate) has_evaluations: bool,
+    pub(crate) has_declarations: bool,
+    /// A description of the first message that could not be used.
+    pub(crate) first_invalid: Option<String>,
+    /// The label of each command, by id minus one.
+    command_labels: Vec<String>,
+    log_searches: Vec<LogSearch>,
+    recorder: Option<Recorder>,
+    early_events: Vec<ReportedEvent>,
+}
+
+/// A pattern, and its first match in each host's log.
+#[derive(Debug)]
+struct LogSearch {
+    pattern: Regex,
+    matches: BTreeMap<String, PropertyExample>,
+}
+
+impl Reports {
+    /// Registers a command and returns its id.
+    pub(crate) fn add_command(&mut self, label: &str) -> u32 {
+        self.command_labels.push(label.to_owned());
+        self.command_labels.len() as u32
+    }
+
+    /// Searches all later log lines for a pattern, including lines that the log drops.
+    pub(crate) fn search_log(&mut self, pattern: Regex) {
+        self.log_searches.push(LogSearch { pattern, matches: BTreeMap::new() });
+    }
+
+    /// Returns the first match per host of the search for `pattern`.
+    pub(crate) fn log_matches(&self, pattern: &str) -> impl Iterator<Item = &PropertyExample> {
+        let search = self.log_searches.iter().find(|search| search.pattern.as_str() == pattern);
+        search.into_iter().flat_map(|search| search.matches.values())
+    }
+
+    /// Sends all past and future operations to `recorder`.
+    pub(crate) fn attach(&mut self, recorder: &Recorder) {
+        self.recorder = Some(recorder.clone());
+        for event in std::mem::take(&mut self.early_events) {
+            self.add_operation(event);
+        }
+    }
+
+    fn add_operation(&mut self, event: ReportedEvent) {
+        let (host, at_us) = (event.host.clone(), event.at_us);
+        let result = match &self.recorder {
+            Some(recorder) => recorder.record_reported(event),
+            None if self.early_events.len() >= EARLY_EVENTS_MAX => {
+                Err("too many operations before the first phase".to_owned())
+            }
+            None => return self.early_events.push(event),
+        };
+        if let Err(reason) = result {
+            self.reject(at_us, host.as_str(), &reason);
+        }
+    }
+
+    fn add_assertion(&mut self, at_us: u64, host: &str, assertion: Assertion) {
+        let Assertion { name, kind, location, holds, details } = assertion;
+        self.has_declarations |= holds.is_none();
+        self.has_evaluations |= holds.is_some();
+        let state = self.properties.entry(&name, kind);
+        state.location = state.location.take().or(location);
+        if let Some(holds) = holds {
+            let detail = match kind {
+                squall_record::PropertyKind::Reachable
+                | squall_record::PropertyKind::Unreachable => "reached".to_owned(),
+                _ => format!("the condition was {holds}"),
+            };
+            state.evaluate(
+                holds,
+                detail,
+                PropertyExample { at_us, container: host.into(), details },
+            );
+        }
+    }
+
+    fn reject(&mut self, at_us: u64, host: &str, reason: &str) {
+        let at = squall_check::seconds(at_us);
+        self.first_invalid.get_or_insert_with(|| format!("{host} at {at}: {reason}"));
+    }
+}
+
+impl Journal {
+    /// Records a line of a container's output.
+    pub fn record_line(&self, at: Duration, host: &str, text: &str) {
+        self.record_output(at, host, MAIN_PROCESS, text);
+    }
+
+    /// Records a line of output from a command. A line that is a message is not logged.
+    pub fn record_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {
+        if message::is_message(text) {
+            self.record_message(at, host, command_id, text);
+        } else {
+            self.log_output(at, host, command_id, text);
+        }
+    }
+
+    /// Records a JSON message: an Antithesis SDK message, an operation, or a control message.
+    pub fn record_message(&self, at: Duration, host: &str, command_id: u32, json: &str) {
+        let at_us = micros(at);
+        let note = |text: String| self.record_event(at, host, Event::Note(text));
+        match Message::parse(json) {
+            Ok(Message::Assertion(assertion)) => {
+                self.reports().add_assertion(at_us, host, assertion)
+            }
+            Ok(Message::Operation(event)) => {
+                let source = match command_id {
+                    MAIN_PROCESS => Name::from(host),
+                    id => Name::from(format!("{host}#{id}")),
+                };
+                let event = ReportedEvent { at_us, host: host.into(), source, event };
+                self.reports().add_operation(event);
+            }
+            Ok(Message::SetupComplete) => {
+                if !std::mem::replace(&mut self.reports().is_setup_complete, true) {
+                    note("setup complete".to_owned());
+                }
+            }
+            Ok(Message::StopFaults(duration)) => {
+                note(format!("requested {duration:?} without faults"));
+                let quiet_until = &mut self.reports().quiet_until;
+                *quiet_until = at.saturating_add(duration).max(*quiet_until);
+            }
+            Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
+            Ok(Message::Ignored) => {}
+            Ok(Message::UserEvent) => self.log_output(at, host, command_id, json),
+            Err(reason) => {
+                self.reports().reject(at_us, host, &reason);
+                self.log_output(at, host, command_id, json);
+            }
+        }
+    }
+
+    fn log_output(&self, at: Duration, host: &str, command_id: u32, text: &str) {
+        let mut reports = self.reports();
+        for search in &mut reports.log_searches {
+            if !search.matches.contains_key(host) && search.pattern.is_match(text) {
+                let details = text[..text.floor_char_boundary(super::LINE_BYTES_MAX)].into();
+                let example =
+                    PropertyExample { at_us: micros(at), container: host.into(), details };
+                search.matches.insert(host.to_owned(), example);
+            }
+        }
+        let index = (command_id as usize).checked_sub(1);
+        match index.and_then(|index| reports.command_labels.get(index)) {
+            Some(label) => self.append_line(at, host, &format!("[{label}] {text}")),
+            None => self.append_line(at, host, text),
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Parses the JSON lines that programs send to the runner: Antithesis SDK messages, operations of a
+//! history, and control messages.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::Value;
+use squall_record::{Outcome, PropertyKind};
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum Message {
+    Assertion(Assertion),
+    Operation(OperationEvent),
+    SetupComplete,
+    /// A request to heal all faults and inject none for this duration.
+    StopFaults(Duration),
+    OomKill,
+    /// An SDK message that carries no verdict, such as guidance.
+    Ignored,
+    /// Any other JSON: a user event, which is added to the log.
+    UserEvent,
+}
+
+/// The declaration or one evaluation of an SDK assertion.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Assertion {
+    pub(crate) name: String,
+    pub(crate) kind: PropertyKind,
+    pub(crate) location: Option<String>,
+    /// Whether the assertion held, or `None` for a declaration.
+    pub(crate) holds: Option<bool>,
+    pub(crate) details: Value,
+}
+
+/// The invocation or completion of an operation.
+#[derive(Debug, PartialEq)]
+pub(crate) struct OperationEvent {
+    pub(crate) process: String,
+    /// `None` for an invocation.
+    pub(crate) outcome: Option<Outcome>,
+    pub(crate) f: String,
+    pub(crate) value: Value,
+    pub(crate) key: Value,
+    pub(crate) node: Option<String>,
+    pub(crate) error: Option<String>,
+}
+
+impl Message {
+    /// Parses a message. The error describes why a line that may have carried a verdict or an
+    /// operation is invalid.
+    pub(crate) fn parse(line: &str) -> Result<Self, String> {
+        let mut json = match serde_json::from_str(line) {
+            Ok(Value::Object(json)) => json,
+            Err(error) if line.contains("antithesis_assert") || looks_like_operation(line) => {
+                return Err(format!("invalid JSON: {error}"));
+            }
+            _ => return Ok(Self::UserEvent),
+        };
+        if let Some(assertion) = json.remove("antithesis_assert") {
+            let raw = RawAssertion::deserialize(assertion).map_err(|error| error.to_string())?;
+            return raw.try_into().map(Self::Assertion);
+        }
+        if let Some(setup) = json.get("antithesis_setup") {
+            let is_complete = setup["status"] == "complete";
+            return Ok(if is_complete { Self::SetupComplete } else { Self::UserEvent });
+        }
+        if let Some(request) = json.get("squall_stop_faults") {
+            let seconds = request["seconds"].as_f64().map(Duration::try_from_secs_f64);
+            let seconds = seconds.and_then(Result::ok).ok_or("`seconds` is not a duration")?;
+            return Ok(Self::StopFaults(seconds));
+        }
+        if json.contains_key("squall_oom_kill") {
+            return Ok(Self::OomKill);
+        }
+        if json.contains_key("squall_output_full") {
+            return Err("$ANTITHESIS_OUTPUT_DIR is full, so messages may be lost".to_owned());
+        }
+        if json.keys().any(|key| key.starts_with("antithesis_")) {
+            return Ok(Self::Ignored);
+        }
+        if !json.contains_key("f") {
+            return Ok(Self::UserEvent);
+        }
+        let mut take = |key| json.remove(key).unwrap_or_default();
+        let outcome = match text(take("type")).as_deref() {
+            Some("invoke") => None,
+            Some("ok") => Some(Outcome::Ok),
+            Some("fail") => Some(Outcome::Failed),
+            Some("info") => Some(Outcome::Indeterminate),
+            _ => return Ok(Self::UserEvent),
+        };
+        let process = match (text(take("process")), outcome) {
+            (Some(process), _) => process,
+            (None, None) => return Err("the operation has no `process`".to_owned()),
+            (None, Some(_)) => return Ok(Self::UserEvent),
+        };
+        Ok(Self::Operation(OperationEvent {
+            process,
+            outcome,
+            f: text(take("f")).ok_or("`f` is null")?,
+            value: take("value"),
+            key: take("key"),
+            node: text(take("node")),
+            error: text(take("error")),
+        }))
+    }
+}
+
+/// Returns true if a line of standard output should be parsed as a message.
+pub(crate) fn is_message(line: &str) -> bool {
+    line.trim_start().starts_with('{')
+        && (line.contains("\"antithesis_") || looks_like_operation(line))
+}
+
+fn looks_like_operation(line: &str) -> bool {
+    let has = |key| line.contains(key);
+    has("\"f\"") && has("\"type\"") && (has("\"process\"") || has("\"invoke\""))
+}
+
+fn text(value: Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    }
+}
+
+#[derive(Deserialize)]
+struct RawAssertion {
+    id: Option<String>,
+    message: Option<String>,
+    assert_type: String,
+    must_hit: bool,
+    hit: bool,
+    #[serde(default)]
+    condition: bool,
+    #[serde(default)]
+    location: Value,
+    #[serde(default)]
+    details: Value,
+}
+
+impl TryFrom<RawAssertion> for Assertion {
+    type Error = String;
+
+    fn try_from(raw: RawAssertion) -> Result<Self, String> {
+        let (kind, holds) = match (raw.assert_type.as_str(), raw.must_hit) {
+            ("always", true) => (PropertyKind::Always, raw.condition),
+            ("always", false) => (PropertyKind::AlwaysOrUnreachable, raw.condition),
+            ("sometimes", _) => (PropertyKind::Sometimes, raw.condition),
+            ("reachability", true) => (PropertyKind::Reachable, true),
+            ("reachability", false) => (PropertyKind::Unreachable, false),
+            (other, _) => return Err(format!("unknown `assert_type` `{other}`")),
+        };
+        let file = raw.location["file"].as_str().filter(|file| !file.is_empty());
+        let location = file.map(|file| match raw.location["begin_line"].as_u64() {
+            Some(line @ 1..) => format!("{file}:{line}"),
+            _ => file.to_owned(),
+        });
+        Ok(Self {
+            name: raw.id.or(raw.message).ok_or("the assertion has no `id`")?,
+            kind,
+            location,
+            holds: raw.hit.then_some(holds),
+            details: raw.details,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn holds(assert_type: &str, must_hit: bool, hit: bool, condition: bool) -> Option<bool> {
+        let line = serde_json::json!({"antithesis_assert": {
+            "id": "a", "assert_type": assert_type, "must_hit": must_hit, "hit": hit, "condition": condition,
+        }});
+        match Message::parse(&line.to_string()) {
+            Ok(Message::Assertion(assertion)) => assertion.holds,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn assertion_that_is_declared_but_never_evaluated_is_not_a_violation() {
+        assert_eq!(holds("always", true, false, false), None);
+        assert_eq!(holds("always", true, true, false), Some(false));
+    }
+
+    #[test]
+    fn reachability_assertions_ignore_their_condition() {
+        assert_eq!(holds("reachability", false, true, true), Some(false));
+        assert_eq!(holds("reachability", true, true, false), Some(true));
+    }
+
+    #[test]
+    fn truncated_assertion_or_operation_is_an_error() {
+        assert!(Message::parse(r#"{"antithesis_assert":{"id":"a""#).is_err());
+        assert!(Message::parse(r#"{"process":0,"type":"ok","f":"re"#).is_err());
+        assert!(Message::parse(r#"{"type":"invoke","f":"read"}"#).is_err());
+        assert_eq!(Message::parse("not JSON"), Ok(Message::UserEvent));
+    }
+
+    #[test]
+    fn structured_log_line_is_not_an_operation() {
+        let line = r#"{"level":"info","process":"worker","type":"job","f":"main"}"#;
+        assert_eq!(Message::parse(line), Ok(Message::UserEvent));
+    }
+}

@@ -1,0 +1,134 @@
+//! Pairs the invocations and completions that programs report, and records them like requests.
+
+use squall_record::{HttpResult, Name, Operation, Outcome, RequestRecord};
+
+use super::Recorder;
+use crate::message::OperationEvent;
+
+/// Maximum number of requests and operations in a run.
+const OPERATIONS_MAX: usize = 5_000_000;
+
+/// An invocation or completion, with its origin.
+#[derive(Debug)]
+pub(crate) struct ReportedEvent {
+    pub(crate) at_us: u64,
+    pub(crate) host: Name,
+    /// See [`Operation::source`].
+    pub(crate) source: Name,
+    pub(crate) event: OperationEvent,
+}
+
+impl Recorder {
+    /// Records an invocation or completion. An operation stays indeterminate if its process invokes
+    /// another one first, which happens when a program restarts.
+    pub(crate) fn record_reported(&self, reported: ReportedEvent) -> Result<(), String> {
+        let ReportedEvent { at_us, host, source, event } = reported;
+        let OperationEvent { process, outcome, f, value, key, node, error } = event;
+        let position = self.next_index();
+        let inner = &mut *self.inner.lock();
+        let (process, node) = (Name::from(process), node.map(Name::from));
+        let previous = inner.in_flight.remove(&(source.clone(), process.clone()));
+        if let Some(index) = previous {
+            inner.pending.remove(&index);
+            let request = &mut inner.samples[index];
+            request.latency_us = at_us.saturating_sub(request.sent_us);
+        }
+        let Some(outcome) = outcome else {
+            if inner.samples.len() >= OPERATIONS_MAX {
+                return Err(format!(
+                    "too many operations were reported: a run records at most {OPERATIONS_MAX} operations"
+                ));
+            }
+            // Requests are sorted by send time.
+            let sent_us = inner.samples.last().map_or(at_us, |last| last.sent_us.max(at_us));
+            inner.in_flight.insert((source.clone(), process.clone()), inner.samples.len());
+            inner.pending.insert(inner.samples.len());
+            let operation = Operation {
+                source,
+                process,
+                f: f.into(),
+                input: value,
+                output: Default::default(),
+                key,
+                node,
+                outcome: Outcome::Indeterminate,
+                error: None,
+                invoked_us: sent_us,
+                invoke_index: position,
+                complete_index: None,
+            };
+            inner.samples.push(RequestRecord {
+                client: host,
+                sent_us,
+                latency_us: 0,
+                outcome: HttpResult::Reported(Outcome::Indeterminate),
+                backend: None,
+                database: None,
+                value: None,
+                request: None,
+                body: None,
+                operation: Some(Box::new(operation)),
+                effect: None,
+            });
+            return Ok(());
+        };
+        let request = previous.map(|index| &mut inner.samples[index]);
+        let Some(RequestRecord { operation: Some(operation), outcome: result, backend, .. }) =
+            request
+        else {
+            return Err(format!(
+                "process {process} completed `{f}` without an `invoke` event before it; give \
+                 each concurrent thread its own `process` id"
+            ));
+        };
+        if operation.f.as_str() != f {
+            return Err(format!(
+                "process {process} invoked `{invoked}`, but completed `{f}`, which is a different operation",
+                invoked = operation.f
+            ));
+        }
+        *result = HttpResult::Reported(outcome);
+        (operation.outcome, operation.output, operation.error) = (outcome, value, error);
+        operation.complete_index = Some(position);
+        operation.node = node.or(operation.node.take());
+        if !key.is_null() {
+            operation.key = key;
+        }
+        backend.clone_from(&operation.node);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::journal::Journal;
+
+    fn event(process: u32, kind: &str, value: u32) -> String {
+        format!(r#"{{"process":{process},"type":"{kind}","f":"add","value":{value}}}"#)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn invocation_is_paired_with_the_completion_from_the_same_command_and_process() {
+        let (journal, ms) = (Journal::new(), Duration::from_millis);
+        journal.record_output(ms(1), "tests", 1, &event(0, "invoke", 1));
+        let recorder = Recorder::new(ms(2), Arc::new(|_| None));
+        journal.reports().attach(&recorder);
+        journal.record_output(ms(3), "tests", 2, &event(0, "invoke", 2));
+        journal.record_output(ms(4), "tests", 1, &event(0, "ok", 1));
+        journal.record_output(ms(5), "tests", 2, &event(0, "invoke", 3));
+        journal.record_output(ms(7), "tests", 2, &event(0, "fail", 3));
+        let requests = recorder.take();
+        let seen: Vec<_> = requests.iter().map(|it| (it.classify(), it.latency_us)).collect();
+        let expected =
+            [(Outcome::Ok, 3000), (Outcome::Indeterminate, 2000), (Outcome::Failed, 2000)];
+        assert_eq!(seen, expected);
+        assert_eq!(journal.reports().first_invalid, None);
+
+        journal.record_output(ms(8), "tests", 1, &event(9, "ok", 1));
+        assert!(journal.reports().first_invalid.take().unwrap().contains("without an `invoke`"));
+    }
+}

@@ -1,0 +1,395 @@
+//! Runs commands in containers and evaluates their results: workloads, `exec` steps, drivers and the
+//! commands of properties.
+
+use std::future::Future;
+use std::time::Duration;
+
+use squall_container::machine::NodeId;
+use squall_host::Mutex;
+use squall_host::command::CommandOutput;
+use squall_record::{Event, Name, PropertyExample, PropertyKind, TimedEvent};
+use squall_scenario::file::property::PROPERTY_TIMEOUT;
+use squall_scenario::file::{
+    DriverMode, ExecStep, PropertyCondition, PropertySchedule, ScenarioProperty,
+};
+use squall_scenario::units::text::duration;
+use tokio::sync::{RwLock, Semaphore, watch};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::fault_coverage::FaultCoverage;
+use super::{Runner, roles};
+use crate::journal::micros;
+use crate::platform::{CommandError, ContainerCommand};
+
+/// Maximum number of parallel drivers that run at the same time.
+const DRIVERS_MAX: usize = 32;
+
+/// Pause between the attempts of an `eventually` property.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of output lines that are reported with a command's result.
+const LAST_LINES: usize = 30;
+
+/// The progress of a run, which determines the commands that may still run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RunStage {
+    Phases,
+    /// No more drivers or periodic properties start.
+    Draining,
+    /// Drivers are killed.
+    Ending,
+}
+
+/// Starts commands and records their results as properties.
+pub(super) struct CommandRunner<'a> {
+    runner: &'a Runner,
+    coverage: &'a Mutex<FaultCoverage>,
+    stage: watch::Sender<RunStage>,
+    /// The number of running commands that have their own time limit and are not drivers.
+    workloads: watch::Sender<u32>,
+    /// Parallel drivers hold a read lock and serial drivers a write lock. The lock is fair.
+    driver_lock: RwLock<()>,
+    driver_slots: Semaphore,
+    /// The name of the first command that did not run to completion.
+    first_interrupted: Mutex<Option<String>>,
+}
+
+/// How long a command without `within` may continue after the last phase.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A command that exited.
+struct Completed {
+    container: Name,
+    output: CommandOutput,
+}
+
+/// The reason why a command has no exit status.
+enum Incomplete {
+    Platform(CommandError),
+    TimedOut,
+}
+
+impl<'a> CommandRunner<'a> {
+    pub(super) fn new(runner: &'a Runner, coverage: &'a Mutex<FaultCoverage>) -> Self {
+        Self {
+            runner,
+            coverage,
+            stage: watch::Sender::new(RunStage::Phases),
+            workloads: watch::Sender::new(0),
+            driver_lock: RwLock::new(()),
+            driver_slots: Semaphore::new(DRIVERS_MAX),
+            first_interrupted: Mutex::default(),
+        }
+    }
+
+    pub(super) fn enter(&self, stage: RunStage) {
+        self.stage.send_replace(stage);
+    }
+
+    pub(super) fn has_workloads(&self) -> bool {
+        *self.workloads.borrow() > 0
+    }
+
+    pub(super) async fn workloads_ended(&self) {
+        // The sender outlives this future.
+        let _ = self.workloads.subscribe().wait_for(|count| *count == 0).await;
+    }
+
+    /// Runs a workload, an `exec` step or a driver, and evaluates its exit status.
+    pub(super) async fn run_step(&self, exec: ExecStep) {
+        let Some(mode) = exec.driver else {
+            let weight = u32::from(exec.within.is_some());
+            self.workloads.send_modify(|count| *count += weight);
+            self.run_and_check(&exec).await;
+            return self.workloads.send_modify(|count| *count -= weight);
+        };
+        let turn = async {
+            match mode {
+                DriverMode::Parallel => {
+                    let slot = self.driver_slots.acquire().await;
+                    (Some((slot, self.driver_lock.read().await)), None)
+                }
+                DriverMode::Serial => (None, Some(self.driver_lock.write().await)),
+                DriverMode::Anytime => (None, None),
+            }
+        };
+        let _guards = tokio::select! {
+            biased;
+            () = self.reached(RunStage::Draining) => {
+                return self.skip(&exec, "the last phase ended before it could start".to_owned());
+            }
+            guards = turn => guards,
+        };
+        tokio::select! {
+            biased;
+            () = self.run_and_check(&exec) => {}
+            () = self.reached(RunStage::Ending) => {
+                self.skip(&exec, "it was still running when the run ended".to_owned());
+            }
+        }
+    }
+
+    /// Evaluates a property's command according to its schedule.
+    pub(super) async fn run_property(&self, property: &ScenarioProperty) {
+        let PropertyCondition::Command { exec, stdout, schedule } = &property.condition else {
+            return;
+        };
+        let (name, kind) = (property.name.as_str(), property.kind);
+        let check = |completed: Completed| self.check(completed, Some(0), stdout.as_deref());
+        let record = |(holds, detail, example)| {
+            self.runner
+                .journal
+                .reports()
+                .properties
+                .entry(name, kind)
+                .evaluate(holds, detail, example);
+        };
+        let give_up = |reason: String| {
+            self.runner.journal.reports().properties.entry(name, kind).mark_inconclusive(reason);
+        };
+        match *schedule {
+            PropertySchedule::Once => {
+                let interrupted = self.first_interrupted.lock().clone();
+                if let Some(command) = interrupted.filter(|_| kind == PropertyKind::Finally) {
+                    let reason = format!("not evaluated, because `{command}` did not complete");
+                    return self.runner.journal.reports().properties.entry(name, kind).skip(reason);
+                }
+                match self.execute(exec, sleep(PROPERTY_TIMEOUT)).await {
+                    Ok(completed) => record(check(completed)),
+                    Err(Incomplete::Platform(error)) => give_up(cannot_run(exec, &error)),
+                    Err(Incomplete::TimedOut) => {
+                        give_up(format!("still running after {}", duration(PROPERTY_TIMEOUT)));
+                    }
+                }
+            }
+            PropertySchedule::Within(limit) => {
+                let (start, mut last) = (Instant::now(), None);
+                while start.elapsed() < limit {
+                    match self.execute(exec, sleep_until(start + limit)).await {
+                        Ok(completed) => match check(completed) {
+                            (true, _, example) => {
+                                let elapsed = start.elapsed().as_secs_f64();
+                                return record((
+                                    true,
+                                    format!("held after {elapsed:.1} s"),
+                                    example,
+                                ));
+                            }
+                            (false, detail, example) => last = Some(Ok((detail, example))),
+                        },
+                        Err(Incomplete::Platform(error)) => last = Some(Err(error)),
+                        Err(Incomplete::TimedOut) => break,
+                    }
+                    sleep_until((Instant::now() + RETRY_INTERVAL).min(start + limit)).await;
+                }
+                let limit = duration(limit);
+                match last {
+                    Some(Ok((detail, example))) => {
+                        record((false, format!("did not hold within {limit}: {detail}"), example));
+                    }
+                    Some(Err(error)) => give_up(cannot_run(exec, &error)),
+                    None => give_up(format!("the first attempt was still running after {limit}")),
+                }
+            }
+            PropertySchedule::Every(pause) => {
+                let mut has_run = false;
+                loop {
+                    match self.execute(exec, self.drain_timeout()).await {
+                        Ok(completed) => {
+                            record(check(completed));
+                            has_run = true;
+                        }
+                        Err(Incomplete::TimedOut) => return give_up(still_running()),
+                        Err(Incomplete::Platform(error @ CommandError::CannotStart(_))) => {
+                            return give_up(cannot_run(exec, &error));
+                        }
+                        Err(Incomplete::Platform(_)) => {} // the container is down
+                    }
+                    if timeout(pause, self.reached(RunStage::Draining)).await.is_ok() {
+                        break;
+                    }
+                }
+                if !has_run {
+                    give_up(cannot_run(exec, &CommandError::NotRunning));
+                }
+            }
+        }
+    }
+
+    async fn run_and_check(&self, exec: &ExecStep) {
+        let limit = async {
+            match exec.within {
+                Some(limit) => sleep(limit.0).await,
+                None => self.drain_timeout().await,
+            }
+        };
+        let result = self.execute(exec, limit).await;
+        // A fault may stop the container of a driver.
+        let is_excused = exec.driver.is_some() && self.has_faults();
+        let reason = match result {
+            Ok(completed) => {
+                let is_enabled = self.runner.scenario.default_properties.commands_succeed;
+                if let Some(name) = exec.property_name().filter(|_| is_enabled) {
+                    let (holds, detail, example) = self.check(completed, exec.status, None);
+                    let properties = &mut self.runner.journal.reports().properties;
+                    properties.entry(&name, PropertyKind::Command).evaluate(holds, detail, example);
+                }
+                return;
+            }
+            Err(Incomplete::Platform(CommandError::NotRunning)) if is_excused => {
+                return self.skip(exec, cannot_run(exec, &CommandError::NotRunning));
+            }
+            Err(Incomplete::Platform(error @ CommandError::ContainerStopped)) if is_excused => {
+                self.first_interrupted.lock().get_or_insert_with(|| exec.label().to_owned());
+                return self.skip(exec, cannot_run(exec, &error));
+            }
+            Err(Incomplete::Platform(error)) => cannot_run(exec, &error),
+            Err(Incomplete::TimedOut) => match exec.within {
+                Some(limit) => format!("still running after {}; raise `within`", duration(limit.0)),
+                None => format!("{}; set `within`", still_running()),
+            },
+        };
+        self.first_interrupted.lock().get_or_insert_with(|| exec.label().to_owned());
+        self.give_up(exec, reason);
+    }
+
+    /// Records that a step's command never started because its phase ended.
+    pub(super) fn cancel(&self, exec: &ExecStep) {
+        let reason = "the phase's workload ended before this step was due".to_owned();
+        if exec.driver.is_some() { self.skip(exec, reason) } else { self.give_up(exec, reason) }
+    }
+
+    fn give_up(&self, exec: &ExecStep, reason: String) {
+        let name = exec.property_name().unwrap_or_else(|| format!("{} exits", exec.label()));
+        let properties = &mut self.runner.journal.reports().properties;
+        properties.entry(&name, PropertyKind::Command).mark_inconclusive(reason);
+    }
+
+    /// Records that a driver did not complete, for a reason that is not an error.
+    fn skip(&self, exec: &ExecStep, reason: String) {
+        let is_enabled = self.runner.scenario.default_properties.commands_succeed;
+        if let Some(name) = exec.property_name().filter(|_| is_enabled) {
+            let properties = &mut self.runner.journal.reports().properties;
+            properties.entry(&name, PropertyKind::Command).skip(reason);
+        }
+    }
+
+    /// Runs a command in the first running container of its target, and kills it when `limit`
+    /// completes.
+    async fn execute(
+        &self,
+        exec: &ExecStep,
+        limit: impl Future<Output = ()>,
+    ) -> Result<Completed, Incomplete> {
+        let Runner { journal, platform, .. } = self.runner;
+        let run = async {
+            for (container, node) in self.containers(&exec.target)? {
+                let id = journal.reports().add_command(exec.label());
+                let command = ContainerCommand { id, args: exec.command.clone() };
+                let _running = RunningCommand::new(self.coverage, node);
+                match platform.run_command(node, command).await {
+                    Err(CommandError::NotRunning) => {}
+                    result => return result.map(|output| Completed { container, output }),
+                }
+            }
+            Err(CommandError::NotRunning)
+        };
+        let completed = tokio::select! {
+            biased;
+            result = run => result.map_err(Incomplete::Platform)?,
+            () = limit => return Err(Incomplete::TimedOut),
+        };
+        let text = format!("`{}` exited with status {}", exec.label(), completed.output.status);
+        journal.record_event(platform.now(), completed.container.as_str(), Event::Note(text));
+        Ok(completed)
+    }
+
+    /// Returns the names and hosts of a target's containers.
+    fn containers(&self, target: &str) -> Result<Vec<(Name, NodeId)>, CommandError> {
+        let target = roles::resolve_name(target, self.runner).map_err(CommandError::CannotStart)?;
+        let nodes = self.runner.system.nodes(&target);
+        let pods = self.runner.system.members().into_iter();
+        let pods = pods.filter(|pod| nodes.contains(&pod.node));
+        Ok(pods.map(|pod| (pod.member.name.into(), pod.node)).collect())
+    }
+
+    /// Compares a command's result with the required one. Returns whether it matches, a description
+    /// and the evidence.
+    fn check(
+        &self,
+        Completed { container, output }: Completed,
+        status: Option<i32>,
+        stdout: Option<&str>,
+    ) -> (bool, String, PropertyExample) {
+        let actual = output.stdout.trim();
+        let (holds, detail) = match stdout.map(str::trim) {
+            _ if status.is_some_and(|status| status != output.status) => {
+                (false, format!("exited with status {}", output.status))
+            }
+            Some(expected) if expected != actual => {
+                let start = &actual[..actual.floor_char_boundary(80)];
+                (false, format!("printed {start:?}, expected {expected:?}"))
+            }
+            Some(expected) => (true, format!("printed {expected:?}")),
+            None => (true, format!("exited with status {}", output.status)),
+        };
+        let lines: Vec<&str> = [&output.stdout, &output.stderr]
+            .into_iter()
+            .flat_map(|text| last_lines(text))
+            .collect();
+        let details = if lines.is_empty() { Default::default() } else { lines.join("\n").into() };
+        let at_us = micros(self.runner.platform.now());
+        (holds, detail, PropertyExample { at_us, container, details })
+    }
+
+    fn has_faults(&self) -> bool {
+        let is_fault = |one: &TimedEvent| one.is_fault() || one.event.ends_processes();
+        self.runner.journal.with(|events, _| events.iter().any(is_fault))
+    }
+
+    async fn drain_timeout(&self) {
+        self.reached(RunStage::Draining).await;
+        sleep(DRAIN_TIMEOUT).await;
+    }
+
+    async fn reached(&self, stage: RunStage) {
+        // The sender outlives this future.
+        let _ = self.stage.subscribe().wait_for(|current| *current >= stage).await;
+    }
+}
+
+/// Marks a host as in use for as long as a command runs on it.
+struct RunningCommand<'a> {
+    coverage: &'a Mutex<FaultCoverage>,
+    node: NodeId,
+}
+
+impl<'a> RunningCommand<'a> {
+    fn new(coverage: &'a Mutex<FaultCoverage>, node: NodeId) -> Self {
+        *coverage.lock().commands.entry(node).or_default() += 1;
+        Self { coverage, node }
+    }
+}
+
+impl Drop for RunningCommand<'_> {
+    fn drop(&mut self) {
+        self.coverage.lock().commands.entry(self.node).and_modify(|count| *count -= 1);
+    }
+}
+
+fn still_running() -> String {
+    format!("still running {} after the last phase", duration(DRAIN_TIMEOUT))
+}
+
+fn cannot_run(exec: &ExecStep, error: &CommandError) -> String {
+    format!("`{}` in {}: {error}", exec.label(), exec.target.value)
+}
+
+/// Returns the last lines of `text` that are neither blank nor messages, each cut to 500 bytes.
+fn last_lines(text: &str) -> Vec<&str> {
+    let is_text = |line: &&str| !line.trim().is_empty() && !crate::message::is_message(line);
+    let lines = text.lines().rev().filter(is_text).take(LAST_LINES);
+    let mut lines: Vec<&str> = lines.map(|line| &line[..line.floor_char_boundary(500)]).collect();
+    lines.reverse();
+    lines
+}

@@ -1,0 +1,85 @@
+//! Heals all faults, for a quiet period or for the properties that end a run, and evaluates those
+//! properties.
+
+use std::time::Duration;
+
+use squall_chaos::ChaosPodPhase;
+use squall_record::PropertyKind;
+use squall_scenario::file::PropertySchedule;
+use tokio::time::{Instant, sleep};
+
+use super::ScenarioRun;
+use crate::journal::micros;
+use crate::runner::commands::RunStage;
+
+/// Maximum time to wait for all containers to be ready before a property is evaluated once.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Minimum time between the last fault or repair and a property that is evaluated once. A container
+/// without a health check counts as ready before its program has recovered.
+const RECOVERY_TIME: Duration = Duration::from_secs(10);
+
+impl ScenarioRun<'_> {
+    /// Undoes every fault that is active, whether or not its step has `for`.
+    pub(super) fn heal_all(&mut self) {
+        self.undo_started(|_| true);
+        let steps = self.faults.heal_remaining();
+        self.begin(steps);
+    }
+
+    /// Heals all faults if an `eventually` or `finally` property needs that, and waits for
+    /// top-level workloads. Then stops starting commands, and kills the drivers if there is an
+    /// `eventually` but no `finally` property.
+    pub(super) async fn prepare_ending(&mut self) {
+        let has = |kind| self.runner.scenario.properties.iter().any(|one| one.kind == kind);
+        let (has_eventually, has_finally) =
+            (has(PropertyKind::Eventually), has(PropertyKind::Finally));
+        if has_eventually || has_finally {
+            self.heal_all();
+        }
+        let commands = self.commands;
+        if commands.has_workloads() {
+            self.run_until(commands.workloads_ended()).await;
+        }
+        let kills_drivers = has_eventually && !has_finally;
+        commands.enter(if kills_drivers { RunStage::Ending } else { RunStage::Draining });
+    }
+
+    /// Evaluates the `eventually` and `finally` properties, in that order.
+    pub(super) async fn run_ending(&mut self) {
+        let mut has_waited = false;
+        for kind in [PropertyKind::Eventually, PropertyKind::Finally] {
+            for property in self.runner.scenario.properties.iter().filter(|one| one.kind == kind) {
+                if property.schedule() == Some(PropertySchedule::Once) && !has_waited {
+                    wait_for_recovery(self.runner).await;
+                    has_waited = true;
+                }
+                self.commands.run_property(property).await;
+            }
+        }
+    }
+}
+
+async fn wait_for_recovery(runner: &crate::Runner) {
+    let last_change_us = runner.journal.with(|events, _| {
+        let has_faults = events.iter().any(|event| event.is_fault());
+        let last = events.iter().rev().find(|event| event.is_fault() || event.is_repair());
+        last.filter(|_| has_faults).map(|event| event.at_us)
+    });
+    let Some(last_change_us) = last_change_us else {
+        return;
+    };
+    let elapsed_us = micros(runner.platform.now()).saturating_sub(last_change_us);
+    sleep(RECOVERY_TIME.saturating_sub(Duration::from_micros(elapsed_us))).await;
+    let is_ready = || {
+        runner.system.members().iter().all(|pod| {
+            matches!(pod.member.phase, ChaosPodPhase::Succeeded | ChaosPodPhase::Failed)
+                || runner.journal.is_ready(&pod.member.name)
+        })
+    };
+    let deadline = Instant::now() + READY_TIMEOUT;
+    while !is_ready() && Instant::now() < deadline {
+        sleep(READY_POLL_INTERVAL).await;
+    }
+}

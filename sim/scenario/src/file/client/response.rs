@@ -1,0 +1,160 @@
+//! A request's `expect` and `capture` keys: checks on the response, and values for later requests.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use squall_yaml::{FileProblems, InvalidValue, Located, OrderedMap, YamlNode, scalar};
+
+use super::extract::{JsonPath, pattern};
+use super::flow::to_yaml;
+use super::{ResponseExtractor, header_name};
+use crate::file::generate::is_name;
+use crate::file::values::{self, NonEmptyList, usual};
+
+/// The conditions that a response must satisfy. Strings may contain `${NAME}`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ResponseCheck {
+    /// The accepted statuses. If empty, 2xx and 304 are accepted.
+    pub status: Vec<StatusRange>,
+    /// The path of the final URL. A trailing `*` matches any suffix.
+    pub url: Option<String>,
+    /// Text that the body contains.
+    pub body: Option<String>,
+    /// JSON paths into the body, each with its required value.
+    pub json: Vec<(Vec<String>, Value)>,
+}
+
+/// A value that is extracted from a response and stored in a variable.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResponseCapture {
+    pub name: String,
+    pub from: ResponseExtractor,
+}
+
+/// An inclusive range of HTTP statuses: `503`, `400-499`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StatusRange(pub u16, pub u16);
+
+impl StatusRange {
+    /// Returns true if one of `ranges` contains `status`.
+    pub fn any_contains(ranges: &[Self], status: u16) -> bool {
+        ranges.iter().any(|range| (range.0..=range.1).contains(&status))
+    }
+}
+
+scalar!(
+    StatusRange,
+    "a status or a range",
+    ["503", "400-499"],
+    |text| {
+        let (low, high) = text.split_once('-').unwrap_or((text, text));
+        match (low.trim().parse(), high.trim().parse()) {
+            (Ok(low @ 100..), Ok(high @ ..=599)) if low <= high => Ok(Self(low, high)),
+            _ => Err(InvalidValue::default()),
+        }
+    },
+    |range| if range.0 == range.1 {
+        range.0.to_string()
+    } else {
+        format!("{}-{}", range.0, range.1)
+    }
+);
+
+/// Checks on a response. All must hold.
+#[derive(Clone, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "ResponseCheck")]
+pub(super) struct RawResponseCheck {
+    /// Accepted statuses: `201`, `[200-299, 302]`. A redirect with a listed status is not followed.
+    /// Default: 2xx and 304.
+    status: Option<NonEmptyList<StatusRange>>,
+    /// Path of the final URL after redirects, such as `/home` or `/orders/*`. Default: the
+    /// requested URL, unless `body` or `json` is set.
+    pub(super) url: Option<Located<String>>,
+    /// Text that the body must contain. Default: any body.
+    pub(super) body: Option<Located<String>>,
+    /// Required values in a JSON body, by path: `{$.state: paid}`. Default: none.
+    #[serde(default, skip_serializing_if = "usual")]
+    pub(super) json: OrderedMap<Located<String>, YamlNode>,
+}
+
+impl RawResponseCheck {
+    pub(super) fn read(self, problems: &mut FileProblems) -> ResponseCheck {
+        if let Some(url) = self.url.as_ref().filter(|url| !url.starts_with('/')) {
+            let help = "write the path without the host, such as `url: /home`";
+            problems.add_with_help(url.line, "`expect.url` must start with `/`", help);
+        }
+        let json = self.json.0.iter().filter_map(|(path, value)| {
+            let JsonPath(steps) = problems.check(path.line, path.parse::<JsonPath>())?;
+            Some((steps, Value::from(value)))
+        });
+        ResponseCheck {
+            json: json.collect(),
+            status: values::all(self.status),
+            url: self.url.map(|url| url.value),
+            body: self.body.map(|body| body.value),
+        }
+    }
+}
+
+impl From<&ResponseCheck> for RawResponseCheck {
+    fn from(check: &ResponseCheck) -> Self {
+        let json = check.json.iter();
+        let json =
+            json.map(|(path, value)| (JsonPath(path.clone()).to_string().into(), to_yaml(value)));
+        Self {
+            status: NonEmptyList::new(check.status.iter().copied()),
+            url: check.url.clone().map(Into::into),
+            body: check.body.clone().map(Into::into),
+            json: OrderedMap(json.collect()),
+        }
+    }
+}
+
+/// Extracts a value from a response. Set exactly one of `json`, `header` and `regexp`.
+#[derive(Clone, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "Capture")]
+pub(super) struct RawCapture {
+    /// JSON path into the body: `$.items[0].id`.
+    json: Option<JsonPath>,
+    /// Name of a response header.
+    header: Option<String>,
+    /// Regular expression on the body. Its first capture group is the value.
+    regexp: Option<String>,
+    /// Name of the variable, which later steps use as `${NAME}`.
+    #[serde(rename = "as")]
+    pub(super) name: Located<String>,
+}
+
+impl RawCapture {
+    pub(super) fn read(self, problems: &mut FileProblems) -> Option<ResponseCapture> {
+        let from = match (self.json, self.header, self.regexp) {
+            _ if !is_name(&self.name) => Err(InvalidValue::new(
+                format!("`{}` is not a valid variable name", self.name.value),
+                "use letters, digits and `_`, and do not start with a digit",
+            )),
+            (Some(JsonPath(steps)), None, None) => Ok(ResponseExtractor::Json(steps)),
+            (None, Some(name), None) => header_name(&name).map(ResponseExtractor::Header),
+            (None, None, Some(text)) => pattern(text).map(ResponseExtractor::Text),
+            _ => Err(InvalidValue::new(
+                "a capture needs exactly one of `json`, `header` and `regexp`",
+                "write for example `capture: {json: $.id, as: order}`",
+            )),
+        };
+        Some(ResponseCapture { from: problems.check(self.name.line, from)?, name: self.name.value })
+    }
+}
+
+impl From<&ResponseCapture> for RawCapture {
+    fn from(capture: &ResponseCapture) -> Self {
+        let name = capture.name.clone().into();
+        let mut raw = Self { json: None, header: None, regexp: None, name };
+        match &capture.from {
+            ResponseExtractor::Json(steps) => raw.json = Some(JsonPath(steps.clone())),
+            ResponseExtractor::Header(name) => raw.header = Some(name.to_string()),
+            ResponseExtractor::Text(text) => raw.regexp = Some(text.clone()),
+            // The parser does not produce these for a capture.
+            ResponseExtractor::Metric(_) | ResponseExtractor::Log { .. } => {}
+        }
+        raw
+    }
+}

@@ -1,0 +1,123 @@
+//! Distinguishes servers from services that only run tests or other commands.
+//!
+//! Manifests do not declare this, so the result is a heuristic. It selects only defaults: the
+//! targets of generated faults, and whether a workload replaces a service's command, and whether
+//! the stub may replace a service.
+
+use squall_compose::{ComposeRestartPolicy, ComposeService, HealthcheckSetting};
+use squall_container::images;
+
+use crate::{PlannedSystem, ScenarioPlan};
+
+/// Programs that implement images which need not be servers.
+const GENERIC: [&str; 2] = [images::REAL, images::SHELL_PROGRAM];
+
+/// Words in the names of test services. `sut` is the name that Docker Hub's automated tests use.
+const TEST_WORDS: [&str; 7] = ["test", "tests", "tester", "e2e", "pytest", "smoke", "sut"];
+
+impl ScenarioPlan {
+    /// Returns true if the service or workload `name` appears to accept connections.
+    pub fn is_server(&self, name: &str) -> bool {
+        match &self.cluster {
+            PlannedSystem::Compose(system) => {
+                let all = system.services.iter().map(|service| service.as_written());
+                let mut services = system.services.iter().filter(|service| service.name == name);
+                services.any(|one| !is_idle(&one.launch.args) && is_server(one, all.clone()))
+            }
+            PlannedSystem::Kubernetes(system, _) => {
+                let mut workloads =
+                    system.workloads.iter().filter(|workload| workload.name == name);
+                workloads.any(|workload| {
+                    let template = &workload.template;
+                    let is_selected = system.services.iter().any(|service| {
+                        let mut selector = service.selector.iter();
+                        !service.selector.is_empty()
+                            && selector.all(|(key, value)| template.labels.get(key) == Some(value))
+                    });
+                    let mut active = template.containers.iter().filter(|one| !is_idle(&one.args));
+                    active.any(|container| is_selected || !container.ports.is_empty())
+                })
+            }
+        }
+    }
+
+    /// Returns true if the Compose service `name` may exit on its own, like a test suite.
+    pub fn may_be_one_shot(&self, name: &str) -> bool {
+        let PlannedSystem::Compose(system) = &self.cluster else {
+            return false;
+        };
+        let all = system.services.iter().map(|service| service.as_written());
+        all.clone().any(|service| service.name == name && may_be_one_shot(service, all.clone()))
+    }
+}
+
+/// Returns true if the service is not a server and is not restarted when it exits.
+pub(crate) fn may_be_one_shot<'a>(
+    service: &ComposeService,
+    all: impl Iterator<Item = &'a ComposeService>,
+) -> bool {
+    service.restart == ComposeRestartPolicy::No && !is_server(service, all)
+}
+
+/// Returns true if the service may run tests: it is named like a test suite, or it is a shell
+/// script that is not a server.
+pub(crate) fn may_be_test<'a>(
+    service: &ComposeService,
+    all: impl Iterator<Item = &'a ComposeService>,
+) -> bool {
+    let line = command_line(service);
+    let program = line.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let is_script = ["sh", "bash", "ash", "dash"].contains(&program) || program.ends_with(".sh");
+    !is_idle(&line)
+        && (TEST_WORDS.contains(&service.name.as_str())
+            || ((is_script || has_test_name(service)) && may_be_one_shot(service, all)))
+}
+
+/// Returns true if a word in the service's name suggests a test suite.
+pub(crate) fn has_test_name(service: &ComposeService) -> bool {
+    service.name.split(['-', '_', '.']).any(|word| TEST_WORDS.contains(&word))
+}
+
+/// Returns the service's `entrypoint` followed by its `command`.
+pub(crate) fn command_line(service: &ComposeService) -> Vec<String> {
+    let parts = service.entrypoint.iter().chain(&service.command);
+    parts.flat_map(|words| words.value.clone()).collect()
+}
+
+/// Returns true if the service has a port, a health check or a well-known server image, or if
+/// another service refers to it.
+fn is_server<'a>(service: &ComposeService, all: impl Iterator<Item = &'a ComposeService>) -> bool {
+    let known = service.image.as_ref().and_then(|image| images::known(&image.value));
+    let mut others = all.filter(|other| other.name != service.name);
+    !service.ports.is_empty()
+        || !service.exposed.is_empty()
+        || matches!(service.healthcheck, HealthcheckSetting::Given(_))
+        || known.is_some_and(|image| image.port.is_some() || !GENERIC.contains(&image.program))
+        || others.any(|other| refers_to(other, &service.name))
+}
+
+/// Returns true if the service depends on `name` or has its address in its environment or command.
+fn refers_to(service: &ComposeService, name: &str) -> bool {
+    let forms = [format!("//{name}"), format!("@{name}"), format!("{name}:")];
+    let has_address = |text: &String| forms.iter().any(|form| text.contains(form));
+    let is_address = |(key, value): (&String, &String)| {
+        has_address(value) || (key.contains("HOST") && value == name)
+    };
+    service.depends_on.iter().any(|dependency| dependency.value.service == name)
+        || service.environment.iter().any(is_address)
+        || service.command.iter().flat_map(|command| &command.value).any(has_address)
+}
+
+/// Returns true if the command only keeps its container running.
+pub(crate) fn is_idle(args: &[String]) -> bool {
+    let line = match args {
+        [_, option, script] if option == "-c" => script.clone(),
+        args => args.join(" "),
+    };
+    let words: Vec<&str> = line.split_whitespace().collect();
+    match words.as_slice() {
+        [program, _] => program.ends_with("sleep"),
+        [program, "-f", "/dev/null"] => program.ends_with("tail"),
+        _ => false,
+    }
+}
