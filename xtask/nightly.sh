@@ -57,6 +57,7 @@ check '' 'cargo bench --locked --workspace'
 # Real programs in the simulation, including those that start slowly.
 check 'java go haproxy patroni' 'cargo test --locked -p squall-guest --test it -- --ignored'
 check 'pytest-3' 'cargo test --locked -p squall-cli --test it pytest_tutorial -- --ignored'
+check 'prometheus prometheus-alertmanager prometheus-postgres-exporter' 'cargo test --locked -p squall-cli --test it unmodified_prometheus -- --ignored'
 check 'k6' 'cargo test --locked -p squall-cli --test it k6 -- --ignored'
 check 'python3' 'sim/guest/tests/seeds/twice.sh'
 check 'cc go javac python3' 'sim/guest/tests/races/shrunk.sh'

@@ -289,7 +289,9 @@ for fd in os.open(os.environ['SQUALL_HISTORY'], os.O_CREAT | os.O_RDWR), os.open
 fn oom_kill_is_reported() {
     let spec = ProcessSpec { memory_limit_bytes: Some(16 << 20), ..spec(&["sleep", "infinity"]) };
     simulate_guest(1, spec, async |container| {
-        let output = container.run(1, &["tail", "/dev/zero"]).await.unwrap();
+        // Memory is checked at syscalls, so the script sleeps between allocations.
+        let script = "text=a; while :; do text=$text$text; sleep 0.01; done";
+        let output = container.run(1, &["sh", "-c", script]).await.unwrap();
         assert_eq!(output.status, 137);
         assert_eq!(container.lines(LineStream::Message(1)), [r#"{"squall_oom_kill":{}}"#]);
     });
