@@ -1,7 +1,7 @@
 //! Distinguishes servers from services that only run tests or other commands.
 //!
 //! Manifests do not declare this, so the result is a heuristic. It selects only defaults: the
-//! targets of generated faults, and whether a workload replaces a service's command, and whether
+//! targets of generated faults, whether a workload replaces a service's command, and whether
 //! the stub may replace a service.
 
 use squall_compose::{ComposeRestartPolicy, ComposeService, HealthcheckSetting};
