@@ -41,7 +41,7 @@ check 'c++' 'cargo check --manifest-path fuzz/Cargo.toml'
 
 # Simulations that need no external programs.
 check '' 'cargo test --locked --release -p squall-tests --test it reference_systems -- --ignored'
-check '' 'cargo test --locked --release -p squall-tests --test it determinism -- --ignored'
+check '' 'cargo test --locked --release -p squall-tests --test it -- --ignored determinism book_output cpu_queueing'
 check 'python3' 'cargo test --locked --release -p squall-tests --test it every_outage -- --ignored'
 injected_bugs='--config profile.release.package.squall-host.debug-assertions=true
     --config profile.release.package.squall-tests.debug-assertions=true'
@@ -60,8 +60,15 @@ check 'pytest-3' 'cargo test --locked -p squall-cli --test it pytest_tutorial --
 check 'prometheus prometheus-alertmanager prometheus-postgres-exporter' 'cargo test --locked -p squall-cli --test it unmodified_prometheus -- --ignored'
 check 'k6' 'cargo test --locked -p squall-cli --test it k6 -- --ignored'
 check 'python3' 'sim/guest/tests/seeds/twice.sh'
+check 'mongod python3' '"$SQUALL" run sim/guest/tests/mongodb/replica-set.yaml --check-determinism'
+check 'objdump' 'cargo test --locked -p squall-machine -- --ignored'
 check 'cc go javac python3' 'sim/guest/tests/races/shrunk.sh'
 check "redis-server redis-sentinel rabbitmq-server $postgres python3" 'tests/losses.py'
+check 'nats-server python3' '"$SQUALL" sweep examples/jetstream/scenario.yaml --seeds 1..11'
+check 'nats-server python3' '"$SQUALL" run examples/jetstream/scenario.yaml --variant default'
+for variant in '' '--variant open-datasync' '--variant no-fsync'; do
+    check "etcd $postgres python3" "\"\$SQUALL\" run tests/real/power-loss/scenario.yaml $variant"
+done
 check 'nginx haproxy' 'tests/real/emulators.sh'
 check '' 'tests/real/reference-systems.sh'
 check 'dpkg-query python3' 'tests/real/guests.sh'
@@ -94,6 +101,7 @@ check 'docker docker-compose nft tc losetup debugfs' '"$SQUALL" run tests/real/d
 for scenario in postgres-compose/kill-follower postgres-k8s/one-of-each-killed splitdim/store-killed-1s ha-counter/counter-killed weather-patroni/kill-leader; do
     check 'docker docker-compose' "\"\$SQUALL\" run scenarios/$scenario.yaml --on docker"
 done
+check 'docker docker-compose javac python3' 'xtask/startup/fit.py redeploy'
 check 'etcd kubectl kube-apiserver openssl' 'tests/real/apiserver.sh'
 check 'docker docker-compose curl' 'scenarios/postgres-k8s/images/check.sh'
 if kubectl config current-context >/dev/null 2>&1; then

@@ -10,7 +10,7 @@ system:
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 1
+seed: 0
 expected: {failures: [counter/linearizable, counter/increments-add-up]}
 
 clients:

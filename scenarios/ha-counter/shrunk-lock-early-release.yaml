@@ -9,7 +9,7 @@ description: >
   The smallest run in which the original implementation loses an increment. No fault is injected. Two counters read 32
   within 10 ms and both write 33, so two clients receive 33. See the diagram in the README.
 
-seed: 7
+seed: 1
 expected: {failures: [counter/linearizable]}
 
 system:

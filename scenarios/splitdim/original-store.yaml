@@ -11,7 +11,7 @@ system:
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 4
+seed: 0
 
 clients:
   - name: transfers

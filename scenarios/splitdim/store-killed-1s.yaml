@@ -9,7 +9,7 @@ system:
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 10
+seed: 5
 
 clients:
   - name: transfers

@@ -9,7 +9,7 @@ system:
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}
 
-seed: 40
+seed: 3
 
 clients:
   - name: transfers

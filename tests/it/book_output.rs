@@ -6,6 +6,7 @@ use squall_report::request_trace;
 use squall_tests::{plan, root, run_seed};
 
 #[test]
+#[ignore = "slow: simulates a failover twice; use a release build"]
 fn request_trace_shown_in_the_docs_matches_the_actual_output() {
     let plan = plan(&root().join("scenarios/weather-patroni/kill-leader.yaml")).unwrap();
     let record = run_seed(&plan, 1).unwrap();

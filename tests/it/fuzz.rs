@@ -70,7 +70,7 @@ impl System {
     fn config(&self) -> Config {
         // Each shrink iteration is a full run. proptest removes faults first, so the limit only
         // leaves the times of the remaining faults partly shrunk.
-        Config { max_shrink_iters: 10, ..config(self.cases, 1) }
+        Config { max_shrink_iters: 10, ..config(self.cases, 2) }
     }
 
     fn test(&self, variant: &str, faults: Vec<Fault>) -> Test {

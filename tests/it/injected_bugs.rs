@@ -1,7 +1,7 @@
 //! Checks that Squall finds deliberately injected bugs, and records which scenario and seed detects
 //! each (docs/src/injected-bugs.md).
 //!
-//! The fast tests replay the known seeds. The slow tests repeat the search and print the table for
+//! The fast test replays some known seeds. The slow tests repeat the search and print the table for
 //! the book.
 
 mod catalog;
@@ -102,35 +102,20 @@ fn assert_passes_without_bugs(scenario: &str, seeds: impl IntoIterator<Item = u6
     }
 }
 
+/// Replays one bug of each scenario. The slow search covers all bugs.
 #[test]
-fn each_injected_bug_is_detected_at_its_recorded_seed() {
-    let mut differ = Vec::new();
-    for bug in BUGS {
-        let Some((seed, caught_by, _)) = bug.found else {
-            continue;
-        };
-        let found = find(&plan(bug.scenario, bug.name), seed..seed + 1);
-        let caught_by = caught_by.to_owned();
-        if found != Some(Detection { seed, caught_by }) {
-            let replay = replay(bug.scenario, bug.name, seed);
-            differ.push(format!("{}: {found:?}; {replay}", bug.name));
-        }
-    }
-    let differ = differ.join("\n");
-    assert!(
-        differ.is_empty(),
-        "results changed; run the slow test `searching_all_seeds_finds_each_injected_bug_at_its_recorded_seed`:\n{differ}"
-    );
-}
-
-#[test]
-fn recorded_seeds_pass_when_no_bug_is_injected() {
-    let found = BUGS.iter().map(|bug| {
-        let seed = bug.found.map_or(0, |(seed, ..)| seed);
-        (bug.scenario, seed)
-    });
-    let one_of_each: BTreeMap<&str, u64> = found.collect();
-    for (scenario, seed) in one_of_each {
+fn recorded_seed_fails_with_the_injected_bug_and_passes_without() {
+    let detected = BUGS.iter().filter_map(|bug| Some((bug.scenario, (bug.name, bug.found?))));
+    let mut sample = BTreeMap::from_iter(detected);
+    // This scenario alone takes as long as all others.
+    sample.remove("group");
+    for (scenario, (bug, (seed, caught_by, _))) in sample {
+        assert_eq!(
+            find(&plan(scenario, bug), seed..seed + 1),
+            Some(Detection { seed, caught_by: caught_by.to_owned() }),
+            "run the slow test `searching_all_seeds_finds_each_injected_bug_at_its_recorded_seed`; {}",
+            replay(scenario, bug, seed)
+        );
         assert_passes_without_bugs(scenario, [seed]);
     }
 }

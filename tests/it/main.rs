@@ -17,6 +17,7 @@
 //! | `phrases` | text uses standard terms |
 //! | `reference_systems` | scenarios in `scenarios/` have their expected results |
 //! | `book_output` | output quoted in the book matches a real run |
+//! | `security` | each promise in `SECURITY.md` names a test that exists |
 //! | `simulator_errors` | a simulator error produces no verdict |
 //! | `tutorials` | systems modelled on common tutorials pass |
 //!
@@ -40,5 +41,6 @@ mod names;
 mod phrases;
 mod reference;
 mod reference_systems;
+mod security;
 mod simulator_errors;
 mod tutorials;

@@ -22,9 +22,11 @@ phases:
   - phase: too many requests
     for: 15s
     load: 100/s
-  - phase: normal load again
-    for: 30s
+  - phase: the queues drain
+    for: 5s
     load: on
+  - phase: normal load again
+    for: 25s
     expect: {success: '>= 99%'}
 
 invariants:

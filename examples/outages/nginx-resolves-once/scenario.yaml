@@ -13,7 +13,7 @@ phases:
     for: 5s
     expect: {success: 100%}
   - phase: both are restarted
-    for: 5s
+    for: 6s # longer than the 5 s for which the fixed variant caches an address
     steps:
       - {at: 0s, stop: [api, worker]}
       - {at: 1s, start: worker}

@@ -11,6 +11,8 @@ use crate::history::HistoryArgs;
 use crate::matrix::args::MatrixArgs;
 use crate::options::{Format, RunSelection, duration};
 use crate::output::OutputArgs;
+use crate::permissions::PermissionArgs;
+use crate::replay::{self, ExpectedRun, ReplayArgs};
 use crate::report::{ReportArgs, ReportOutputs};
 use crate::scenarios::{self, ResolvedFile};
 use crate::sweep::args::{MergeArgs, SweepArgs};
@@ -26,6 +28,8 @@ use crate::why::WhyArgs;
 pub(crate) struct CliArgs {
     #[command(subcommand)]
     pub(crate) command: CliCommand,
+    #[command(flatten)]
+    pub(crate) permissions: PermissionArgs,
 }
 
 const EXAMPLES: &str = "\
@@ -42,6 +46,7 @@ Examples:
   squall generate FILE --seed 7                      print the scenario with those faults
   squall shrink FILE --explore --seed 7              minimize a failing run
   squall run FILE --check-determinism                verify that the run is reproducible
+  squall replay run.json                             repeat a recorded run and check it
   squall run FILE --shell api --at 25s               open a shell on a simulated host
   squall run FILE --on docker                        run the scenario on Docker
   squall run FILE --on kubernetes                    run the scenario on a cluster
@@ -56,13 +61,15 @@ Examples:
   squall validate docker-compose.yml nginx.conf      find errors and ignored settings
 
 Exit status:
-  0 passed   1 failed   2 inconclusive
+  0 passed   1 failed   2 inconclusive   3 a replay was not reproduced
   254 invalid arguments or input (nothing was run)   255 simulator error";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Run a scenario and check its expectations and invariants
     Run(RunArgs),
+    /// Repeat a recorded run, and report what has changed since
+    Replay(ReplayArgs),
     /// Run scenarios with many seeds in parallel
     Sweep(SweepArgs),
     /// Run scenarios and their variants, and compare the results in a table
@@ -137,6 +144,20 @@ pub(crate) enum CliCommand {
 }
 
 impl CliCommand {
+    /// Returns true if the command may build the project's images, because it runs the system.
+    pub(crate) fn may_build(&self) -> bool {
+        matches!(
+            self,
+            Self::Run(_)
+                | Self::Sweep(_)
+                | Self::Matrix(_)
+                | Self::Why(_)
+                | Self::Compare(_)
+                | Self::Watch(_)
+                | Self::Shrink(_)
+        )
+    }
+
     /// Returns true if the command simulates containers or removes their files.
     pub(crate) fn has_containers(&self) -> bool {
         match self {
@@ -167,7 +188,7 @@ The shell uses the local machine's programs with the simulated host's network, D
 files. Virtual time is paused while you type and advances while a command blocks. The run resumes
 when the shell exits.";
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[command(after_help = SHELL)]
 pub(crate) struct RunArgs {
     /// A scenario file, a Compose file (each service is killed in turn), or a directory that
@@ -191,6 +212,12 @@ pub(crate) struct RunArgs {
     /// Repeat the run in a second process and report the first event that differs
     #[arg(long)]
     pub(crate) check_determinism: bool,
+    /// Exit with status 3 unless the run's trace hash starts with these digits
+    #[arg(long, value_name = "HASH", value_parser = replay::parse_trace_hash)]
+    pub(crate) expect_trace: Option<String>,
+    /// The recorded run, if this is `squall replay`
+    #[arg(skip)]
+    pub(crate) expected: Option<ExpectedRun>,
     /// Open a shell on the simulated host of this service, container or client
     #[arg(long, value_name = "HOST")]
     pub(crate) shell: Option<String>,
@@ -207,6 +234,9 @@ pub(crate) struct RunArgs {
     /// Print the services' logs to stderr after the run
     #[arg(long)]
     pub(crate) logs: bool,
+    /// Exit when this parent process does
+    #[arg(long, hide = true, value_name = "PID")]
+    pub(crate) parent: Option<i32>,
     #[command(flatten)]
     pub(crate) reports: ReportOutputs,
 }

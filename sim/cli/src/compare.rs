@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`args`] | command-line arguments |
 //! | `platforms`, `side_by_side` | compares the simulation with a real platform, and prints the result |
+//! | `startup` | suggests values for `system.startup` |
 //! | `records` | compares two recorded runs, and writes the HTML comparison |
 //! | `configs` | `--configs`: plans the scenario with two versions of a file |
 //! | `runs` | runs several plans with the same seeds |
@@ -20,6 +21,7 @@ mod records;
 mod runs;
 mod side_by_side;
 mod significance;
+mod startup;
 
 use squall_report::page;
 use squall_scenario::ProgramRegistry;

@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -19,12 +20,14 @@ pub(crate) fn run(
     seed: u64,
     run_once: impl FnOnce(PathBuf) -> Result<RunRecord, CommandExit>,
 ) -> CommandResult {
-    let scratch = Scratch::new().map_err(simulator_error)?;
-    let first_trace = args.trace.clone();
-    let first_trace = first_trace.unwrap_or_else(|| scratch.file("first"));
-    let second_trace = scratch.file("second");
+    // Unnamed files are removed even if this process is killed.
+    let first_file = tempfile::tempfile().map_err(simulator_error)?;
+    let second_file = tempfile::tempfile().map_err(simulator_error)?;
+    let path = |file: &File| PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
+    let first_trace = args.trace.clone().unwrap_or_else(|| path(&first_file));
+    let second_trace = path(&second_file);
     // Run both concurrently.
-    let child = start(args, seed, &second_trace).map_err(simulator_error)?;
+    let child = start(args, seed, &second_file).map_err(simulator_error)?;
     let first = run_once(first_trace.clone());
     let output = child.wait_with_output();
     let (first, output) = (first?.summary, output.map_err(simulator_error)?);
@@ -56,14 +59,15 @@ pub(crate) fn run(
     Ok(first.verdict.into())
 }
 
-fn start(args: &RunArgs, seed: u64, trace: &Path) -> io::Result<Child> {
+fn start(args: &RunArgs, seed: u64, trace: &File) -> io::Result<Child> {
     Command::new(std::env::current_exe()?)
         .arg("run")
         .arg(&args.file.path)
         .args(explore::options(&args.selection.with_seed(seed)))
-        .args(["--format", "json", "--trace"])
-        .arg(trace)
-        .stdin(Stdio::null())
+        .args(["--parent", &std::process::id().to_string()])
+        // The child gets the trace file as its stdin, which it does not otherwise use.
+        .args(["--format", "json", "--trace", "/proc/self/fd/0"])
+        .stdin(trace.try_clone()?)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -113,44 +117,13 @@ fn at(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// A temporary directory that is removed on drop.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> io::Result<Self> {
-        let mut attempt = 0;
-        loop {
-            let name = format!("squall-{}-{attempt}", std::process::id());
-            let path = std::env::temp_dir().join(name);
-            match std::fs::create_dir(&path) {
-                Ok(()) => return Ok(Self(path)),
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists && attempt < 100 => {
-                    attempt += 1;
-                }
-                Err(error) => return Err(at(&path, &error)),
-            }
-        }
-    }
-
-    fn file(&self, name: &str) -> PathBuf {
-        self.0.join(format!("{name}.trace"))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        // Ignore errors: the directory is in the system's temporary directory.
-        drop(std::fs::remove_dir_all(&self.0));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn difference(first: &str, second: &str) -> Option<String> {
-        let scratch = Scratch::new().unwrap();
-        let (a, b) = (scratch.file("a"), scratch.file("b"));
+        let directory = tempfile::tempdir().unwrap();
+        let (a, b) = (directory.path().join("a"), directory.path().join("b"));
         std::fs::write(&a, first).unwrap();
         std::fs::write(&b, second).unwrap();
         first_difference(&a, &b).unwrap()

@@ -6,18 +6,24 @@ use squall_platform_common::CleanupReport;
 use squall_platform_docker::Error;
 use squall_record::RunRecord;
 use squall_runner::{ProgressListener, RunOptions};
-use squall_scenario::ScenarioPlan;
+use squall_scenario::{ScenarioPlan, Secrets};
 
-use crate::exit::{CommandExit, print_error, print_stderr, reject_input};
+use crate::exit::{CommandExit, print_masked_error, print_stderr, reject_input};
 
 pub(crate) fn run(
     plan: &ScenarioPlan,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, CommandExit> {
-    squall_platform_docker::check(plan).map_err(reject_input)?;
-    print_stderr("note: images are pulled or built first, which can take minutes");
-    squall_platform_docker::run(plan, options, progress).map_err(stopped)
+    squall_platform_docker::check(plan)
+        .map_err(|errors| reject_input(plan.secrets.masked_errors(errors)))?;
+    print_stderr(if plan.permissions.forbids_builds {
+        "note: images are pulled first, which can take minutes"
+    } else {
+        "note: images are pulled or built first, which can take minutes; `--no-build` prevents builds"
+    });
+    squall_platform_docker::run(plan, options, progress)
+        .map_err(|error| stopped(error, &plan.secrets))
 }
 
 /// Removes resources left behind by killed runs. The error is a user-facing message.
@@ -25,8 +31,8 @@ pub(crate) fn clean() -> Result<CleanupReport, String> {
     squall_platform_docker::clean().map_err(|error| error.to_string())
 }
 
-fn stopped(error: Error) -> CommandExit {
-    print_error(&error);
+fn stopped(error: Error, secrets: &Secrets) -> CommandExit {
+    print_masked_error(&error, secrets);
     match error {
         Error::Unsupported(_) | Error::Stack(_) | Error::Daemon(_) => CommandExit::BadInput,
         Error::Interrupted => CommandExit::Inconclusive,

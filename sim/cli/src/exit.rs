@@ -7,6 +7,8 @@ use std::io::{self, Write};
 use anstyle::{AnsiColor, Style};
 use squall_host::Diagnostics;
 use squall_record::Verdict;
+use squall_record::untrusted::printable;
+use squall_scenario::Secrets;
 
 /// The exit status of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +17,8 @@ pub(crate) enum CommandExit {
     /// An expectation or invariant failed.
     Failed = 1,
     Inconclusive = 2,
+    /// A replay had another trace or verdict than the original run.
+    NotReproduced = 3,
     /// Invalid arguments or input; nothing was run.
     BadInput = 254,
     SimulatorError = 255,
@@ -37,9 +41,15 @@ const ERROR: Style = AnsiColor::Red.on_default().bold();
 
 /// Prints an error and its chain of sources to stderr.
 pub(crate) fn print_error(error: &dyn Error) {
+    print_masked_error(error, &Secrets::default());
+}
+
+/// Like [`print_error`], for an error that may quote the project's files or another program.
+pub(crate) fn print_masked_error(error: &dyn Error, secrets: &Secrets) {
     let causes = std::iter::successors(Some(error), |&error| error.source());
-    let text: Vec<String> = causes.map(ToString::to_string).collect();
-    print_stderr(format_args!("{ERROR}error{ERROR:#}: {}", text.join(": ")));
+    let text = secrets.masked(&Vec::from_iter(causes.map(ToString::to_string)).join(": "));
+    // A failure to write to stderr cannot be reported.
+    drop(writeln!(anstream::stderr().lock(), "{ERROR}error{ERROR:#}: {text}"));
 }
 
 /// Prints all diagnostics for an invalid input.
@@ -67,10 +77,10 @@ pub(crate) fn simulator_error(error: impl Into<Box<dyn Error>>) -> CommandExit {
     CommandExit::SimulatorError
 }
 
-/// Prints a line to stderr.
+/// Prints a line to stderr, without control characters.
 pub(crate) fn print_stderr(line: impl Display) {
     // A failure to write to stderr cannot be reported.
-    drop(writeln!(anstream::stderr().lock(), "{line}"));
+    drop(writeln!(anstream::stderr().lock(), "{}", printable(&line.to_string())));
 }
 
 /// Turns a failed write to stdout into an error, because the output is lost even if the run passed.

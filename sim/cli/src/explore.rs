@@ -59,7 +59,7 @@ fn print_scenario(
         format!("From {file}")
     };
     let comment = format!("{from}: the same run as\n{command}");
-    let text = write(&scenario, &comment);
+    let text = write(&scenario, &squall_record::untrusted::printable(&comment));
     check_stdout(std::io::stdout().lock().write_all(text.as_bytes()))?;
     Ok(CommandExit::Passed)
 }
@@ -139,10 +139,12 @@ pub(crate) fn build_info() -> BuildInfo {
 
 /// Converts a scenario name to a file stem: `web (kvstore)` becomes `web-kvstore`.
 pub(crate) fn file_stem(name: &str, variant: Option<&str>) -> String {
-    match variant {
+    let stem = match variant {
         Some(variant) => name.replace(&format!(" ({variant})"), &format!("-{variant}")),
         None => name.to_owned(),
-    }
+    };
+    // The project chooses the name, so it must not select a directory.
+    stem.replace('/', "-")
 }
 
 /// Returns the `squall` command line that runs the subcommand `what` with this file and run
@@ -164,7 +166,7 @@ pub(crate) fn replay(file: &Path, chance: &RunSelection) -> Replay {
 }
 
 /// Quotes a word for a POSIX shell, if necessary.
-fn quote(word: String) -> String {
+pub(crate) fn quote(word: String) -> String {
     if word.chars().all(|char| char.is_alphanumeric() || "%+,-./:=@_".contains(char)) {
         return word;
     }
@@ -176,6 +178,9 @@ pub(crate) fn options(chance: &RunSelection) -> Vec<String> {
     let mut options = Vec::new();
     if let Some(program) = &chance.default_program {
         options.extend(["--default-program".to_owned(), program.clone()]);
+    }
+    for name in &chance.real {
+        options.extend(["--real".to_owned(), name.clone()]);
     }
     if let Some(variant) = &chance.variant {
         options.extend(["--variant".to_owned(), variant.clone()]);
@@ -189,5 +194,6 @@ pub(crate) fn options(chance: &RunSelection) -> Vec<String> {
     if let Some(seed) = chance.seed {
         options.extend(["--seed".to_owned(), seed.to_string()]);
     }
+    options.extend(crate::permissions::options());
     options
 }

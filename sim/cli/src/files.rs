@@ -8,6 +8,7 @@ use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use squall_container::ProjectBoundary;
 use tempfile::NamedTempFile;
 
 use crate::exit::{CommandExit, bad_input};
@@ -26,10 +27,22 @@ pub(crate) const RESULTS: FileMark = FileMark("{\"scenario\":");
 /// The marker of a scenario written by `squall shrink`.
 pub(crate) const SHRUNK: FileMark = FileMark("# Written by: ");
 
+/// Returns true if these are the contents of a file that Squall wrote.
+pub(crate) fn is_output(contents: &[u8]) -> bool {
+    use squall_report::{junit, page, perfetto};
+    let head = String::from_utf8_lossy(&contents[..contents.len().min(HEAD_BYTES as usize)]);
+    // The keys of a sweep's results and of `--format json` are in different orders.
+    let is_result = head.starts_with('{') && head.contains("\"trace_hash\":");
+    is_result
+        || [RECORD.0, TRACE.0, SHRUNK.0, perfetto::MARK].iter().any(|mark| head.starts_with(mark))
+        || [page::MARK, junit::MARK].iter().any(|mark| head.contains(mark))
+}
+
 /// Checks in advance that `file` can be written and would not replace an unrelated file. Prints any
 /// error.
 pub(crate) fn check(file: &Path, mark: FileMark) -> Result<(), CommandExit> {
     let cannot = |why: &str| Err(write_error(file, why));
+    ProjectBoundary::check_output(file).or_else(|why| cannot(&why))?;
     let place = resolve_path(file);
     if place.is_dir() {
         return cannot("this is a directory");
@@ -58,6 +71,7 @@ pub(crate) fn write(
     file: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), CommandExit> {
+    ProjectBoundary::check_output(file).map_err(|why| write_error(file, &why))?;
     let place = resolve_path(file);
     let fill = |out: File| {
         let mut out = BufWriter::new(out);
@@ -92,7 +106,7 @@ fn directory(file: &Path) -> &Path {
 
 /// Returns true for special files such as `/dev/stdout`, which are written directly.
 fn is_special(place: &Path) -> bool {
-    place.metadata().is_ok_and(|it| !it.is_file())
+    place.starts_with("/proc/self/fd") || place.metadata().is_ok_and(|it| !it.is_file())
 }
 
 /// Returns true if the file is missing, is empty or has the marker.

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use squall_container::{LocalImage, WantedImage};
+use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, WantedImage};
 use squall_image::{Cleaned, ImageError, ImageFinder, ImageStore};
+use squall_scenario::ProjectPermissions;
 
 use crate::exit::{CommandExit, CommandResult, print_stderr, setup_error};
 
@@ -14,8 +15,8 @@ use crate::exit::{CommandExit, CommandResult, print_stderr, setup_error};
 /// `docker,podman`. Empty disables them.
 const ENGINES: &str = "SQUALL_ENGINES";
 
-/// Returns the image lookup for a run. It builds missing images only if `builds` is true.
-pub(crate) fn finder(builds: bool) -> squall_scenario::ImageLookup {
+/// Returns the image lookup for a run. It builds missing images only if `permissions` allow it.
+pub(crate) fn finder(permissions: ProjectPermissions) -> squall_scenario::ImageLookup {
     // Each finder caches its images and prevents other processes from removing them.
     let finders: Mutex<BTreeMap<Vec<PathBuf>, Arc<ImageFinder>>> = Mutex::default();
     squall_scenario::ImageLookup::new(move |archives, image| {
@@ -23,14 +24,22 @@ pub(crate) fn finder(builds: bool) -> squall_scenario::ImageLookup {
         let finder = match finders.get(archives) {
             Some(finder) => finder.clone(),
             None => {
-                let finder = Arc::new(open(archives).map_err(|error| error.to_string())?);
+                let finder = Arc::new(open(archives).map_err(unavailable)?);
                 finders.insert(archives.to_vec(), finder.clone());
                 finder
             }
         };
         drop(finders);
-        find(&finder, image, builds).unwrap_or_else(|error| Err(error.to_string()))
+        find(&finder, image, &permissions).map_err(unavailable)?.map_err(ImageUnavailable::Absent)
     })
+}
+
+fn unavailable(error: ImageError) -> ImageUnavailable {
+    match error {
+        // Manifests often contain a placeholder that a deployment script replaces.
+        ImageError::Name(_) => ImageUnavailable::Absent(error.to_string()),
+        _ => ImageUnavailable::Broken(error.to_string()),
+    }
 }
 
 /// Runs `squall clean --images`, which removes the unpacked images.
@@ -50,6 +59,7 @@ fn store() -> Result<ImageStore, ImageError> {
 fn open(archives: &[PathBuf]) -> Result<ImageFinder, ImageError> {
     let finder =
         ImageFinder::new(store()?, archives.to_vec()).with_progress(|line| print_stderr(line));
+    let finder = finder.with_build_env(squall_compose::inherited_environment().collect());
     Ok(match std::env::var(ENGINES) {
         Ok(engines) => {
             let engines = engines.split(',').filter(|engine| !engine.is_empty());
@@ -59,11 +69,32 @@ fn open(archives: &[PathBuf]) -> Result<ImageFinder, ImageError> {
     })
 }
 
+/// Checks that a build uses no path outside the project. Planning cannot ensure this, because a
+/// build ignores the scenario's overrides and has other variables.
+fn check_build_paths(
+    finder: &ImageFinder,
+    build: &ComposeBuild,
+    permissions: &ProjectPermissions,
+) -> Result<(), ImageError> {
+    let failed = |reason: String| ImageError::Program {
+        command: format!("docker compose build {}", build.service),
+        reason,
+    };
+    let text = finder.merged_files(std::slice::from_ref(&build.file), &build.project)?;
+    let file = build.file.display().to_string();
+    let merged = squall_yaml::parse(&file, &text.unwrap_or_default());
+    let merged = merged.map_err(|error| failed(error.to_string()))?;
+    let source = permissions.source_for_file(&build.file);
+    // A build can depend on the builds of other services.
+    squall_compose::check_merged_paths(&file, &merged, &source, |_, key| key.starts_with("build."))
+        .map_err(|errors| failed(errors.to_string()))
+}
+
 /// Returns the image, or a message that explains how to obtain it.
 fn find(
     finder: &ImageFinder,
     image: &WantedImage,
-    builds: bool,
+    permissions: &ProjectPermissions,
 ) -> Result<Result<LocalImage, String>, ImageError> {
     let look = || match (finder.find(&image.reference)?, image.older_reference()) {
         (None, Some(older)) => finder.find(&older),
@@ -72,12 +103,13 @@ fn find(
     let mut found = look()?;
     let engine = finder.engine();
     if let Some(build) = image.build.as_ref().filter(|_| found.is_none() && engine.is_some()) {
-        if !builds {
+        if permissions.forbids_builds {
             return Ok(Err(format!(
                 "the image is not built; run `docker compose build {}`",
                 build.service
             )));
         }
+        check_build_paths(finder, build, permissions)?;
         finder.build(std::slice::from_ref(&build.file), &build.project, &build.service)?;
         found = look()?;
     }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use squall_platform_kubernetes::{ClusterContext, Error};
 use squall_record::RunRecord;
 use squall_runner::{ProgressListener, RunOptions};
-use squall_scenario::ScenarioPlan;
+use squall_scenario::{ScenarioPlan, Secrets};
 
-use crate::exit::{CommandExit, bad_input, print_error, print_stderr, reject_input};
+use crate::exit::{CommandExit, bad_input, print_masked_error, print_stderr, reject_input};
 
 pub(crate) fn run(
     plan: &ScenarioPlan,
@@ -20,14 +20,15 @@ pub(crate) fn run(
         "note: on the cluster `{}`; images that its nodes lack are loaded first, which can take minutes",
         context.name()
     ));
-    squall_platform_kubernetes::run(plan, &context, options, progress).map_err(stopped)
+    squall_platform_kubernetes::run(plan, &context, options, progress)
+        .map_err(|error| stopped(error, &plan.secrets))
 }
 
-fn stopped(error: Error) -> CommandExit {
+fn stopped(error: Error, secrets: &Secrets) -> CommandExit {
     if let Error::Unsupported(problems) = error {
-        return reject_input(problems);
+        return reject_input(secrets.masked_errors(problems));
     }
-    print_error(&error);
+    print_masked_error(&error, secrets);
     match error {
         Error::Unsupported(_) | Error::Cluster(_) => CommandExit::BadInput,
         Error::Interrupted => CommandExit::Inconclusive,

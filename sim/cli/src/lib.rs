@@ -6,6 +6,8 @@
 //! | `run` | `squall run` |
 //! | `shell` | `--shell`: a shell on a simulated host |
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
+//! | `replay` | `squall replay` and `--expect-trace` |
+//! | `fingerprint` | the versions and hashes of a run's inputs |
 //! | `sweep` | `squall sweep`, `squall merge` |
 //! | `docker` | `--on docker` |
 //! | `kubernetes` | `--on kubernetes` |
@@ -22,10 +24,14 @@
 //! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
+//! | `permissions` | `--allow-path`, `--allow-env`, `--no-build` |
+//! | `interrupt` | termination signals |
 //! | `output` | `--verbose`, `--quiet`, the terminal width |
+//! | `text_stdout` | escapes text on stdout |
 //! | `files` | atomic file output with overwrite protection |
 //! | `report` | `squall report` and the report options such as `--html` |
 //! | `record` | reads a saved record |
+//! | `input` | size limits for records and sweep results |
 //! | `outages` | `squall outages` |
 //! | `scenarios` | finds scenario files; `squall list` |
 //! | `validate` | `squall validate` |
@@ -46,8 +52,11 @@ mod docker;
 mod exit;
 mod explore;
 mod files;
+mod fingerprint;
 mod history;
 mod images;
+mod input;
+mod interrupt;
 mod kubernetes;
 mod manual;
 mod matrix;
@@ -56,13 +65,16 @@ mod options;
 mod outages;
 mod output;
 mod parallel;
+mod permissions;
 mod record;
+mod replay;
 mod report;
 mod run;
 mod scenarios;
 mod shell;
 mod shrink;
 mod sweep;
+mod text_stdout;
 mod validate;
 #[cfg(feature = "dashboard")]
 mod watch;
@@ -76,9 +88,10 @@ use std::io::Write;
 
 use clap::Parser;
 use squall_host::launch::ProgramLoader;
+use squall_record::untrusted::sanitize;
 use squall_scenario::{ProgramRegistry, file};
 
-use crate::args::{CliArgs, CliCommand};
+use crate::args::{CliArgs, CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
 
 /// A builder for the command-line tool, to which a custom binary can add its own programs.
@@ -128,14 +141,23 @@ impl Cli {
             let run = run.chain([outages::file(name)?.into()]);
             args = parse(run.chain(options.iter().map(OsString::from)))?;
         }
-        let builds = !matches!(args.command, CliCommand::Validate { .. });
-        self.programs.images = Some(images::finder(builds));
+        if let CliCommand::Replay(replay) = args.command {
+            args.command = CliCommand::Run(replay::run_args(replay, &mut args.permissions)?);
+        }
+        self.programs.permissions = args.permissions.into();
+        self.programs.permissions.forbids_builds |= !args.command.may_build();
+        self.programs.images = Some(images::finder(self.programs.permissions.clone()));
         if args.command.has_containers() {
             squall_platform_simulated::become_root();
+        }
+        // Entering a user namespace resets the parent-death signal.
+        if let CliCommand::Run(RunArgs { parent: Some(pid), .. }) = args.command {
+            interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
         let programs = &self.programs;
         match args.command {
             CliCommand::Run(args) => run::run(&args, programs),
+            CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),
             CliCommand::Sweep(args) => sweep::sweep(&args, programs),
             CliCommand::Matrix(args) => matrix::matrix(&args, programs),
             CliCommand::Compare(args) => compare::compare(&args, programs),
@@ -169,7 +191,10 @@ impl Cli {
 fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, CommandExit> {
     CliArgs::try_parse_from(args).map_err(|error| {
         // clap returns `--help` and `--version` as errors. A failure to print them is ignored.
-        drop(error.print());
+        match sanitize(&error.to_string()).filter(|_| error.use_stderr()) {
+            Some(escaped) => exit::print_stderr(escaped.trim_end()),
+            None => drop(error.print()),
+        }
         if error.use_stderr() { CommandExit::BadInput } else { CommandExit::Passed }
     })
 }

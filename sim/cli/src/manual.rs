@@ -3,13 +3,18 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use clap::CommandFactory;
+use clap::{Command, CommandFactory};
 use clap_complete::Shell;
+use clap_mangen::Man;
+use squall_container::ProjectBoundary;
 
 use crate::args::CliArgs;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
+use crate::files::{self, FileMark};
 
 const NAME: &str = "squall";
+
+const MAN_PAGE: FileMark = FileMark(".TH squall");
 
 pub(crate) fn completions(shell: Shell) -> CommandResult {
     let mut text = Vec::new(); // clap_complete panics on a closed pipe
@@ -20,10 +25,23 @@ pub(crate) fn completions(shell: Shell) -> CommandResult {
 
 /// Writes a man page for each command.
 pub(crate) fn pages(directory: &Path) -> CommandResult {
-    let made = std::fs::create_dir_all(directory)
-        .and_then(|()| clap_mangen::generate_to(CliArgs::command(), directory));
     let shown = directory.display();
-    made.map_err(|error| bad_input(format_args!("{shown}: {error}")))?;
+    ProjectBoundary::check_output(&directory.join(NAME)).map_err(bad_input)?;
+    std::fs::create_dir_all(directory)
+        .map_err(|error| bad_input(format_args!("{shown}: {error}")))?;
+    let mut command = CliArgs::command().disable_help_subcommand(true);
+    command.build();
+    write_pages(&command, directory)?;
     print_stderr(format_args!("wrote man pages to {shown}; try `man -l {shown}/{NAME}.1`"));
     Ok(CommandExit::Passed)
+}
+
+/// Writes the man pages of a command and of its subcommands.
+fn write_pages(command: &Command, directory: &Path) -> Result<(), CommandExit> {
+    let page = Man::new(command.clone());
+    let file = directory.join(page.get_filename());
+    files::check(&file, MAN_PAGE)?;
+    files::write(&file, |out| page.render(out))?;
+    let mut subcommands = command.get_subcommands().filter(|command| !command.is_hide_set());
+    subcommands.try_for_each(|command| write_pages(command, directory))
 }

@@ -22,7 +22,8 @@ use squall_scenario::ProgramRegistry;
 
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::explore;
-use args::MatrixArgs;
+use crate::text_stdout::TextStdout;
+use args::{MatrixArgs, TableFormat};
 use cells::ResultTable;
 use runs::TableRow;
 
@@ -33,7 +34,10 @@ pub(crate) fn matrix(args: &MatrixArgs, programs: &ProgramRegistry) -> CommandRe
     }
     let (rows, table) = make(args, programs)?;
     let text = print::text(&rows, &table, args.format);
-    check_stdout(anstream::stdout().lock().write_all(text.as_bytes()))?;
+    check_stdout(match args.format {
+        TableFormat::Json => std::io::stdout().write_all(text.as_bytes()),
+        _ => TextStdout::default().write_all(text.as_bytes()),
+    })?;
     Ok(check_expected(&rows))
 }
 

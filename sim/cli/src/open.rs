@@ -43,6 +43,7 @@ pub(crate) fn real(
 ) -> Result<RunGenerator, Diagnostics> {
     let mut real = ProgramRegistry::for_real_platform();
     real.invariants = programs.invariants.clone();
+    real.permissions = programs.permissions.clone();
     let scenario = read(file, selection, &real)?;
     let plan = explore::plan_scenario(scenario.clone(), file, &real)?;
     // The platform obtains its own images. Local copies are needed only to find the harness.
@@ -59,7 +60,8 @@ pub(crate) fn real(
 
 /// Adds the harness in a plan's containers to the plan.
 pub(crate) fn generator(plan: ScenarioPlan) -> Result<RunGenerator, Diagnostics> {
-    let harness = TestHarness::discover(&plan)?;
+    let harness =
+        TestHarness::discover(&plan).map_err(|errors| plan.secrets.masked_errors(errors))?;
     RunGenerator::new(plan, harness)
 }
 
@@ -98,16 +100,21 @@ fn read(
     programs: &ProgramRegistry,
 ) -> Result<Scenario, Diagnostics> {
     let variant = selection.variant.as_deref();
-    let mut scenario = Scenario::open_as(file, variant, &programs.invariants, &|project| {
-        programs.host_network_ports(project)
-    })?;
+    let mut scenario = programs.open_scenario(file, variant)?;
     if let Some(program) = &selection.default_program {
         scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
+    }
+    for name in &selection.real {
+        scenario
+            .system
+            .programs
+            .insert(name.clone(), ScenarioProgram::named(0, squall_container::REAL));
     }
     if let Some(test) = &selection.test {
         let workload = test_workload(test).map_err(Diagnostic::new)?;
         let service = workload.target.value.clone();
-        if scenario.use_test(workload, file.parent().unwrap_or(Path::new("")))? {
+        let directory = file.parent().unwrap_or(Path::new(""));
+        if scenario.use_test(workload, directory, &programs.source(directory))? {
             print_stderr(format_args!(
                 "note: service `{service}` runs only the `--test` command, not its own command"
             ));

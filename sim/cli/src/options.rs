@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
+use squall_explore::sweep::SeedRange;
 use squall_scenario::file::ExecStep;
 use squall_scenario::file::parse_command;
 use squall_scenario::units;
@@ -16,6 +17,9 @@ pub(crate) struct RunSelection {
     /// The program to run for images that have no emulator or `programs` entry [default: stub]
     #[arg(long, value_name = "NAME")]
     pub(crate) default_program: Option<String>,
+    /// Run the real program for this service, image or emulator, like `real` in a scenario
+    #[arg(long, value_name = "NAME")]
+    pub(crate) real: Vec<String>,
     /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
@@ -58,6 +62,16 @@ pub(crate) enum Format {
 /// Parses a duration in the syntax of scenario files.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     units::duration(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
+}
+
+/// Parses the seeds of a command that keeps the result of every run in memory.
+pub(crate) fn bounded_seeds(text: &str) -> Result<SeedRange, String> {
+    const SEEDS_MAX: u128 = 100_000;
+    let seeds: SeedRange = text.parse().map_err(|error| format!("{error}"))?;
+    if seeds.count() > SEEDS_MAX {
+        return Err(format!("the limit is {SEEDS_MAX} seeds; use `squall sweep` for more"));
+    }
+    Ok(seeds)
 }
 
 /// Validates the value of `--test`.

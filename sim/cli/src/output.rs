@@ -7,6 +7,7 @@ use std::os::fd::AsFd;
 use squall_report::text::{self, TextReport, Verbosity};
 
 use crate::exit::print_stderr;
+use crate::text_stdout::TextStdout;
 
 /// Maximum line width, and the width of output that does not go to a terminal.
 const WIDTH_MAX: usize = 120;
@@ -32,8 +33,8 @@ impl OutputArgs {
     }
 
     /// Returns a text report that writes to stdout.
-    pub(crate) fn report(self) -> TextReport<anstream::Stdout> {
-        TextReport::with_layout(anstream::stdout(), self.verbosity(), width(io::stdout()))
+    pub(crate) fn report(self) -> TextReport<TextStdout> {
+        TextReport::with_layout(TextStdout::default(), self.verbosity(), width(io::stdout()))
     }
 
     /// Prints a wrapped note or warning to stderr, unless `--quiet` is set.

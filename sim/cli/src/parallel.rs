@@ -15,7 +15,7 @@ use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
 use squall_explore::sweep::{SweepOutcome, VerdictCounts};
 
 use crate::exit::{CommandExit, print_stderr, simulator_error};
-use crate::sweep::interrupt::InterruptSignal;
+use crate::interrupt::InterruptSignal;
 use crate::sweep::progress::SweepProgress;
 
 /// Interval between progress updates.

@@ -4,19 +4,35 @@ use std::io;
 use std::path::Path;
 
 use squall_record::RunRecord;
+use squall_scenario::Secrets;
 
 use crate::exit::{CommandExit, bad_input};
 
-/// Reads a record. Prints any error.
+/// Reads a record and removes its control characters. Prints any error.
 pub(crate) fn read(file: &Path) -> Result<RunRecord, CommandExit> {
-    let record = std::fs::read(file)
-        .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from));
-    record.map_err(|error| {
+    let record = crate::input::read(file)
+        .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
+        .and_then(check_times);
+    let mut record = record.map_err(|error| {
         let file = file.display();
         bad_input(format_args!(
             "{file}: cannot read the record: {error}\n  help: `squall run FILE --record run.json` writes one"
         ))
-    })
+    })?;
+    Secrets::default().mask(&mut record);
+    Ok(record)
+}
+
+/// Rejects times that no run reaches. A report allocates memory in proportion to a run's duration.
+fn check_times(record: RunRecord) -> io::Result<RunRecord> {
+    const TIME_MAX_MS: u64 = 100 * 365 * 24 * 3_600_000;
+    let phases = record.summary.phases.iter().flat_map(|phase| [phase.from_ms, phase.to_ms]);
+    let requests = record.requests.iter().map(|one| one.sent_us.saturating_add(one.latency_us));
+    let mut times_ms = phases.chain(requests.map(|time_us| time_us / 1000));
+    if record.summary.virtual_ms > TIME_MAX_MS || times_ms.any(|time_ms| time_ms > TIME_MAX_MS) {
+        return Err(io::Error::other("a time exceeds the limit of 100 years"));
+    }
+    Ok(record)
 }
 
 /// Like [`read`], but also checks that each of these clients sent a request.

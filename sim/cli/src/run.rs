@@ -1,6 +1,8 @@
 //! `squall run`: runs a scenario and prints its report.
 
+mod fallback;
 mod live;
+mod partial_log;
 mod status;
 
 use std::io::{self, Write};
@@ -9,6 +11,7 @@ use std::sync::Arc;
 
 use squall_record::{PlatformKind, RunRecord, Verdict};
 use squall_report::text::{self, TextReport, Verbosity};
+use squall_report::untrusted::printable;
 use squall_report::{json, page};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
@@ -16,10 +19,14 @@ use squall_scenario::{ProgramRegistry, ScenarioPlan};
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
+    setup_error,
 };
+use crate::fingerprint::Fingerprint;
 use crate::options::Format;
-use crate::{determinism, docker, explore, files, kubernetes, open, shell, why};
+use crate::text_stdout::TextStdout;
+use crate::{determinism, docker, explore, files, kubernetes, open, replay, shell, why};
 use live::{Header, LiveReport};
+use partial_log::PartialLog;
 use status::StatusLine;
 
 /// Runs `squall run`.
@@ -35,8 +42,8 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     shell::check(args)?;
     let generator = match args.on {
         RunPlatform::Simulation => open::simulated(file, &args.selection, programs),
-        _ if args.check_determinism || args.trace.is_some() => {
-            let why = "`--check-determinism` and `--trace` require the simulation, because real runs are not deterministic";
+        _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
+            let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
         RunPlatform::Docker | RunPlatform::Kubernetes => {
@@ -80,10 +87,19 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
             "note: this is a generated scenario; to edit it, run `squall init {file} > scenario.yaml`"
         ));
     }
+    let fingerprint = replay::check_fingerprint(args, &plan);
+    let run = |trace| run_once(args, programs, &plan, seed, trace, &fingerprint);
+    let check = |record: &RunRecord| replay::check_run(args, &record.summary, &fingerprint);
     if args.check_determinism {
-        return determinism::run(args, seed, |trace| run_once(args, &plan, seed, Some(trace)));
+        let mut checked = Ok(());
+        let exit = determinism::run(args, seed, |trace| {
+            run(Some(trace)).inspect(|record| checked = check(record))
+        })?;
+        return checked.map(|()| exit);
     }
-    let summary = run_once(args, &plan, seed, args.trace.clone())?.summary;
+    let record = run(args.trace.clone())?;
+    check(&record)?;
+    let summary = record.summary;
     // Point out an outdated `expected`, for example after the failure has been fixed.
     let is_as_is = args.selection.seed.is_none() && !args.selection.explore;
     if is_as_is
@@ -99,9 +115,11 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
 /// Runs a plan once and prints its report.
 fn run_once(
     args: &RunArgs,
+    programs: &ProgramRegistry,
     plan: &ScenarioPlan,
     seed: u64,
     trace: Option<PathBuf>,
+    fingerprint: &Fingerprint,
 ) -> Result<RunRecord, CommandExit> {
     let options = RunOptions { seed, trace };
     let mut replay = explore::replay(&args.file.path, &args.selection.with_seed(seed));
@@ -121,15 +139,15 @@ fn run_once(
     let verbosity = (args.format == Format::Text).then(|| args.output.verbosity());
     let live = (verbosity == Some(Verbosity::Verbose)).then(|| {
         let header = Header {
-            title: text::title(&scenario.name, platform),
-            description: scenario.description.clone(),
+            title: printable(&text::title(&scenario.name, platform)),
+            description: scenario.description.as_ref().map(|text| plan.secrets.masked(text)),
             seed,
             containers: containers.clone(),
         };
-        Arc::new(LiveReport::new(args.output.report(), header))
+        Arc::new(LiveReport::new(args.output.report(), header, plan.secrets.clone()))
     });
     let status = (verbosity == Some(Verbosity::Normal) && shell.is_none()).then(|| {
-        let phases = scenario.phases.iter().map(|phase| phase.name.to_string());
+        let phases = scenario.phases.iter().map(|phase| printable(&phase.name.value));
         Arc::new(StatusLine::start(phases.collect(), platform))
     });
     let progress: Arc<dyn ProgressListener> = match (&live, &status) {
@@ -137,9 +155,16 @@ fn run_once(
         (_, Some(status)) => status.clone(),
         (None, None) => Arc::new(()),
     };
+    let partial_log = args.logs.then(|| PartialLog::new(progress.clone(), plan.secrets.clone()));
+    let progress = partial_log.clone().map_or(progress, |log| log);
+    let print_partial_log = || partial_log.iter().for_each(|log| log.print());
+    // Real platforms handle signals themselves, because they must remove their resources.
+    let on_signal = partial_log.as_ref().filter(|_| args.on == RunPlatform::Simulation);
+    let on_signal = on_signal.map(PartialLog::print_on_signal).transpose().map_err(setup_error)?;
     let finish_status = || status.iter().for_each(|status| status.finish());
     let stopped = |error: RunError| {
         finish_status();
+        print_partial_log();
         print_error(&error);
         match error {
             RunError::Simulator { .. } => {
@@ -153,9 +178,12 @@ fn run_once(
     // Shell input cannot be replayed.
     let is_repeatable = args.on == RunPlatform::Simulation && args.shell.is_none();
     let mut record = match (args.on, shell) {
-        (RunPlatform::Docker, _) => docker::run(plan, &options, progress)?,
+        (RunPlatform::Docker, _) => {
+            docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
+        }
         (RunPlatform::Kubernetes, _) => {
-            kubernetes::run(plan, args.context.as_deref(), &options, progress)?
+            kubernetes::run(plan, args.context.as_deref(), &options, progress)
+                .inspect_err(|_| print_partial_log())?
         }
         (RunPlatform::Simulation, Some(shell)) => {
             squall_platform_simulated::run_with_shell(plan, exec, &options, progress, shell)
@@ -165,16 +193,22 @@ fn run_once(
             squall_platform_simulated::run(plan, exec, &options, progress).map_err(stopped)?
         }
     };
+    drop(on_signal);
     finish_status();
+    if is_repeatable && let Some((args, plan)) = fallback::plan(args, programs, plan, &record) {
+        let fingerprint = replay::check_fingerprint(&args, &plan);
+        return run_once(&args, programs, &plan, seed, options.trace, &fingerprint);
+    }
     plan.add_unmet_commands(&mut record.summary);
     record.origin.replay = Some(replay.clone());
     if args.on == RunPlatform::Simulation {
         record.origin.containers = containers;
     }
+    record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(explore::build_info());
     let request = why::suggested_request(&record);
     let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
-    let suggest_why = |text: &mut TextReport<anstream::Stdout>| match request {
+    let suggest_why = |text: &mut TextReport<TextStdout>| match request {
         Some(request) => {
             text.note("why", &format!("{} --request {request}", replay.command("why")))
         }

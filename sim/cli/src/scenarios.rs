@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use anstyle::Style;
 use squall_compose::DEFAULT_FILE_NAMES;
+use squall_container::ProjectBoundary;
 use squall_host::diagnostic::nearest;
 use squall_host::{Diagnostic, Origin};
+use squall_record::untrusted::one_line;
 use squall_report::text::TextTable;
 use squall_scenario::file;
 
@@ -111,7 +113,7 @@ fn similar_file(missing: &Path) -> Option<PathBuf> {
 }
 
 /// Collects the YAML files under a directory, sorted by name. Skips hidden entries and symlinks to
-/// directories.
+/// directories or to files outside the project.
 fn collect(directory: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut entries: Vec<_> = std::fs::read_dir(directory)?.collect::<io::Result<_>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
@@ -126,6 +128,7 @@ fn collect(directory: &Path, depth: usize, into: &mut Vec<PathBuf>) -> io::Resul
             drop(collect(&path, depth - 1, into));
         } else if path.extension().is_some_and(|e| e == "yaml" || e == "yml")
             && std::fs::metadata(&path).is_ok_and(|file| file.is_file() && file.len() <= BYTES_MAX)
+            && (!kind.is_symlink() || ProjectBoundary::new(directory, &[]).check(&path).is_ok())
         {
             into.push(path);
         }
@@ -147,7 +150,9 @@ pub(crate) fn list(directory: &Path) -> CommandResult {
                 if !title.variants.is_empty() {
                     line += &format!(" [{}]", title.variants.join(", "));
                 }
-                rows.push([title.name, shown.to_string(), line]);
+                rows.push(
+                    [title.name, shown.to_string(), line].map(|cell| one_line(&cell, usize::MAX)),
+                );
             }
             Err(problems) => exit = reject_input(problems),
         }

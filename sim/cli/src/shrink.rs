@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
+use squall_container::ProjectBoundary;
 use squall_explore::isolated::{self, ChildLimits};
 use squall_explore::shrink::{
     CheckFailure, ShrinkGoal, ShrinkStatistics, ShrunkScenario, shrink as search,
@@ -131,7 +132,15 @@ fn finish(
     for named in system.manifests.paths_mut().iter_mut().chain(&mut system.images) {
         named.value = rebase_path(&named.value, &args.file, &path);
     }
-    let replay = explore::command("run", &path, &RunSelection::default());
+    let mut replay = explore::command("run", &path, &RunSelection::default());
+    // An output file outside the project needs permission to use the project's files.
+    let mut programs = programs.clone();
+    let project = ProjectBoundary::new(args.file.parent().unwrap_or(Path::new("")), &[]);
+    if programs.permissions.source_for_file(&path).check(&args.file).is_err() {
+        replay +=
+            &format!(" --allow-path {}", explore::quote(project.root().display().to_string()));
+        programs.permissions.paths.push(project.root().to_owned());
+    }
     let comment = format!(
         "Written by: {}\nFailed check: {breach}\nBefore: {}\nAfter {} runs: {}\n\
          Replay: {replay}\nTrace when this was written: {trace_hash}",
@@ -142,7 +151,7 @@ fn finish(
     );
     let text = write(&scenario, &comment);
     files::write(&path, |out| out.write_all(text.as_bytes()))?;
-    let (written, _) = explore::open(&path, &RunSelection::default(), programs)?;
+    let (written, _) = explore::open(&path, &RunSelection::default(), &programs)?;
     let again = run_isolated(&written, scenario.seed.unwrap_or(seed));
     if again.trace_hash != *trace_hash || again.failures.iter().all(|one| one.check != *breach) {
         print_stderr(format_args!(
@@ -151,6 +160,7 @@ fn finish(
         ));
         return Err(CommandExit::SimulatorError);
     }
+    let replay = squall_report::replay::checked(replay, Some(trace_hash));
     print_stderr(format_args!(
         "{shown}: fails in the same way, replayed to the same trace {trace_hash}\n  replay: {replay}"
     ));
@@ -172,7 +182,7 @@ fn run_isolated(plan: &ScenarioPlan, seed: u64) -> CandidateResult {
         Ok(Ok(ended)) => ended,
         Ok(Err((what, output))) => {
             if !output.is_empty() {
-                print_stderr(output.trim_end());
+                print_stderr(plan.secrets.masked(output.trim_end()));
             }
             CandidateResult::simulator_error(what)
         }

@@ -9,19 +9,19 @@
 //! | `junit` | JUnit XML |
 //! | `print` | text and JSON output |
 //! | `properties` | the table of properties |
-//! | `interrupt` | signal handling |
+//! | `replay` | repeats a sample of the runs |
 //! | `merge` | `squall merge`: combines the outputs of shards |
 //!
 //! Out of scope: managing the child processes (`squall_explore::isolated`).
 
 pub(crate) mod args;
-pub(crate) mod interrupt;
-mod junit;
+pub(crate) mod junit;
 mod merge;
 mod page;
 mod print;
 pub(crate) mod progress;
 mod properties;
+mod replay;
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -32,10 +32,11 @@ use std::path::{Path, PathBuf};
 use squall_explore::RunGenerator;
 use squall_explore::isolated::ChildLimits;
 use squall_explore::sweep::{
-    self, FailureAllowance, SweepGrid, SweepOutcome, SweepSettings, SweepSummary, SweepTally,
-    SweepUpdate,
+    self, FailureAllowance, ReplaySample, SweepGrid, SweepOutcome, SweepSettings, SweepSummary,
+    SweepTally, SweepUpdate,
 };
-use squall_record::Implementation;
+use squall_record::untrusted::printable;
+use squall_record::{Implementation, ReplacedContainers};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
 
@@ -45,10 +46,12 @@ use crate::exit::{
     simulator_error,
 };
 use crate::files::FileMark;
+use crate::fingerprint::{self, Fingerprint};
+use crate::interrupt::InterruptSignal;
 use crate::options::{Format, RunSelection};
+use crate::text_stdout::TextStdout;
 use crate::{explore, files, open, parallel, scenarios, shrink};
 use args::SweepArgs;
-use interrupt::InterruptSignal;
 use progress::SweepProgress;
 
 pub(crate) use merge::merge;
@@ -88,6 +91,8 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
 struct Scenario {
     file: String,
     generator: RunGenerator,
+    /// Empty if no output of the sweep includes it.
+    fingerprint: Fingerprint,
 }
 
 /// Opens all scenarios and prints all their errors.
@@ -155,7 +160,9 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
                  that once and speed up the runs"
             ));
         }
-        scenarios.push(Scenario { file, generator });
+        let is_saved = args.output.is_some() || args.format == Format::Json;
+        let fingerprint = if is_saved { fingerprint::compute(plan) } else { Fingerprint::new() };
+        scenarios.push(Scenario { file, generator, fingerprint });
     }
     match (is_good, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
@@ -222,6 +229,7 @@ fn run_all(
         tally: SweepTally::new(labels),
         progress: SweepProgress::new(planned, args.max_time),
         not_passed: Vec::new(),
+        sample: ReplaySample::new(args.replay_sample),
         error: None,
     };
     let ended = sweep::run(
@@ -235,13 +243,21 @@ fn run_all(
         },
         |update| match update {
             SweepUpdate::Outcome(item, ended, wall) => {
-                let Scenario { file, generator } = &scenarios[item.scenario];
+                let Scenario { file, generator, .. } = &scenarios[item.scenario];
                 let plan = generator.base();
-                let mut outcome =
-                    SweepOutcome::new(&plan.scenario.name, file, item.seed, ended, wall);
+                let mut outcome = SweepOutcome::new(
+                    &printable(&plan.scenario.name),
+                    file,
+                    item.seed,
+                    ended,
+                    wall,
+                );
                 outcome.variant.clone_from(&args.variant);
                 outcome.explored = args.explore;
                 outcome.test.clone_from(&args.test);
+                outcome.containers = ReplacedContainers::new(&plan.outline.containers);
+                // A child that crashed reports its raw output.
+                outcome.findings.iter_mut().for_each(|one| plan.secrets.mask(&mut one.text));
                 let known = plan.scenario.allow_failure.as_ref();
                 outcome.allow_failure =
                     known.and_then(|known| FailureAllowance::for_run(known, ended));
@@ -253,6 +269,7 @@ fn run_all(
             }
         },
     )?;
+    interrupt.release();
     teller.end(planned, ended, scenarios, programs)
 }
 
@@ -286,12 +303,14 @@ struct Reporter<'a> {
     progress: SweepProgress,
     /// The outcomes that did not pass, for the HTML report.
     not_passed: Vec<SweepOutcome>,
+    sample: ReplaySample,
     error: Option<io::Error>,
 }
 
 impl Reporter<'_> {
     fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
         self.tally.add(outcome);
+        self.sample.add(outcome);
         if self.args.html.is_some() && !outcome.verdict.has_passed_checks() {
             self.not_passed.push(outcome.clone());
         }
@@ -301,7 +320,7 @@ impl Reporter<'_> {
             && counts.not_passed() <= PRINTED_MAX;
         let result = self.line(&print::line(outcome)).and_then(|()| {
             if is_shown {
-                let out = &mut anstream::stdout().lock();
+                let out = &mut TextStdout::default();
                 self.progress.suspend(|| print::not_passed(out, outcome))
             } else {
                 Ok(())
@@ -341,7 +360,17 @@ impl Reporter<'_> {
         let wall = self.progress.elapsed();
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
         let shard = self.args.shard.to_string();
-        let summary = self.tally.summary(shard, planned, ended, wall_ms);
+        let mut summary = self.tally.summary(shard, planned, ended, wall_ms);
+        for Scenario { file, fingerprint, .. } in scenarios {
+            let label = sweep::label(file, self.args.variant.as_deref());
+            summary.fingerprints.insert(label, fingerprint.clone());
+        }
+        if ended != sweep::SweepEnding::Interrupted {
+            match replay::run(self.args, scenarios, &self.sample) {
+                Ok(replays) => summary.replays = replays,
+                Err(_) => summary.ended = sweep::SweepEnding::Interrupted,
+            }
+        }
         let result = match self.error.take() {
             Some(error) => Err(error),
             None => self.line(&print::summary_line(&summary)),
@@ -354,7 +383,7 @@ impl Reporter<'_> {
             result => result?,
         }
         if self.args.format == Format::Text {
-            let out = &mut anstream::stdout().lock();
+            let out = &mut TextStdout::default();
             let summary_is_out = print::summary(out, &summary, Some(wall));
             ignore_broken_pipe(
                 summary_is_out
@@ -372,7 +401,7 @@ impl Reporter<'_> {
                 return Ok(exit);
             }
         }
-        if self.args.shrink {
+        if self.args.shrink && ended != sweep::SweepEnding::Interrupted {
             shrink_all(&summary, programs);
         }
         Ok(print::exit(&summary))

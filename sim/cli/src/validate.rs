@@ -7,12 +7,12 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use squall_compose::{self as compose, plan};
-use squall_container::FileSource;
 use squall_explore::RunGenerator;
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
-use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
+use squall_record::untrusted::one_line;
+use squall_scenario::{ProgramRegistry, ScenarioPlan, Secrets, file};
 
 use self::input_kind::{InputKind, ProgramConfig, WHOLE};
 use crate::exit::{
@@ -34,7 +34,7 @@ pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> Command
     // Scenarios often share a Compose file, so report each diagnostic only once.
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
     for path in files {
-        match validate_file(path, programs) {
+        match validate_and_mask(path, programs) {
             Ok(mut good) => {
                 good.without_effect = take_unreported(good.without_effect, &mut reported_effects);
                 for warning in &good.warnings {
@@ -72,15 +72,26 @@ fn take_unreported<T: Clone + PartialEq>(mut all: Vec<T>, reported: &mut Vec<T>)
 
 fn print(path: &Path, good: &FileReport) -> io::Result<()> {
     let mut out = anstream::stdout().lock();
-    writeln!(out, "{}: {}", path.display(), good.what)?;
+    let mut write_line = |line: String| writeln!(out, "{}", one_line(&line, usize::MAX));
+    write_line(format!("{}: {}", path.display(), good.what))?;
     for (directive, origin) in &good.without_effect {
         if directive.contains(": ") {
-            writeln!(out, "{origin}: ignored: {directive}")?
+            write_line(format!("{origin}: ignored: {directive}"))?
         } else {
-            writeln!(out, "{origin}: `{directive}` has no effect here")?
+            write_line(format!("{origin}: `{directive}` has no effect here"))?
         }
     }
     out.flush()
+}
+
+fn validate_and_mask(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+    let secrets = Secrets::of_file(path, &programs.permissions.source_for_file(path));
+    let mut report =
+        validate_file(path, programs).map_err(|errors| secrets.masked_errors(errors))?;
+    secrets.mask(&mut report.what);
+    secrets.mask_diagnostics(&mut report.warnings);
+    report.without_effect.iter_mut().for_each(|(setting, _)| secrets.mask(setting));
+    Ok(report)
 }
 
 fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
@@ -89,13 +100,13 @@ fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, 
     if path.is_dir() {
         // Select the same file as `squall run`.
         return match scenarios::resolve(&shown) {
-            Ok(found) => validate_file(&found.path, programs),
+            Ok(found) => validate_and_mask(&found.path, programs),
             Err(why) if scenarios::compose_file(path).is_some() => Err(about_file(why).into()),
             Err(_) => manifests(&shown, programs),
         };
     }
-    let text = std::fs::read(path)
-        .and_then(squall_host::launch::text)
+    programs.permissions.source_for_file(path).check_named(path).map_err(about_file)?;
+    let text = squall_container::limits::read_named_file(path)
         .map_err(|error| about_file(format!("cannot read: {error}")))?;
     match InputKind::detect(path, &text) {
         Some(InputKind::Scenario) => {
@@ -193,8 +204,12 @@ fn chaos(path: &str, text: &str) -> Result<FileReport, Diagnostics> {
 
 /// Validates Kubernetes manifests by planning them as a run would.
 fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
-    let manifests = kubernetes::read(&[path.to_owned()], &FileSource::default())?;
-    let plan = programs.with_context(programs.own(), &[], |around| {
+    let source = match Path::new(path) {
+        directory if directory.is_dir() => programs.permissions.source(directory),
+        file => programs.permissions.source_for_file(file),
+    };
+    let manifests = kubernetes::read(&[path.to_owned()], &source)?;
+    let plan = programs.confined_to(&source).with_context(programs.own(), &[], |around| {
         kubernetes::plan::plan(&manifests, around, &[])
     })?;
     Ok(FileReport {
@@ -205,7 +220,9 @@ fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagn
 }
 
 fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
-    let project = compose::read(path, &compose::ComposeOptions::default())?;
+    let source = programs.permissions.source_for_file(Path::new(path));
+    let programs = &programs.confined_to(&source);
+    let project = compose::read(path, &compose::ComposeOptions { source, ..Default::default() })?;
     let cluster =
         programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
     // A Compose file can be valid even if its default scenario is not.
@@ -258,7 +275,17 @@ fn config(
             origin.file = relative.into();
         }
     };
+    let source = programs.permissions.source_for_file(Path::new(path));
     let all_as_named = |list: &mut Vec<Diagnostic>| {
+        // A message about an included file can quote its contents.
+        for diagnostic in list.iter_mut() {
+            if let Some(origin) = diagnostic.origin.clone()
+                && *origin.file != *WHOLE
+                && let Err(error) = source.check(Path::new(&*origin.file))
+            {
+                *diagnostic = Diagnostic::at(origin, error);
+            }
+        }
         let origins = list.iter_mut().filter_map(|one| one.origin.as_mut());
         origins.for_each(as_named);
     };

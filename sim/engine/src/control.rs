@@ -337,7 +337,8 @@ impl Control {
     /// Writes files from a host's image and mounts to its disk, by path. They are durable
     /// immediately. Existing files are not overwritten.
     pub fn install_files(&self, host: HostId, files: Vec<(String, Bytes)>) {
-        self.enqueue(host, format!("bring {} files", files.len()), move |engine| {
+        // The trace omits the number of files, which a record saved in a mounted directory changes.
+        self.enqueue(host, "install files", move |engine| {
             engine.hosts[host].disk.install_files(&files);
         });
     }

@@ -9,7 +9,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `queue` | the FIFO queue of operations and their timing |
-//! | `file` | one file's cached and durable contents |
+//! | `file` | one file's contents; `squall-disk` determines what survives a power loss |
 //! | `directory` | the file namespace and its metadata journal |
 //! | `fault` | fault injection for operations |
 //!

@@ -17,6 +17,7 @@ use slab::Slab;
 use squall_host::Mutex;
 use squall_host::preemption::PreemptionLedger;
 
+use crate::alarm::{self, AlarmWaker};
 use crate::control::{Control, HostId, HostSpec};
 use crate::disk::SharedFiles;
 use crate::event_queue::EventQueue;
@@ -46,6 +47,7 @@ enum EngineEvent {
     /// A poll of the process with this incarnation number has used up its CPU time.
     Polled(HostId, u64),
     Disk(HostId),
+    Alarm(HostId, AlarmWaker),
 }
 
 /// Progress counters that the watchdog reads from its own thread.
@@ -262,6 +264,12 @@ impl Engine {
                 self.schedule_disk_timers(id);
                 self.collect_wakeup(id);
             }
+            EngineEvent::Alarm(id, waker) => {
+                if let Some(waker) = waker.upgrade().and_then(|waker| waker.lock().take()) {
+                    self.hosts[id].wakers.push(waker);
+                    self.run_if_woken(id)?;
+                }
+            }
         }
         Ok(())
     }
@@ -320,6 +328,9 @@ impl Engine {
                 self.wake(id, at_ns);
             }
             RuntimeStatus::Ready(tasks) => self.start_polls(id, tasks),
+        }
+        while let Some((at_ns, waker)) = alarm::take_requested() {
+            self.schedule(at_ns, EngineEvent::Alarm(id, waker));
         }
         if polls != PollLimit::None {
             // Tasks have run, so collect their side effects.

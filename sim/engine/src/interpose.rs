@@ -76,6 +76,11 @@ pub(crate) fn now_ns() -> u64 {
     NOW_NS.get()
 }
 
+/// Returns the time at which the current host's monotonic clock will have advanced by `wait_ns`.
+pub(crate) fn deadline_ns(wait_ns: u64) -> u64 {
+    CLOCK.get().deadline_ns(NOW_NS.get(), wait_ns)
+}
+
 /// Clears the recorded `epoll_wait` timeout. Called before a runtime is driven.
 pub(crate) fn arm_park() {
     PARK_MS.set(0);

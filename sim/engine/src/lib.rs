@@ -12,6 +12,7 @@
 //! | `assumptions` | what the engine assumes about tokio, mio and std, and the self-test that verifies it |
 //! | `host` | a host's kernel, disk and process, and how its runtime is driven |
 //! | `cpu`, `clock` | the CPU cost of polls; per-host clock skew |
+//! | `alarm` | timers with a resolution below 1 ms |
 //! | `control` | the API for controlling hosts and injecting faults |
 //! | `kernel` | a host's TCP, UDP and neighbour table |
 //! | `network` | links: delay, loss, reordering, rate limits, partitions |
@@ -46,6 +47,7 @@ rustdocflags = [\"--cfg\", \"tokio_unstable\"]
 #[cfg(not(target_os = "linux"))]
 compile_error!("Squall runs only on Linux");
 
+mod alarm;
 mod assumptions;
 mod clock;
 mod control;
@@ -68,6 +70,7 @@ mod uses;
 
 use std::io;
 
+pub use alarm::sleep_precisely;
 pub use control::{Control, HostId, HostMount, HostSpec, JoinSpec, ProcessExit};
 pub use failure::{SimulatorError, catch_panic, contain_panics};
 pub use kernel::WrongPort;

@@ -7,6 +7,7 @@
 //! | `distribution` | the distribution of a metric over runs |
 //! | `tally` | aggregated results from one or more shards |
 //! | `property` | the results of properties |
+//! | `replay` | the runs that are repeated to detect nondeterminism |
 //! | `confidence` | confidence intervals for the failure rate |
 //! | `allowance` | failures permitted by `allow_failure` |
 //!
@@ -22,6 +23,7 @@ mod distribution;
 mod grid;
 mod outcome;
 mod property;
+mod replay;
 mod tally;
 
 use std::collections::BTreeMap;
@@ -38,6 +40,7 @@ pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
 pub use outcome::{ChildRunResult, FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
 pub use property::{ExampleSeed, PropertyTally, SweepProperty, SweepPropertyStatus};
+pub use replay::{DivergedRun, ReplaySample, SampledReplays};
 pub use tally::{
     DistinctFailure, SweepEnding, SweepRunKey, SweepSummary, SweepTally, VerdictCounts,
 };

@@ -349,6 +349,8 @@ impl fmt::Display for MachineFault {
             }
             Self::Http(rules) => {
                 for rule in rules {
+                    words.extend(rule.matches.method.clone());
+                    words.extend(rule.matches.path.clone());
                     let port = rule.port.map(|port| format!("on port {port}:"));
                     words.push(port.unwrap_or_else(|| "on every port:".to_owned()));
                     let (effect, nothing) = (&rule.effect, http::MessageParts::default());

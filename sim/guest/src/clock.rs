@@ -22,6 +22,10 @@ pub(crate) const S: u64 = 1_000_000_000;
 const BASE_ADDRESS: u64 = 0x1000_0000_0000;
 /// Address of the unused rest of the data page, which holds temporarily injected code.
 pub(crate) const SCRATCH_ADDRESS: u64 = BASE_ADDRESS + PAGE as u64 + 64;
+/// Address of the data of a syscall that [`inject_from_scratch`] injects.
+pub(crate) const SCRATCH_DATA_ADDRESS: u64 = SCRATCH_ADDRESS + SYSCALL_WORD.len() as u64;
+/// The `syscall` instruction, padded with `nop`.
+const SYSCALL_WORD: [u8; 8] = [0x0f, 0x05, 0x90, 0x90, 0x90, 0x90, 0x90, 0x90];
 /// Path, inside the sandbox, of the file that backs the shared pages.
 pub(crate) const FILE: &str = "/dev/squall-clock";
 /// Number of vDSO clock reads after which a guest must make a real syscall, so that polling the
@@ -108,6 +112,22 @@ pub(crate) fn realtime_s() -> u64 {
     host_ns(libc::CLOCK_REALTIME) / S
 }
 
+/// Injects a syscall at any ptrace stop of a thread whose process has the shared pages. `data` is
+/// copied to [`SCRATCH_DATA_ADDRESS`] first. Returns `None` if the syscall fails.
+pub(crate) fn inject_from_scratch<const N: usize>(
+    thread: i32,
+    number: i64,
+    args: [u64; N],
+    data: &[u8],
+) -> Option<u64> {
+    let code = [&SYSCALL_WORD, data].concat();
+    tracee::write(thread, SCRATCH_ADDRESS, &code);
+    if tracee::read(thread, SCRATCH_ADDRESS, code.len()) != code {
+        return None;
+    }
+    u64::try_from(tracee::inject(thread, SCRATCH_ADDRESS, number, args).ok()?).ok()
+}
+
 /// Maps the shared pages into a guest stopped at the exit of `execve`, and patches its vDSO at
 /// `base` to use them.
 pub(crate) fn install(thread: i32, base: u64) -> io::Result<()> {
@@ -116,8 +136,7 @@ pub(crate) fn install(thread: i32, base: u64) -> io::Result<()> {
         return Err(io::Error::other("the kernel's vDSO has no clock functions"));
     };
     let gate = base + gate;
-    let syscall = [0x0f, 0x05, 0x90, 0x90, 0x90, 0x90, 0x90, 0x90]; // `syscall`, padded with `nop`
-    tracee::poke(thread, gate, &syscall)?;
+    tracee::poke(thread, gate, &SYSCALL_WORD)?;
     let name = before.rsp - 512;
     tracee::write(thread, name, &[FILE.as_bytes(), &[0]].concat());
     let call = |number, args| tracee::inject(thread, gate, number, args);

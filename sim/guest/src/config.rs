@@ -2,18 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostics, ProcessSpec};
 use squall_yaml::{Either, FileProblems, InvalidValue, parse};
 
+use crate::container::{is_executable, is_mounted_program, search_paths};
 use crate::entry;
-use crate::mounts::VisibleFiles;
+use crate::mounts::{VisibleFiles, absolute};
 use crate::settings::{Guest, GuestLimits, GuestSettings, GuestUser, UserAccounts};
 
 /// Default `PATH`, as in Debian containers.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// Replaces a user that exists only in the missing image.
+const UNKNOWN_USER: GuestUser = GuestUser { uid: 1000, gid: 1000 };
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -21,20 +27,21 @@ pub struct Config {
     /// The argument vector, starting with the program name as written.
     pub args: Vec<String>,
     pub env: BTreeMap<String, String>,
+    /// The working directory in the sandbox.
     pub directory: String,
-    /// The container's working directory, if it overrides `directory`.
-    pub container_workdir: Option<String>,
     pub user: GuestUser,
     /// The signal that stops the guest gracefully, if it overrides the image's default.
     pub stop_signal: Option<i32>,
     /// Notes about this guest for the report.
     pub notes: Vec<String>,
-    /// Directories to create in the sandbox, initially empty.
-    pub directories: Vec<String>,
     /// Simulated CPU time per request.
     pub cpu_per_request: Duration,
     pub mounts: VisibleFiles,
     pub limits: GuestLimits,
+    /// Files from the manifests, the Dockerfile and the official image, by path in the sandbox.
+    pub(crate) files: Arc<[(PathBuf, Bytes)]>,
+    /// Mount points that hide the lower layer's files.
+    pub(crate) covered: Vec<PathBuf>,
     /// The user's supplementary groups.
     pub(crate) groups: Vec<u32>,
     /// tmpfs directories, emptied at each start.
@@ -44,6 +51,10 @@ pub struct Config {
     /// Whether the root file system is read-only. Volumes and tmpfs directories stay writable.
     pub(crate) is_read_only: bool,
     pub(crate) volumes: Vec<String>,
+    /// Volumes that start empty with mode 0777, such as a Kubernetes `emptyDir`.
+    pub(crate) writable_volumes: Vec<PathBuf>,
+    /// Whether signals reach the program as if an init process forwarded them (`init: true`).
+    pub(crate) has_init: bool,
     /// The command id for the Antithesis SDK variables, or `None` for a guest without the SDK.
     pub(crate) sdk_command_id: Option<u32>,
 }
@@ -88,23 +99,43 @@ impl Config {
     }
 
     /// Wraps the command in the entrypoint script of its official image, if there is one.
-    pub(crate) fn with_entrypoint(self) -> Self {
+    pub(crate) fn with_entrypoint(mut self) -> Self {
         let Some(script) = entry::script(&self.args) else {
             return self;
         };
+        // Debian's PostgreSQL clients in /usr/bin are Perl wrappers, which slow down health checks.
+        let program = std::fs::canonicalize(&self.program).unwrap_or_default();
+        if let Some(bin) = entry::postgres_bin_dirs().find(|bin| program.starts_with(bin)) {
+            let path = self.env.entry("PATH".to_owned()).or_default();
+            *path = format!("{}:{path}", bin.display());
+        }
+        if self.user != GuestUser::ROOT && entry::switches_user(script) {
+            (self.user, self.groups) = (GuestUser::ROOT, Vec::new());
+            self.notes.push("it runs as its package's user, not as the container's".to_owned());
+        }
+        if std::mem::take(&mut self.is_read_only) {
+            let note = "its root file system is writable, because the installed program writes to \
+                        other paths than the image's";
+            self.notes.push(note.to_owned());
+        }
         let shell = ["sh", "-c", script, "docker-entrypoint.sh"].map(str::to_owned);
         Self { program: "/bin/sh".to_owned(), args: [&shell[..], &self.args].concat(), ..self }
     }
 
-    /// Lets commands in a guest without an image run a program from Squall's own `PATH`.
+    /// Lets commands in a guest without an image run the program `name` from Squall's own `PATH`,
+    /// if there is one.
     pub(crate) fn add_program(&mut self, name: &str) {
+        if self.mounts.image.is_some() || name.contains('/') {
+            return;
+        }
         let path = self.env.entry("PATH".to_owned()).or_default();
         let search = format!("{path}:{}", std::env::var("PATH").unwrap_or_default());
-        let program = find_program(name, Path::new(&self.directory), &search);
-        if let Some(program) = program.filter(|_| self.mounts.image.is_none()) {
-            self.mounts.merge_program(&program, &UserAccounts::read().homes());
+        if let Some(program) = find_program(name, Path::new("/"), &search) {
+            if !program.starts_with("/usr/bin") {
+                self.mounts.merge_program(&program, &UserAccounts::read().homes());
+            }
             let directory = program.parent().unwrap_or(&program).display().to_string();
-            if !name.contains('/') && !path.split(':').any(|own| own == directory) {
+            if !path.split(':').any(|own| own == directory) {
                 *path += &format!(":{directory}");
             }
         }
@@ -116,40 +147,40 @@ impl Config {
         launch: &ProcessSpec,
         problems: &mut FileProblems,
     ) -> Option<Self> {
-        let mut limits = guest.limits();
-        if let (None, Some(bytes)) = (guest.memory, launch.memory_limit_bytes) {
-            limits.memory_bytes = bytes;
-        }
-        let sees = guest.mounts.iter().filter_map(|path| {
-            let found = std::path::absolute(Path::new(".").join(home).join(&path.value)).ok();
-            let found = found.filter(|path| path.exists()).ok_or_else(|| {
-                let message = format!("path `{}` does not exist", home.join(&path.value).display());
-                InvalidValue::new(message, "use a path relative to the directory of this file")
-            });
-            problems.check(path.line, found)
-        });
-        let sees: Vec<PathBuf> = sees.collect();
-        // A container with a build context starts in that directory.
-        let own = launch.build_context.as_ref().filter(|_| guest.directory.is_none());
-        let home = own.map_or(home, Path::new);
-        // A command from the scenario starts in the scenario file's directory.
-        let is_reported = guest.directory.is_some() || launch.settings.is_some();
-        let inside = launch.working_dir.clone().filter(|_| !is_reported);
-        let directory = guest.directory.unwrap_or_default();
-        let found = std::path::absolute(Path::new(".").join(home).join(&directory.value)).ok();
-        let found = found.filter(|path| path.is_dir()).ok_or_else(|| {
-            let message =
-                format!("directory `{}` does not exist", home.join(&directory.value).display());
+        let limits = GuestLimits { cpu_millis: launch.cpu_limit_millis, ..guest.limits() };
+        let missing = |kind: &str, path: PathBuf| {
+            let message = format!("{kind} `{}` does not exist", path.display());
             InvalidValue::new(message, "use a path relative to the directory of this file")
+        };
+        let given = guest.mounts.iter().filter_map(|path| {
+            let found = absolute(home, &path.value).filter(|path| path.exists());
+            let found = found.ok_or_else(|| missing("path", home.join(&path.value)));
+            Some((problems.check(path.line, found)?, Path::new(&path.value).is_relative()))
         });
+        let given: Vec<(PathBuf, bool)> = given.collect();
+        let relative = given.iter().filter(|(_, is_relative)| *is_relative);
+        let mut project: Vec<PathBuf> = relative.map(|(path, _)| path.clone()).collect();
+        let given: Vec<PathBuf> = given.into_iter().map(|(path, _)| path).collect();
+        if guest.directory.as_ref().is_some_and(|path| Path::new(&path.value).is_relative()) {
+            project.extend(absolute(home, "."));
+        }
+        // A container with a build context starts in that directory.
+        let build_context = launch.build_context.as_ref().filter(|_| guest.directory.is_none());
+        let home = build_context.map_or(home, Path::new);
+        // A command from the scenario starts in the scenario file's directory.
+        let is_from_scenario = guest.directory.is_some() || launch.settings.is_some();
+        let container_workdir = launch.working_dir.clone().filter(|_| !is_from_scenario);
+        let directory = guest.directory.unwrap_or_default();
+        let found = absolute(home, &directory.value).and_then(|path| path.canonicalize().ok());
+        let found = found.filter(|path| path.is_dir());
+        let found = found.ok_or_else(|| missing("directory", home.join(&directory.value)));
         let found = problems.check(directory.line, found);
 
-        let usual = [("PATH", PATH), ("LANG", "C.UTF-8"), ("TZ", "UTC")];
-        let usual = usual.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let mut env = BTreeMap::from(usual);
+        let defaults = [("PATH", PATH), ("LANG", "C.UTF-8"), ("TZ", "UTC")];
+        let mut env: BTreeMap<String, String> =
+            BTreeMap::from(defaults.map(|(name, value)| (name.into(), value.into())));
         env.extend(launch.env.clone());
         env.extend(guest.env);
-        env.extend([no_rdrand()]);
 
         let Some(name) = guest.command.first() else {
             let help = "write `run: [PROGRAM, ARGUMENT]`";
@@ -157,82 +188,79 @@ impl Config {
             return None;
         };
         let directory = found?;
-        let own_path = std::env::var("PATH").unwrap_or_default();
-        let search = format!("{}:{own_path}", env["PATH"]);
-        let program = find_program(&name.value, &directory, &search).ok_or_else(|| {
-            let name = &name.value;
-            let help =
-                entry::install_command(name).map(|command| format!("install it with `{command}`"));
+        let workdir = container_workdir.as_deref().unwrap_or("/");
+        let mut paths = search_paths(&name.value, workdir, &env["PATH"]).into_iter();
+        let mounted = paths.find(|path| is_mounted_program(launch, path));
+        let search = format!("{}:{}", env["PATH"], std::env::var("PATH").unwrap_or_default());
+        let installed =
+            find_program(&name.value, &directory, &search).filter(|_| mounted.is_none());
+        if installed.is_none() && mounted.is_none() {
+            let message = format!("program `{}` not found on this machine", name.value);
+            let help = entry::install_command(&name.value);
+            let help = help.map(|command| format!("install it with `{command}`"));
             let help = help.unwrap_or_else(|| "install it, or specify its path".to_owned());
-            InvalidValue::new(format!("program `{name}` not found on this machine"), help)
-        });
-        let program = problems.check(name.line, program);
+            problems.add(name.line, InvalidValue::new(message, help));
+        }
+        let accounts = UserAccounts::read();
+        let mut notes = Vec::new();
+        let user = match (&guest.user, &launch.user) {
+            (Some(user), _) => {
+                let unknown_user = || {
+                    let message = format!("unknown user `{}`", user.value);
+                    InvalidValue::new(message, "use a name from /etc/passwd, or a uid")
+                };
+                problems.check(user.line, accounts.find(&user.value).ok_or_else(unknown_user))?
+            }
+            (None, Some(user)) => accounts.find(user).unwrap_or_else(|| {
+                let uid = UNKNOWN_USER.uid;
+                notes.push(format!("it runs as uid {uid}: this machine has no user `{user}`"));
+                UNKNOWN_USER
+            }),
+            (None, None) => GuestUser::ROOT,
+        };
+        if name.value.contains('/') && Path::new(&name.value).is_relative() {
+            project.extend(installed.clone());
+        }
+        let program = installed.as_deref();
+        let mounts =
+            VisibleFiles::for_program(program, &directory, &project, &given, &accounts.homes());
         // An image extends the PATH of its base image, which is unknown here, so add the defaults.
         // Also add the program's own directory: `npm` finds `node` there.
-        let program_dir = program.as_deref().and_then(Path::parent);
-        for directory in PATH.split(':').map(Path::new).chain(program_dir) {
+        let program = installed.map(|path| mounts.guest_path(&path)).or(mounted)?;
+        for directory in PATH.split(':').map(Path::new).chain(program.parent()) {
             if let Some(path) = env.get_mut("PATH")
                 && !path.split(':').any(|own| Path::new(own) == directory)
             {
                 path.push_str(&format!(":{}", directory.display()));
             }
         }
-        let accounts = UserAccounts::read();
-        let mut report_notes = Vec::new();
-        let user = guest.user.as_ref().map_or(Some(GuestUser::ROOT), |user| {
-            let found = accounts.find(&user.value);
-            let unknown_user = || {
-                let message = format!("unknown user `{}`", user.value);
-                InvalidValue::new(message, "use a name from /etc/passwd, or a uid")
-            };
-            problems.check(user.line, found.ok_or_else(unknown_user))
-        });
-        let reported = launch.stop_signal.as_ref();
-        let stop_signal = reported.and_then(|name| entry::parse_signal(name));
-        if let (Some(name), None) = (reported, stop_signal) {
-            report_notes.push(format!("unknown stop signal `{name}`: using the image's default"));
+        if is_from_scenario && !mounts.is_visible(&directory) && directory != Path::new("/") {
+            notes.push(format!(
+                "`{}` is not mounted because it is a shared directory: move the project to its own \
+                 directory, or list its files in `mounts`",
+                directory.display()
+            ));
         }
-        let (user, program) = (user?, program?);
-        let shown = VisibleFiles::for_program(&program, &directory, &sees, &accounts.homes());
-        let mut directories: Vec<String> =
-            launch.directories.iter().chain(&inside).cloned().collect();
-        if !shown.is_visible(&directory) {
-            directories.push(directory.to_string_lossy().into_owned());
-            if is_reported && directory != Path::new("/") {
-                report_notes.push(format!(
-                    "`{}` is not mounted because it is a shared directory: move the project to its own \
-                     directory, or list its files in `mounts`",
-                    directory.display()
-                ));
-            }
-        }
-        let words = guest.command.iter().skip(1).map(|word| directory.join(&word.value));
-        let unseen = words.filter(|path| is_reported && path.is_file() && !shown.is_visible(path));
-        report_notes.extend(
-            unseen.map(|path| format!("`{}` is not mounted: list it in `mounts`", path.display())),
+        let args = guest.command.iter().skip(1).map(|arg| directory.join(&arg.value));
+        let hidden =
+            args.filter(|path| is_from_scenario && path.is_file() && !mounts.is_visible(path));
+        notes.extend(
+            hidden.map(|path| format!("`{}` is not mounted: list it in `mounts`", path.display())),
         );
-        env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
-        let is_volume = |path: &&String| launch.files.read(path).is_err();
-        Some(Self {
-            program: shown.guest_path(&program).to_string_lossy().into_owned(),
-            args: guest.command.into_iter().map(|word| word.value).collect(),
+        let directory = mounts.guest_path(&directory).to_string_lossy().into_owned();
+        let spec = ProcessSpec {
+            args: guest.command.into_iter().map(|arg| arg.value).collect(),
             env,
-            directory: directory.to_string_lossy().into_owned(),
-            user,
-            stop_signal,
-            notes: report_notes,
-            directories,
-            container_workdir: inside,
-            cpu_per_request: guest.cpu_per_request.0,
-            mounts: shown,
-            limits,
-            groups: Vec::new(),
-            tmpfs: launch.tmpfs_mounts.clone(),
-            read_only_paths: launch.read_only_mounts.clone(),
-            is_read_only: false,
-            volumes: launch.directories.iter().filter(is_volume).cloned().collect(),
-            sdk_command_id: launch.has_sdk.then_some(0),
-        })
+            working_dir: container_workdir.or(Some(directory)),
+            memory_limit_bytes: guest.memory.map(u64::from).or(launch.memory_limit_bytes),
+            ..launch.clone()
+        };
+        let mut config = Self::for_container(&spec, mounts, &accounts, user);
+        config.program = program.to_string_lossy().into_owned();
+        config.cpu_per_request = guest.cpu_per_request.0;
+        config.limits = GuestLimits { memory_bytes: config.limits.memory_bytes, ..limits };
+        config.notes.extend(notes);
+        Some(config)
     }
 }
 
@@ -243,13 +271,9 @@ pub(crate) fn no_rdrand() -> (String, String) {
 
 /// Resolves a program name to a path, as a shell does.
 fn find_program(name: &str, directory: &Path, search: &str) -> Option<PathBuf> {
-    use std::os::unix::fs::PermissionsExt;
-    let runs = |path: &PathBuf| {
-        let about = std::fs::metadata(path);
-        about.is_ok_and(|about| about.is_file() && about.permissions().mode() & 0o111 != 0)
-    };
+    let runs = |path: &PathBuf| std::fs::metadata(path).is_ok_and(|it| is_executable(&it));
     if name.contains('/') {
-        return Some(directory.join(name)).filter(runs);
+        return absolute(directory, name).filter(runs);
     }
     let usual = search.split(':').map(PathBuf::from);
     let places: Vec<PathBuf> = usual.chain(entry::postgres_bin_dirs()).collect();

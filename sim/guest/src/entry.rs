@@ -2,7 +2,10 @@
 //! installed programs.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use squall_host::ProcessSpec;
+use squall_host::launch::plain_image;
 
 /// Reproduces the observable behaviour of the PostgreSQL image's `docker-entrypoint.sh`.
 const POSTGRES: &str = include_str!("entry/postgres.sh");
@@ -61,6 +64,23 @@ pub(crate) fn script(command: &[String]) -> Option<&'static str> {
         "rabbitmq-server" => Some(RABBITMQ),
         _ => None,
     }
+}
+
+/// Returns the symlinks from log files to stdout and stderr that a container's image would have,
+/// except those that a mount hides.
+pub(crate) fn log_links(spec: &ProcessSpec) -> impl Iterator<Item = (PathBuf, PathBuf)> {
+    const NGINX_LOGS: [(&str, &str); 2] =
+        [("/var/log/nginx/access.log", "/dev/stdout"), ("/var/log/nginx/error.log", "/dev/stderr")];
+    let is_nginx = plain_image(&spec.topology.base).contains("nginx");
+    let is_visible =
+        |path: &str| !spec.directories.iter().any(|mount| Path::new(path).starts_with(mount));
+    let links = NGINX_LOGS.into_iter().filter(move |(path, _)| is_nginx && is_visible(path));
+    links.map(|(path, target)| (path.into(), target.into()))
+}
+
+/// Returns true if an entrypoint script starts as root and switches to its package's user.
+pub(crate) fn switches_user(script: &str) -> bool {
+    script != NGINX
 }
 
 /// Returns Debian's PostgreSQL `bin` directories, which are not in `PATH`, newest version first.

@@ -1,21 +1,20 @@
-//! A guest's writable layer, which lives as long as the host's disk, and the record of which files
-//! survive a power loss.
-//!
-//! A file's contents are durable as of its last sync. Its name is durable once the file or its
-//! directory is synced.
+//! A guest's writable layer, which lives as long as the host's disk. `squall-rollback` tracks its
+//! unsynced changes, and reverts some of them on a power loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
 use std::fs;
-use std::io::{self, Read};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use rustix::mount::{MountFlags, MountPropagationFlags, mount_change, mount_remount};
+use squall_fault::SeededRandom;
 use squall_host::disk::ExternalStore;
 use squall_host::{Host, Mutex};
+use squall_rollback::{TreeChange, TreeTracker};
 use tokio::sync::mpsc;
 
 use crate::affinity::ReservedCpu;
@@ -23,6 +22,8 @@ use crate::clock;
 use crate::safe_open::GuestRoot;
 use crate::sandbox::ExecSession;
 use crate::settings::GuestLimits;
+use crate::sys::host_ns;
+use crate::volume::{VolumeMount, VolumeUsers};
 
 /// The tmpfs that holds all overlay layers. It is private to the simulation thread if the thread
 /// can create a mount namespace.
@@ -40,33 +41,33 @@ pub(crate) struct GuestFiles {
     durable: Mutex<DurableState>,
     /// Sends exec sessions to the guest that currently uses these files.
     pub(crate) exec_sender: Mutex<Option<mpsc::Sender<ExecSession>>>,
+    /// The shared volumes of the guest that last used these files, if changes are tracked.
+    pub(crate) volume_mounts: Mutex<Vec<VolumeMount>>,
+    /// The guests that mount these files, if they are a shared volume.
+    pub(crate) users: Mutex<VolumeUsers>,
+    /// Whether the guest has created a symlink that may lead into /proc.
+    pub(crate) has_procfs_symlink: AtomicBool,
 }
 
-/// Creation time of a guest's file system in Unix seconds: wall-clock and virtual.
+/// Creation time of a guest's file system since the Unix epoch: wall-clock and virtual.
 #[derive(Clone, Copy)]
 pub(crate) struct CreationTime {
-    pub(crate) real_s: i64,
+    /// Seconds and nanoseconds, as in a file timestamp.
+    pub(crate) real: (i64, i64),
     pub(crate) virtual_s: u64,
 }
 
 #[derive(Default)]
 struct DurableState {
-    contents: BTreeMap<u64, Arc<Content>>,
-    names: BTreeMap<PathBuf, u64>,
+    /// The unsynced changes, if the host can lose power.
+    tracker: Option<TreeTracker>,
     /// Capacity in bytes when no disk-full fault is active.
     size_bytes: u64,
     /// Whether a disk-full fault is active and enforced by the tmpfs size.
     is_full: bool,
-    /// Whether power was lost since the guest last started.
-    has_lost_power: bool,
+    /// The error that prevented the last power loss from being applied.
+    power_loss_error: Option<io::Error>,
     kept: Option<BTreeSet<PathBuf>>,
-}
-
-#[derive(Clone, Default)]
-struct Content {
-    bytes: Vec<u8>,
-    owner: (u32, u32),
-    mode: u32,
 }
 
 impl GuestFiles {
@@ -86,13 +87,17 @@ impl GuestFiles {
             mount(&directory, true, size_bytes);
         }
         let safe = DurableState { size_bytes, ..DurableState::default() };
-        let real_s = fs::metadata(&directory).map_or(i64::MAX, |about| about.mtime());
+        let real =
+            fs::metadata(&directory).map_or((i64::MAX, 0), |it| (it.mtime(), it.mtime_nsec()));
         Self {
-            created: CreationTime { real_s, virtual_s: clock::realtime_s() },
+            created: CreationTime { real, virtual_s: clock::realtime_s() },
             directory,
             _cpu: ReservedCpu::reserve(),
             durable: Mutex::new(safe),
             exec_sender: Mutex::default(),
+            volume_mounts: Mutex::default(),
+            users: Mutex::default(),
+            has_procfs_symlink: AtomicBool::new(false),
         }
     }
 
@@ -140,114 +145,63 @@ impl GuestFiles {
         self.durable.lock().is_full
     }
 
-    /// Records a sync of the file or directory at this guest path, which makes it durable.
-    pub(crate) fn sync(&self, path: &Path) {
-        let inside = GuestRoot::new(&self.layer());
-        let found = inside.and_then(|inside| {
-            let file = inside.open(path)?;
-            let about = file.metadata()?;
-            io::Result::Ok((file, about))
-        });
-        let Ok((mut file, about)) = found else {
-            return; // the file is not in the upper layer
-        };
-        let mut safe = self.durable.lock();
-        if about.is_dir() {
-            // Record names recursively, because a renamed directory moves its contents.
-            safe.names.retain(|name, _| !name.starts_with(path));
-            let real = format!("/proc/self/fd/{}", file.as_raw_fd());
-            let mut directories = vec![(PathBuf::from(real), path.to_owned())];
-            while let Some((directory, shown)) = directories.pop() {
-                for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-                    let (inside, shown) = (entry.path(), shown.join(entry.file_name()));
-                    match entry.metadata() {
-                        Ok(about) if about.is_dir() => directories.push((inside, shown)),
-                        Ok(about) if about.is_file() => {
-                            // A file whose contents were never synced survives as an empty file.
-                            let empty = || Content {
-                                bytes: Vec::new(),
-                                owner: (about.uid(), about.gid()),
-                                mode: about.mode() & 0o7777,
-                            };
-                            safe.contents.entry(about.ino()).or_insert_with(|| Arc::new(empty()));
-                            safe.names.insert(shown, about.ino());
-                        }
-                        _ => {}
-                    }
-                }
-            }
-        } else {
-            let content = Arc::make_mut(safe.contents.entry(about.ino()).or_default());
-            content.bytes.clear(); // reuse the allocation
-            if file.read_to_end(&mut content.bytes).is_err() {
-                return;
-            }
-            content.owner = (about.uid(), about.gid());
-            content.mode = about.mode() & 0o7777;
-            safe.names.insert(path.to_owned(), about.ino());
+    /// Starts to track changes, unless those of an earlier process are still tracked. `random`
+    /// determines which changes survive a power loss.
+    pub(crate) fn start_tracking(&self, random: SeededRandom) -> io::Result<()> {
+        let mut state = self.durable.lock();
+        if state.tracker.is_none() {
+            state.tracker = Some(TreeTracker::new(&self.layer(), random)?);
+        }
+        Ok(())
+    }
+
+    /// Records a change that is about to happen, if changes are tracked.
+    pub(crate) fn record(&self, change: TreeChange) {
+        let now_ns = host_ns(libc::CLOCK_MONOTONIC);
+        self.volume_mounts.lock().iter().for_each(|mount| mount.record(now_ns, &change));
+        if let Some(tracker) = &mut self.durable.lock().tracker {
+            tracker.record(now_ns, change);
         }
     }
 
-    pub(crate) fn sync_all(&self) {
-        let layer = self.layer();
-        let mut directories = vec![layer.clone()];
-        while let Some(directory) = directories.pop() {
-            for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-                let path = entry.path();
-                match entry.file_type() {
-                    Ok(kind) if kind.is_dir() => directories.push(path),
-                    Ok(kind) if kind.is_file() => {
-                        let inside = path.strip_prefix(&layer).unwrap_or(&path);
-                        self.sync(&Path::new("/").join(inside));
-                    }
-                    _ => {}
-                }
-            }
-        }
+    pub(crate) fn has_unsynced_changes(&self, now_ns: u64) -> bool {
+        self.durable.lock().tracker.as_mut().is_some_and(|it| it.has_unsynced_changes(now_ns))
     }
 
-    /// Applies the power losses and file removals since the last start. No guest may be running.
+    /// Reverts the changes that do not survive a power loss at `now_ns`, and stops tracking.
+    pub(crate) fn revert_unsynced_changes(&self, now_ns: u64) {
+        let mut state = self.durable.lock();
+        let Some(tracker) = state.tracker.take() else { return };
+        let scratch = self.directory.join("undo");
+        let reverted = fs::create_dir(&scratch).and_then(|()| tracker.lose_power(now_ns, &scratch));
+        state.power_loss_error = reverted.and(remove_all(&scratch)).err();
+    }
+
+    /// Applies the file removals since the last start. No guest may be running. Fails if a power
+    /// loss could not be applied.
     pub(crate) fn apply_pending_faults(&self) -> io::Result<()> {
-        let mut safe = self.durable.lock();
-        if std::mem::take(&mut safe.has_lost_power) {
-            self.restore(&mut safe)?;
+        let mut state = self.durable.lock();
+        if let Some(kept) = state.kept.take() {
+            if let Some(tracker) = &mut state.tracker {
+                tracker.record(0, TreeChange::Commit); // removed files must not reappear
+            }
+            crate::rootfs::reset_layer(&self.layer(), Path::new("/"), &kept)?;
         }
-        if let Some(kept) = safe.kept.take() {
-            let is_kept = |path: &Path| kept.iter().any(|directory| path.starts_with(directory));
-            remove_files_except(&self.layer(), Path::new("/"), &is_kept)?;
-            safe.names.retain(|name, _| is_kept(name));
-        }
-        Ok(())
-    }
-
-    /// Discards unsynced state: removes files whose directory entries were not synced, and reverts
-    /// the others to their synced contents. Directories and symlinks are kept.
-    fn restore(&self, safe: &mut DurableState) -> io::Result<()> {
-        let is_safe = |path: &Path| safe.names.contains_key(path);
-        remove_files_except(&self.layer(), Path::new("/"), &is_safe)?;
-        let contents = std::mem::take(&mut safe.contents);
-        let inside = GuestRoot::new(&self.layer())?;
-        for (name, inode) in &mut safe.names {
-            let Some(content) = contents.get(inode) else {
-                continue;
-            };
-            // Create a new inode, because the old one may have another name by now.
-            let file = inside.write(name, &content.bytes, content.mode)?;
-            fchown(&file, Some(content.owner.0), Some(content.owner.1))?;
-            file.set_permissions(fs::Permissions::from_mode(content.mode))?; // chown clears the setuid and setgid bits
-            *inode = file.metadata()?.ino();
-            safe.contents.insert(*inode, content.clone());
-        }
-        Ok(())
+        state.power_loss_error.take().map_or(Ok(()), Err)
     }
 }
 
 impl ExternalStore for GuestFiles {
     fn lose_power(&self) {
-        self.durable.lock().has_lost_power = true;
+        let now_ns = host_ns(libc::CLOCK_MONOTONIC);
+        self.revert_unsynced_changes(now_ns);
+        self.volume_mounts.lock().iter().for_each(|mount| mount.lose_power(now_ns));
     }
 
     fn set_full(&self, is_full: bool) {
+        if is_full {
+            self.record(TreeChange::Commit); // removed files must not count as used space
+        }
         let used = rustix::fs::statvfs(&self.directory)
             .map_or(0, |about| (about.f_blocks - about.f_bfree) * about.f_frsize);
         let size = if is_full { used } else { self.durable.lock().size_bytes };
@@ -285,13 +239,16 @@ pub(crate) fn volumes(host: &Host) -> io::Result<Vec<(String, PathBuf)>> {
 }
 
 /// Returns the creation time of each of the host's volumes, keyed by device number.
-pub(crate) fn volume_creation_times(host: &Host) -> BTreeMap<u64, CreationTime> {
-    let volumes = host.disk.volumes(&|| Arc::new(GuestFiles::new())).into_iter();
-    let made = volumes.filter_map(|volume| {
+pub(crate) fn volume_creation_times(host: &Host, own: &GuestFiles) -> BTreeMap<u64, CreationTime> {
+    let (mut times, mut earliest) = (BTreeMap::new(), own.created.real);
+    for volume in host.disk.volumes(&|| Arc::new(GuestFiles::new())) {
         let files = GuestFiles::from_annex(volume.store);
-        Some((fs::metadata(&files.directory).ok()?.dev(), files.created))
-    });
-    made.collect()
+        // Without root, the volumes and the guest's own files are on one device.
+        earliest = earliest.min(files.created.real);
+        let created = CreationTime { real: earliest, ..files.created };
+        times.extend(fs::metadata(&files.directory).map(|metadata| (metadata.dev(), created)));
+    }
+    times
 }
 
 /// Removes a directory recursively, if it exists.
@@ -322,26 +279,6 @@ fn make_directories_accessible(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Recursively removes regular files for which `stays` returns false. Whiteouts are character
-/// devices and are kept.
-fn remove_files_except(
-    layer: &Path,
-    shown: &Path,
-    stays: &dyn Fn(&Path) -> bool,
-) -> io::Result<()> {
-    for entry in fs::read_dir(layer)? {
-        let entry = entry?;
-        let path = shown.join(entry.file_name());
-        let kind = entry.file_type()?;
-        if kind.is_dir() {
-            remove_files_except(&entry.path(), &path, stays)?;
-        } else if kind.is_file() && !stays(&path) {
-            fs::remove_file(entry.path())?;
-        }
-    }
-    Ok(())
-}
-
 /// Resizes the tmpfs of one disk to `size` bytes, or mounts it if `is_new`. Returns true on
 /// success.
 fn mount(directory: &Path, is_new: bool, size: u64) -> bool {
@@ -357,9 +294,9 @@ fn mount(directory: &Path, is_new: bool, size: u64) -> bool {
 }
 
 /// Moves this thread to a new mount namespace with a private /dev/shm, which is freed when the
-/// thread exits. Without root, the shared /dev/shm is used.
+/// thread exits. Without the capability for that, the shared /dev/shm is used.
 fn unshare_mounts() -> io::Result<()> {
-    if Path::new(PRIVATE_MARKER).exists() || !rustix::process::geteuid().is_root() {
+    if Path::new(PRIVATE_MARKER).exists() {
         return Ok(());
     }
     crate::sys::unshare_mount_namespace()?;

@@ -3,13 +3,18 @@
 //! A [`Program`](squall_host::Program) is opaque and is loaded before the run starts, so the handle
 //! reaches the guest as a task-local value.
 
+use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::BoxFuture;
 use squall_host::output::StandardOutput;
 use squall_host::{Mutex, ProcessSpec};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::config::Config;
+use crate::container::{is_executable, search_paths};
+use crate::safe_open::GuestRoot;
 use crate::spawn::SpawnError;
 
 tokio::task_local!(static HANDLE: GuestHandle);
@@ -18,14 +23,46 @@ tokio::task_local!(static HANDLE: GuestHandle);
 #[derive(Clone, Default)]
 pub struct GuestHandle {
     has_sdk: bool,
-    /// The programs that commands may run.
+    /// The words of the commands that may run. Those that name a local program make it visible.
     programs: Arc<[String]>,
-    commands: Arc<Mutex<Option<mpsc::Sender<CommandRequest>>>>,
+    commands: Arc<Mutex<Option<mpsc::Sender<GuestRequest>>>>,
+    pub(crate) startup: StartupOptions,
+    timer: Option<SleepFn>,
+}
+
+/// Sleeps on the host's monotonic clock.
+pub type SleepFn = fn(Duration) -> BoxFuture<'static, ()>;
+
+pub type StartupCallback = Arc<dyn Fn(StartupEvent) + Send + Sync>;
+
+/// Progress of a guest's startup.
+#[derive(Clone, Copy, Debug)]
+pub enum StartupEvent {
+    /// A process of the container begins to load code for this duration.
+    Loading(Duration),
+    /// The time charged so far and, once the guest listens on a TCP port, the time since its start.
+    Total { assumed: Duration, listening: Option<Duration> },
+}
+
+/// How the startup of a guest is charged and reported.
+#[derive(Clone, Default)]
+pub(crate) struct StartupOptions {
+    pub(crate) fixed: Option<Duration>,
+    callback: Option<StartupCallback>,
+    pub(crate) cpu_limit_millis: Option<u64>,
+}
+
+impl StartupOptions {
+    pub(crate) fn report(&self, event: StartupEvent) {
+        if let Some(callback) = &self.callback {
+            callback(event);
+        }
+    }
 }
 
 /// A command to run with the guest's user, environment and working directory.
 pub struct GuestCommand {
-    /// Identifies the command within the run. Must not be 0.
+    /// Identifies the command within the run. Health checks, probes and hooks use 0.
     pub id: u32,
     pub args: Vec<String>,
     /// The destinations of the lines of stdout and stderr.
@@ -35,9 +72,34 @@ pub struct GuestCommand {
 /// A command, and the channel for its exit status. Dropping the receiver kills the command.
 pub(crate) type CommandRequest = (GuestCommand, oneshot::Sender<Result<i32, SpawnError>>);
 
+/// A request to a running guest.
+pub(crate) enum GuestRequest {
+    Run(CommandRequest),
+    /// Sends this signal to the main process.
+    Signal(i32),
+    /// Queries whether the sandbox has all of these programs.
+    FindPrograms(Vec<String>, oneshot::Sender<bool>),
+}
+
 impl GuestHandle {
     pub fn new(spec: &ProcessSpec, programs: Arc<[String]>) -> Self {
-        Self { has_sdk: spec.has_sdk, programs, ..Self::default() }
+        let startup =
+            StartupOptions { cpu_limit_millis: spec.cpu_limit_millis, ..StartupOptions::default() };
+        Self { has_sdk: spec.has_sdk, programs, startup, ..Self::default() }
+    }
+
+    /// Sets the timer for the guest's timeouts. Default: tokio's, which has a resolution of 1 ms.
+    #[must_use]
+    pub fn with_timer(self, timer: SleepFn) -> Self {
+        Self { timer: Some(timer), ..self }
+    }
+
+    /// Sets the receiver of the startup time. If set, `fixed` replaces the estimate until the guest
+    /// listens on a TCP port.
+    #[must_use]
+    pub fn with_startup(mut self, fixed: Option<Duration>, callback: StartupCallback) -> Self {
+        (self.startup.fixed, self.startup.callback) = (fixed, Some(callback));
+        self
     }
 
     /// Runs a container's program. A guest that it starts attaches to this handle.
@@ -53,19 +115,57 @@ impl GuestHandle {
     /// Runs a command and returns its exit status, or `None` if the guest exits first. Dropping the
     /// future kills the command and its descendants.
     pub async fn run(&self, command: GuestCommand) -> Option<Result<i32, SpawnError>> {
-        let commands = self.commands.lock().clone()?;
         let (sender, receiver) = oneshot::channel();
-        commands.send((command, sender)).await.ok()?;
+        self.send(GuestRequest::Run((command, sender))).await?;
         receiver.await.ok()
     }
 
-    /// Attaches the calling guest. Prepares its configuration, and returns its command queue.
-    pub(crate) fn attach(config: &mut Config) -> mpsc::Receiver<CommandRequest> {
-        let handle = HANDLE.try_get().unwrap_or_default();
+    /// Returns the handle of the calling guest.
+    pub(crate) fn current() -> Self {
+        HANDLE.try_get().unwrap_or_default()
+    }
+
+    pub(crate) fn timer(&self) -> SleepFn {
+        self.timer.unwrap_or(|time| Box::pin(tokio::time::sleep(time)))
+    }
+
+    /// Sends a signal to the main process. Does nothing if the guest has exited.
+    pub async fn signal(&self, signal: i32) {
+        self.send(GuestRequest::Signal(signal)).await;
+    }
+
+    /// Returns true if a command in the sandbox would find all of these programs, or `None` if the
+    /// guest has exited.
+    pub async fn has_programs(&self, names: Vec<String>) -> Option<bool> {
+        let (sender, receiver) = oneshot::channel();
+        self.send(GuestRequest::FindPrograms(names, sender)).await?;
+        receiver.await.ok()
+    }
+
+    async fn send(&self, request: GuestRequest) -> Option<()> {
+        let requests = self.commands.lock().clone()?;
+        requests.send(request).await.ok()
+    }
+
+    /// Attaches the calling guest. Prepares its configuration, and returns its request queue.
+    pub(crate) fn attach(config: &mut Config) -> mpsc::Receiver<GuestRequest> {
+        let handle = Self::current();
         config.sdk_command_id = config.sdk_command_id.or(handle.has_sdk.then_some(0));
         handle.programs.iter().for_each(|name| config.add_program(name));
         let (sender, receiver) = mpsc::channel(1);
         *handle.commands.lock() = Some(sender);
         receiver
     }
+}
+
+/// Returns true if the sandbox of the process `pid` has an executable for each name.
+pub(crate) fn has_programs(pid: i32, config: &Config, names: &[String]) -> bool {
+    let Ok(root) = GuestRoot::new(Path::new(&format!("/proc/{pid}/root"))) else {
+        return false;
+    };
+    let search = config.env.get("PATH").map_or("", String::as_str);
+    names.iter().all(|name| {
+        let mut paths = search_paths(name, &config.directory, search).into_iter();
+        paths.any(|path| root.metadata(&path).is_ok_and(|metadata| is_executable(&metadata)))
+    })
 }

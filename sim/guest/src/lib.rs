@@ -18,22 +18,22 @@
 //! |---|---|
 //! | [`settings`], `program` | guest settings in a scenario file, and their builder for Rust tests |
 //! | `config`, `image` | resolving the command and user on the local machine, or in an image |
+//! | `container` | the container settings that apply to every guest |
 //! | `entry` | entrypoint scripts of locally installed programs |
 //! | `run` | the task that drives a sandbox within the simulation |
 //! | `sandbox` | the scheduler: threads, processes, blocking, signals, preemption |
 //! | `syscalls` | the seccomp filter and the syscall handlers |
 //! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
 //! | `clock` | the virtual clock and the vDSO patch |
-//! | `affinity` | CPU pinning and the TSC mode |
-//! | `mounts` | which local files a guest can see |
+//! | `mounts`, `confine` | which local files a guest can see |
 //! | `rootfs`, `spawn` | the root file system, /dev and /proc; spawning the first process |
+//! | `fingerprint` | what guests can observe of the local machine |
 //! | `userns` | subordinate uids for rootless operation |
 //! | `filesystem` | the writable layer, and its behaviour under disk faults and power loss |
+//! | `volume` | power loss on shared volumes |
 //! | `snapshot` | saving and restoring that layer across runs |
 //! | `safe_open` | symlink-safe access to guest files |
-//! | `tracee`, `proc`, `symbols` | ptrace wrappers, /proc parsing and symbol lookup |
-//! | `sys` | all unsafe code: raw syscalls, assembly, and the interposed `fork` and `posix_spawnp` |
-//! | `handle`, `exec`, `shell`, `console` | commands and shells in a sandbox, like `docker exec` |
+//! | `handle`, `shell`, `console` | commands, signals and shells in a sandbox, like `docker exec` |
 //!
 //! Out of scope: fetching and unpacking images, io_uring, and architectures other than x86-64.
 //!
@@ -41,13 +41,22 @@
 //!
 //! - A guest's CPU time is estimated from its syscalls, the bytes it sends and receives, and its
 //!   clock reads, not from instructions. Set `cpu_per_request: 5ms` if a request costs more.
+//! - A guest's startup time is estimated from the native, Python, JavaScript and JVM code that it
+//!   loads. Other languages, other computation and `stress` add nothing. Set `system.startup` if the
+//!   estimate is wrong.
+//! - A guest's timeouts of more than 100 ms expire up to 2 ms late. Most timeouts of a Go program
+//!   expire 1 ms late.
 //! - A guest thread is preempted only at some points, which the seed selects, so a data race
 //!   appears only with some seeds. Races that need two CPUs at once never appear, such as `n++`
 //!   compiled to a single instruction.
 //! - Disk faults affect a guest's reads, writes, syncs, renames and removals, but not memory-mapped
 //!   files, `sendfile` or `copy_file_range`. The host's log lists the mapped files when such a
 //!   fault starts.
-//! - After a power loss, a guest's files are as of their last sync. Writes are never torn.
+//! - A power loss never reverts a guest's changes to owners or modes, nor its stores beyond the
+//!   first MiB of a memory mapping. Every sync commits all directory operations, and a failed sync
+//!   loses only appended data.
+//! - A power loss reverts changes to a shared Compose volume only if no other guest that mounts it
+//!   is running. Otherwise, and in Kubernetes, unsynced changes make the run inconclusive.
 //! - A guest's first write after a connection reset fails with EPIPE instead of ECONNRESET, and
 //!   polling does not report POLLERR.
 //! - A guest acquires a file lock up to a millisecond late if the file is on a shared volume.
@@ -71,30 +80,42 @@
 //!   `mq_timedreceive`) run in wall-clock time, while virtual time continues.
 //! - The network is IPv4-only. Guests can listen on `::` and connect to it locally, but no other
 //!   host has an IPv6 address.
-//! - A guest's writes with `O_SYNC` or `O_DSYNC` are not durable until its next `fsync`.
-//! - Random numbers that a guest reads directly from the CPU, as C++'s `std::random_device` does,
-//!   are not determined by the seed.
+//! - A guest's writes to an `O_SYNC` fd that it received over a Unix socket are durable, but take
+//!   no time.
+//! - Without CPUID faulting, code that a guest generates at run time, as the JVM does, reads the
+//!   real `cpuid`. `xgetbv` is always real, and so is `rdrand` if a guest ignores `cpuid`.
+//! - A guest lists the real kernel's file names in /proc. It reads a real file there if it opens it
+//!   for writing too, or through a symlink that it did not create itself.
+//! - A guest reads constant memory usage and CPU time from /proc and its cgroup.
+//! - The memory limit counts the data in pipes and Unix sockets only while a guest creates many of
+//!   them, and a guest can keep at most 2,048 pipes or 8,192 Unix sockets open. Other kernel
+//!   memory, such as page tables, named pipes and fds in transit, is not counted.
+//! - A busy-wait loop that counts its iterations is preempted after about 2^32 of them. One that
+//!   changes memory in another way aborts the run.
 //! - A guest sees one CPU, regardless of how many the scenario gives its host.
 //! - For a guest without an image, its project, `/usr`, `/etc` and the rest are separate file
 //!   systems, so renaming a file between them fails with EXDEV.
+//! - For a guest without an image, a non-root user owns its volumes, its working directory, and the
+//!   directories in `/run` and `/var`, because the image's owners are unknown.
+//! - Each container has its own copy of a bind-mounted file. Only directories are shared.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 macro_rules! numbers {
     ($($name:ident)*) => { &[$(libc::$name),*] };
 }
 
-mod affinity;
 mod clock;
 mod config;
+mod confine;
 mod console;
+mod container;
 mod entry;
-mod exec;
 mod filesystem;
+mod fingerprint;
 mod handle;
 mod image;
 mod mounts;
 mod netlink;
-mod proc;
 mod program;
 mod rootfs;
 mod run;
@@ -105,23 +126,24 @@ mod shell;
 mod snapshot;
 mod sockets;
 mod spawn;
-mod symbols;
-mod sys;
 mod syscalls;
-mod tracee;
 mod userns;
+mod volume;
 
 use std::path::Path;
 use std::time::Duration;
 
 use squall_host::{Diagnostics, ProcessSpec, Program, ProgramInfo};
+use squall_tracer::{affinity, fork_lock, proc, symbols, sys, tracee};
 
 pub use config::Config;
+pub use confine::PathCheck;
 pub use console::Console;
 pub use entry::postgres_bin_dirs;
-pub use exec::exec;
-pub use handle::{GuestCommand, GuestHandle};
+pub use fingerprint::machine_fingerprint;
+pub use handle::{GuestCommand, GuestHandle, SleepFn, StartupCallback, StartupEvent};
 pub use mounts::VisibleFiles;
+pub use mounts::inputs::GuestInputs;
 pub use run::{Error, run};
 pub use settings::Guest;
 pub use shell::{ShellError, shell};
@@ -140,10 +162,17 @@ pub fn schema() -> serde_json::Value {
 /// Loads a guest from its container's image, from the scenario's settings, or from the container's
 /// command, in that order of preference.
 pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+    load_confined(launch, &|_| Ok(()))
+}
+
+/// Like [`load`], but fails unless `check` accepts each local path that the guest mounts, other
+/// than system directories and installed programs.
+pub fn load_confined(launch: &ProcessSpec, check: PathCheck<'_>) -> Result<Program, Diagnostics> {
     let config = match (&launch.image, &launch.settings) {
         (Some(image), _) => Config::from_image(launch, image)?,
         (None, Some(text)) => {
             let config = Config::read(text, launch)?;
+            config.mounts.check(check)?;
             let program = config.args.first().cloned();
             let mut loaded = program_from_config(config);
             loaded.info.program = program;
@@ -154,6 +183,7 @@ pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
             Config::from_command(&launch.args, Path::new(directory), launch)?.with_entrypoint()
         }
     };
+    config.mounts.check(check)?;
     Ok(program_from_config(config))
 }
 

@@ -1,20 +1,20 @@
 //! Computes the allowlist of local files that a guest can see. Everything else in its root is
 //! private to it.
 
+pub(crate) mod inputs;
+mod program;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
-use std::io::Read;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
-
-use squall_host::launch::ImageFiles;
 
 use crate::userns;
 
 /// System directories with programs and libraries. In `/etc`, a guest sees only the files that
 /// all users can read.
-const SYSTEM_DIRS: [&str; 12] = [
+pub(crate) const SYSTEM_DIRS: [&str; 12] = [
     "/bin",
     "/etc",
     "/gnu/store",
@@ -38,9 +38,6 @@ const PRIVATE_DIRS: [&str; 9] =
 const SKELETON_DIRS: [&str; 7] =
     ["/run", "/var", "/var/cache", "/var/lib", "/var/log", "/var/spool", "/var/www"];
 
-/// Names of library directories next to `bin`.
-const LIBRARIES: [&str; 5] = ["lib", "lib32", "lib64", "libexec", "libs"];
-
 const LINKS_MAX: usize = 40;
 
 /// The mount point of the guest's project directory. It is fixed because a program's behaviour can
@@ -60,28 +57,42 @@ pub struct VisibleFiles {
     /// Root directory of the unpacked image, if the guest uses one instead of local system
     /// directories.
     pub(crate) image: Option<PathBuf>,
+    /// Local paths of programs that the user installed, as opposed to paths that a project chose.
+    pub(crate) installed: Vec<PathBuf>,
+    /// The entries of `directories` and `files` that are the container's bind mounts.
+    pub(crate) binds: BTreeSet<PathBuf>,
+    /// Local paths of the project's mounted directories and of the scenario's `mounts`.
+    requested: Vec<PathBuf>,
+    /// The local directory that corresponds to `/project`.
+    project: Option<PathBuf>,
 }
 
 impl VisibleFiles {
     /// Computes the mounts that `program` needs when started in `directory`, plus the paths in
-    /// `more`. A directory in `homes` is never mounted just because it contains a needed file.
+    /// `given`. The paths in `project` keep their position relative to `directory`, and are mounted
+    /// if they are directories. A directory in `homes` is mounted only if it is in `given`.
     pub(crate) fn for_program(
-        program: &Path,
+        program: Option<&Path>,
         directory: &Path,
-        more: &[PathBuf],
+        project: &[PathBuf],
+        given: &[PathBuf],
         homes: &[PathBuf],
     ) -> Self {
         let mut shown = Self::default();
         SYSTEM_DIRS.iter().for_each(|directory| shown.add_path(Path::new(directory)));
-        let project = project(directory, &|directory| is_shared(directory, homes));
-        if let Some(project) = &project {
-            shown.add_path(project);
+        let paths = project.iter().map(PathBuf::as_path).chain([directory]);
+        let paths = paths.filter(|path| path.is_dir() && !is_shared(path, homes));
+        let requested: Vec<PathBuf> = paths.map(Path::to_owned).chain(given.to_vec()).collect();
+        requested.iter().for_each(|path| shown.add_path(path));
+        shown.requested = requested;
+        if let Some(program) = program {
+            shown.add_program(program, homes);
         }
-        shown.add_program(program, homes);
-        more.iter().for_each(|directory| shown.add_path(directory));
         shown.normalize(&local_mount_points());
-        if let Some(project) = project.and_then(|project| fs::canonicalize(project).ok()) {
-            shown.relocate_project(&project);
+        let contains_all = |base: &&Path| project.iter().all(|path| path.starts_with(base));
+        let base = directory.ancestors().find(contains_all);
+        if let Some(base) = base.filter(|base| !is_shared(base, homes)) {
+            shown.relocate_project(base);
         }
         shown.empty.extend(PRIVATE_DIRS.iter().map(PathBuf::from));
         for directory in SKELETON_DIRS {
@@ -97,45 +108,46 @@ impl VisibleFiles {
         shown
     }
 
-    /// Adds the installations of a program and of its interpreters.
-    fn add_program(&mut self, program: &Path, homes: &[PathBuf]) {
-        for file in exec_chain(program) {
-            let paths = installation(&file, &|directory| is_shared(directory, homes));
-            paths.iter().for_each(|path| self.add_path(path));
-        }
-    }
-
     /// Adds the mounts of another program that are not yet visible.
     pub(crate) fn merge_program(&mut self, program: &Path, homes: &[PathBuf]) {
         let mut other = Self::default();
         other.add_program(program, homes);
-        for path in other.directories.into_keys().chain(other.files.into_keys()) {
-            if !self.is_visible(&path) {
-                self.add_path(&path);
-            }
-        }
+        let is_added = |path: &PathBuf| other.is_public(path) && !self.is_visible(path);
+        let [directories, files] = [&other.directories, &other.files]
+            .map(|paths| paths.clone().into_iter().filter(|(path, _)| is_added(path)).collect());
+        (other.directories, other.files) = (directories, files);
         other.links.retain(|link, _| link.parent().is_some_and(|it| !self.is_visible(it)));
-        self.links.extend(other.links);
+        other.project.clone_from(&self.project);
+        let [directories, files, links] = other.relocated();
+        self.directories.extend(directories);
+        self.files.extend(files);
+        self.links.extend(links);
     }
 
-    /// Returns the mounts of a container: its whole image and its bind mounts.
-    pub(crate) fn from_image(image: &ImageFiles) -> Self {
-        let binds = image.binds.iter().map(|(to, from)| (PathBuf::from(to), from.clone()));
-        let (directories, files): (BTreeMap<_, _>, _) = binds.partition(|(_, from)| from.is_dir());
-        let root = (PathBuf::from("/"), image.root.clone());
-        Self {
-            directories: directories.into_iter().chain([root]).collect(),
-            files,
-            image: Some(image.root.clone()),
-            ..Self::default()
+    /// Returns the lower layer of a guest whose image is unpacked in `root`.
+    pub(crate) fn from_image(root: &Path) -> Self {
+        let directories = BTreeMap::from([("/".into(), root.to_owned())]);
+        Self { directories, image: Some(root.to_owned()), ..Self::default() }
+    }
+
+    /// Adds a container's bind mounts, given as container path and local path.
+    pub(crate) fn add_binds(&mut self, binds: &BTreeMap<String, PathBuf>) {
+        for (target, source) in binds {
+            self.empty.retain(|directory| !directory.starts_with(target));
+            self.links.remove(Path::new(target));
+            let entries = if source.is_dir() { &mut self.directories } else { &mut self.files };
+            entries.insert(target.into(), source.clone());
+            self.binds.insert(target.into());
         }
     }
 
-    /// Returns the directories that are bind-mounted into the image.
+    /// Returns the bind-mounted directories.
     pub(crate) fn mounted(&self) -> Vec<PathBuf> {
-        let directories =
-            self.directories.iter().filter(|(_, from)| Some(*from) != self.image.as_ref());
-        directories.filter(|_| self.image.is_some()).map(|(place, _)| place.clone()).collect()
+        self.binds.iter().filter(|path| !self.is_bound_file(path)).cloned().collect()
+    }
+
+    pub(crate) fn is_bound_file(&self, path: &Path) -> bool {
+        self.binds.contains(path) && self.files.contains_key(path)
     }
 
     /// Returns true if a local path is visible to the guest.
@@ -143,35 +155,37 @@ impl VisibleFiles {
         let Ok(real) = fs::canonicalize(path) else {
             return false;
         };
-        let is_in = |directory: &PathBuf| real.starts_with(directory);
-        (self.directories.values().any(is_in) || self.files.values().any(|file| *file == real))
-            && !is_private(&real)
+        let entries = self.directories.iter().chain(&self.files);
+        let mut entries = entries.filter(|(target, _)| !self.binds.contains(*target));
+        entries.any(|(_, source)| real.starts_with(source)) && !is_private(&real)
     }
 
     /// Translates a local path to its path in the sandbox.
     pub(crate) fn guest_path(&self, path: &Path) -> PathBuf {
-        let place =
-            |(place, from): (&PathBuf, &PathBuf)| Some(place.join(path.strip_prefix(from).ok()?));
-        self.directories.iter().rev().find_map(place).unwrap_or_else(|| path.to_owned())
+        match self.project.as_ref().and_then(|project| path.strip_prefix(project).ok()) {
+            Some(rest) => Path::new(PROJECT).join(rest).components().collect(),
+            None => path.to_owned(),
+        }
     }
 
-    /// Moves the project to `/project` and leaves a symlink at its real path. A project inside
-    /// another mounted directory is not moved.
+    /// Moves the mounts in `project` to `/project` and leaves a symlink at its real path. A project
+    /// inside another mounted directory is not moved.
     fn relocate_project(&mut self, project: &Path) {
-        if !self.directories.contains_key(project) {
+        if project.ancestors().skip(1).any(|parent| self.directories.contains_key(parent)) {
             return;
         }
-        let place = |path: PathBuf| match path.strip_prefix(project) {
-            Ok(inside) => Path::new(PROJECT).join(inside).components().collect(),
-            Err(_) => path,
-        };
-        for paths in [&mut self.directories, &mut self.files, &mut self.links] {
-            *paths =
-                std::mem::take(paths).into_iter().map(|(path, from)| (place(path), from)).collect();
-        }
+        self.project = Some(project.to_owned());
+        [self.directories, self.files, self.links] = self.relocated();
         if project != Path::new(PROJECT) {
             self.links.insert(project.to_owned(), PROJECT.into());
         }
+    }
+
+    /// Returns the directories, files and symlinks, with the project's moved to `/project`.
+    fn relocated(&self) -> [BTreeMap<PathBuf, PathBuf>; 3] {
+        [&self.directories, &self.files, &self.links].map(|paths| {
+            paths.iter().map(|(path, source)| (self.guest_path(path), source.clone())).collect()
+        })
     }
 
     /// Adds a directory or file, and the symlinks that lead to it.
@@ -225,7 +239,11 @@ impl VisibleFiles {
             // since that would reveal the files under it.
             if is_root || inside.peek().is_none() {
                 wanted.extend(
-                    inside.filter(|mount| mount.is_dir() && !whole.contains(*mount)).cloned(),
+                    inside
+                        .filter(|mount| {
+                            mount.is_dir() && !is_private(mount) && !whole.contains(*mount)
+                        })
+                        .cloned(),
                 );
                 whole.insert(directory);
             } else {
@@ -249,6 +267,8 @@ impl VisibleFiles {
             let path = entry.path();
             if let Ok(target) = fs::read_link(&path) {
                 self.links.insert(path, target);
+            } else if is_private(&path) || path.ends_with(".git") {
+                // These are hidden in a directory that is mounted as a whole, too.
             } else if path.is_dir() {
                 directories.push(path);
             } else if entry.metadata().is_ok_and(|about| about.is_file() && about.len() < SMALL) {
@@ -256,6 +276,19 @@ impl VisibleFiles {
             }
         }
     }
+}
+
+/// Joins `path` to `base`, and resolves `..` as the kernel does. Other symlinks in `path` are kept:
+/// a virtual environment depends on the path of its interpreter.
+pub(crate) fn absolute(base: &Path, path: &str) -> Option<PathBuf> {
+    let mut joined = Path::new(".").join(base).canonicalize().ok()?;
+    for component in Path::new(path).components() {
+        joined.push(component);
+        if component == Component::ParentDir {
+            joined = joined.canonicalize().ok()?;
+        }
+    }
+    Some(joined.components().collect())
 }
 
 /// Returns true for a directory that holds unrelated files, such as `/opt` or a home directory.
@@ -272,67 +305,6 @@ fn reversed_components(path: &Path) -> Vec<OsString> {
         _ => None,
     });
     names.rev().collect()
-}
-
-/// Returns the project root: the Git repository that contains `directory`, or else `directory`
-/// itself. Services in one repository may share libraries.
-fn project(directory: &Path, is_shared: &dyn Fn(&Path) -> bool) -> Option<PathBuf> {
-    let mut around = directory.ancestors().take_while(|directory| !is_shared(directory));
-    let own = around.next()?;
-    let is_repository = |directory: &&Path| directory.join(".git").exists();
-    let repository = Some(own).filter(is_repository).or_else(|| around.find(is_repository));
-    Some(repository.unwrap_or(own).to_owned())
-}
-
-/// Returns a program's path, followed by its symlink targets and script interpreters.
-fn exec_chain(program: &Path) -> Vec<PathBuf> {
-    let mut files = vec![program.to_owned()];
-    for index in 0..LINKS_MAX {
-        let Some(file) = files.get(index) else {
-            break;
-        };
-        let link = fs::read_link(file).ok().and_then(|target| Some(file.parent()?.join(target)));
-        files.extend(link.or_else(|| interpreter(file)));
-    }
-    files
-}
-
-/// Returns the interpreter in a script's shebang line.
-fn interpreter(script: &Path) -> Option<PathBuf> {
-    let mut start = [0_u8; 256];
-    let length = fs::File::open(script).ok()?.read(&mut start).ok()?;
-    let script = start[..length].strip_prefix(b"#!")?;
-    let line = String::from_utf8_lossy(script.split(|byte| *byte == b'\n').next()?);
-    line.split_whitespace().next().map(PathBuf::from)
-}
-
-/// Returns the paths to mount for the installation that contains the program `file`. If `is_shared`
-/// is true for its directory, returns only the file.
-fn installation(file: &Path, is_shared: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
-    let Some(directory) = file.parent() else {
-        return Vec::new();
-    };
-    let above = directory.parent().unwrap_or(directory);
-    let name = directory.file_name().unwrap_or_default();
-    if name == "shims" {
-        return vec![above.to_owned()]; // pyenv and similar tools keep the real programs next to `shims`
-    }
-    if name != "bin" && name != "sbin" {
-        let own = if is_shared(directory) { file } else { directory };
-        return vec![own.to_owned()];
-    }
-    let mut libraries = LIBRARIES.map(|name| above.join(name)).to_vec();
-    libraries.retain(|directory| directory.is_dir());
-    // Home directories and `.local` also hold unrelated private files.
-    let is_of_many = is_shared(above) || above.ends_with(".local");
-    if !is_of_many && !libraries.is_empty() {
-        return vec![above.to_owned()];
-    }
-    libraries.push(directory.to_owned());
-    if file.ends_with("rustup") {
-        libraries.extend(above.parent().map(|home| home.join(".rustup")));
-    }
-    libraries
 }
 
 /// Returns the paths in `/etc` that are not readable by all users. They are hidden from guests.
@@ -356,7 +328,7 @@ pub(crate) fn private_etc_paths() -> Vec<PathBuf> {
 }
 
 /// Returns true if a symlink-free path is in `/etc` and not readable by all users.
-fn is_private(path: &Path) -> bool {
+pub(crate) fn is_private(path: &Path) -> bool {
     let mut inside = path.ancestors().take_while(|path| *path != Path::new(ETC));
     path.starts_with(ETC)
         && inside.any(|path| !fs::metadata(path).is_ok_and(|it| is_readable_by_all(&it)))
@@ -382,7 +354,7 @@ fn local_mount_points() -> Vec<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::symlink;
+    use std::os::unix::fs::{PermissionsExt, symlink};
 
     use super::*;
 
@@ -394,7 +366,8 @@ mod tests {
             let path = home.path().join(path);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             if target.is_empty() {
-                fs::write(path, "").unwrap()
+                fs::write(&path, "").unwrap();
+                fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap()
             } else {
                 symlink(target, path).unwrap()
             }
@@ -406,8 +379,9 @@ mod tests {
     fn seen(home: &tempfile::TempDir, program: &str, directory: &str) -> Vec<String> {
         let home = home.path().canonicalize().unwrap();
         let shown = VisibleFiles::for_program(
-            &home.join(program),
+            Some(&home.join(program)),
             &home.join(directory),
+            &[],
             &[],
             std::slice::from_ref(&home),
         );
@@ -445,7 +419,7 @@ mod tests {
             ("alone/app.py", ""),
             ("notes", ""),
         ]);
-        let shop = ["shop/.git/HEAD", "shop/api/app.py", "shop/shared/names.py"];
+        let shop = ["shop/api/app.py"];
         let node = [".nvm/versions/v20/bin/node", ".nvm/versions/v20/lib/node_modules/npm"];
         assert_eq!(
             seen(&home, ".nvm/versions/v20/bin/node", "alone"),
@@ -462,26 +436,59 @@ mod tests {
     }
 
     #[test]
+    fn shebang_line_does_not_expose_other_files() {
+        let home = home(&[("shop/run", ""), (".ssh/config", "")]);
+        let key = home.path().join(".ssh/id_rsa");
+        fs::write(&key, "").unwrap();
+        fs::write(home.path().join("shop/run"), format!("#!{}", key.display())).unwrap();
+        assert_eq!(seen(&home, "shop/run", "shop"), ["shop/run"]);
+    }
+
+    #[test]
+    fn python_outside_path_exposes_only_its_standard_directories() {
+        let python = ["other/bin/python3", "other/lib/python3.12/os.py"];
+        let home = home(&[(python[0], ""), (python[1], ""), ("other/.env", "")]);
+        assert_eq!(seen(&home, python[0], ""), python);
+    }
+
+    #[test]
+    fn installation_is_never_a_directory_of_unrelated_files() {
+        let programs = ["shims/a", "Downloads/a", ".local/shims/a", "backup/a"];
+        let others = ["notes", "Downloads/b", ".local/share/b", "backup/.ssh/id"];
+        let files: Vec<_> = programs.iter().chain(&others).map(|path| (*path, "")).collect();
+        let home = home(&files);
+        programs.iter().for_each(|program| assert_eq!(seen(&home, program, ""), [*program]));
+    }
+
+    #[test]
+    fn special_files_are_not_read_as_interpreters_or_python_settings() {
+        let home = home(&[("v/bin/app", ""), ("v/pyvenv.cfg", "/proc/self/pagemap")]);
+        fs::write(home.path().join("v/bin/app"), "#!/dev/ptmx").unwrap();
+        assert_eq!(seen(&home, "v/bin/app", ""), ["v/bin/app"]);
+    }
+
+    #[test]
     fn project_is_mounted_at_a_fixed_path() {
-        for around in ["shop", "people/me/work/shop"] {
-            let file = format!("{around}/api/app.py");
-            let home = home(&[(&format!("{around}/.git/HEAD"), ""), (&file, "")]);
-            let home = home.path().canonicalize().unwrap();
-            let directory = home.join(around).join("api");
-            let shown = VisibleFiles::for_program(
-                Path::new("/bin/sh"),
-                &directory,
-                &[],
-                std::slice::from_ref(&home),
-            );
-            assert_eq!(shown.guest_path(&home.join(&file)), Path::new("/project/api/app.py"));
-            assert_eq!(shown.links[&home.join(around)], Path::new(PROJECT));
+        for parent in ["shop", "people/me/work/shop"] {
+            let files = ["api/app.py", "models/a", "secret"].map(|file| format!("{parent}/{file}"));
+            let home = home(&files.each_ref().map(|file| (file.as_str(), "")));
+            let shop = home.path().canonicalize().unwrap().join(parent);
+            let mounts = |project: &[PathBuf]| {
+                VisibleFiles::for_program(None, &shop.join("api"), project, &[], &[])
+            };
+            let app = shop.join("api/app.py");
+            assert_eq!(mounts(&[]).guest_path(&app), Path::new("/project/app.py"));
+            let mounts = mounts(&[shop.join("models")]);
+            assert_eq!(mounts.guest_path(&app), Path::new("/project/api/app.py"));
+            assert_eq!(mounts.directories[Path::new("/project/models")], shop.join("models"));
+            assert_eq!(mounts.links[&shop], Path::new(PROJECT));
+            assert!(!mounts.is_visible(&shop.join("secret")));
         }
     }
 
     #[test]
     fn private_system_files_are_hidden() {
-        let shown = VisibleFiles::for_program(Path::new("/bin/sh"), Path::new("/"), &[], &[]);
+        let shown = VisibleFiles::for_program(None, Path::new("/"), &[], &[], &[]);
         for file in ["/bin/sh", "/etc/passwd", "/usr/bin/env"] {
             assert!(shown.is_visible(Path::new(file)), "{file}: {shown:#?}");
         }

@@ -48,7 +48,7 @@ impl Guest {
         self
     }
 
-    /// Sets the user to run as, by name or uid. Default: the container's root.
+    /// Sets the user to run as, by name or uid. Default: the container's user.
     #[must_use]
     pub fn user(mut self, user: &str) -> Self {
         self.user = Some(user.to_owned().into());

@@ -2,8 +2,11 @@
 //! /dev, /proc and /sys entries, its hostname, and namespaces that isolate it from the real
 //! network.
 
+mod container_files;
 mod interface;
+mod sysfs;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::net::IpAddr;
@@ -11,24 +14,25 @@ use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use bytes::Bytes;
 use rustix::fs::{CWD, FileType, Mode};
 use rustix::process::{getegid, geteuid};
 use squall_antithesis::{DIRECTORY_MAX_BYTES, EXECUTABLES, MESSAGE_DIRECTORY};
-use squall_fault::SeededRandom;
 use squall_host::Host;
 use squall_host::net::Net;
+use squall_machine::kernel::RLIMITS;
 
 use crate::clock;
 use crate::config::Config;
 use crate::filesystem::remove_all;
 use crate::mounts::{self, VisibleFiles};
-use crate::safe_open::{GuestRoot, set_opaque};
+use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;
-use crate::snapshot::{copy_directory, copy_ownership};
+use crate::snapshot::copy_ownership;
 use crate::spawn::{ProcessNamespaces, SpawnError, SpawnPlan};
 use crate::syscalls;
 use crate::userns::is_real_root;
+
+pub(crate) use container_files::reset_layer;
 
 pub(crate) struct SandboxSetup<'a> {
     pub(crate) config: &'a Config,
@@ -51,30 +55,6 @@ const NAMESPACES: i32 = libc::CLONE_NEWNS
 const CAPABILITIES_KEPT: [u64; 13] = [0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31];
 const CAPABILITY_LAST: u64 = 40;
 
-/// System-wide /proc files that would expose the local machine, with their replacement contents.
-const PROC: [(&str, &str); 7] = [
-    ("meminfo", ""),
-    (
-        "cpuinfo",
-        "processor\t: 0\nvendor_id\t: GenuineIntel\ncpu family\t: 6\nmodel name\t: simulated\ncpu MHz\t\t: 1000.000\n\
-         cpu cores\t: 1\n\n",
-    ),
-    ("loadavg", "0.00 0.00 0.00 1/50 100\n"),
-    ("uptime", "1000.00 1000.00\n"),
-    ("stat", "cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime 1700000000\n"),
-    ("vmstat", ""),
-    ("sys/kernel/random/boot_id", ""),
-];
-
-/// Synthetic /sys files for CPU and huge page detection.
-const SYS: [(&str, &str); 5] = [
-    ("devices/system/cpu/online", "0\n"),
-    ("devices/system/cpu/possible", "0\n"),
-    ("devices/system/cpu/present", "0\n"),
-    ("kernel/mm/transparent_hugepage/enabled", "always [madvise] never\n"),
-    ("kernel/mm/transparent_hugepage/hpage_pmd_size", "2097152\n"),
-];
-
 /// The directory that backs a sandbox. Its `files` subdirectory is the persistent upper layer;
 /// everything else is recreated at each start.
 pub(crate) struct SandboxDirectory<'a> {
@@ -86,10 +66,7 @@ impl SandboxDirectory<'_> {
     /// Opens the upper layer, which the guest may have modified before a restart.
     fn layer(&self) -> io::Result<GuestRoot> {
         let layer = GuestRoot::new(&self.directory.join("files"))?;
-        match &self.mounts.image {
-            Some(image) => layer.with_lower(image),
-            None => Ok(layer),
-        }
+        Ok(layer.with_lower(self.mounts.directories.clone()))
     }
 
     /// Creates a directory in the upper layer if needed, and returns its symlink-free path within
@@ -113,7 +90,7 @@ impl SandboxDirectory<'_> {
 
     /// Recreates everything except the upper layer.
     pub(crate) fn clear(&self) -> io::Result<()> {
-        for directory in ["below", "dev", "memory", "proc", "root", "work"] {
+        for directory in ["below", "dev", "root", "sys", "work"] {
             remove_all(&self.directory.join(directory))?;
             fs::create_dir(self.directory.join(directory))?;
         }
@@ -128,7 +105,6 @@ impl SandboxDirectory<'_> {
         rustix::fs::mknodat(CWD, self.urandom_path(), FileType::Fifo, mode, 0)?;
         set_mode(&self.urandom_path(), 0o666)?;
         fs::create_dir(self.directory.join("dev/shm"))?;
-        set_mode(&self.directory.join("dev/shm"), 0o1777)?;
         let links = [
             ("urandom", "random"),
             ("/proc/self/fd", "fd"),
@@ -142,23 +118,14 @@ impl SandboxDirectory<'_> {
         Ok(())
     }
 
-    /// Creates the symlinks and file copies in the upper layer, unless they exist from an earlier
+    /// Creates the directories and symlinks of the upper layer, unless they exist from an earlier
     /// start.
-    fn populate_layer(&self) -> io::Result<()> {
-        let layer = self.layer()?;
+    fn populate_layer(&self, layer: &GuestRoot) -> io::Result<()> {
         if self.mounts.image.is_none() {
-            self.create_base_directories(&layer)?;
+            self.create_base_directories(layer)?;
         }
-        for (path, target) in &self.mounts.links {
-            layer.link(path, target)?;
-        }
-        for (path, from) in self.mounts.files.iter().filter(|(path, _)| !layer.exists(path)) {
-            if let Ok(content) = fs::read(from) {
-                let mode = fs::metadata(from)?.mode() & 0o7777;
-                layer.write(path, &content, mode)?;
-            }
-        }
-        Ok(())
+        self.mounts.hide_git(layer)?;
+        self.mounts.links.iter().try_for_each(|(path, target)| layer.link(path, target))
     }
 
     /// Creates the standard directories for a guest without an image, and hides private files in
@@ -168,10 +135,10 @@ impl SandboxDirectory<'_> {
         for directory in &shown.empty {
             mirror_directory(layer, directory, directory)?;
         }
-        for (directory, from) in
-            shown.directories.iter().filter(|(directory, _)| !layer.exists(directory))
-        {
-            mirror_directory(layer, directory, from)?;
+        // A bind mount's path may contain symlinks or private directories, so it is created later.
+        let is_new = |path: &&PathBuf| !shown.binds.contains(*path) && !layer.exists(path);
+        for directory in shown.directories.keys().filter(is_new) {
+            layer.ensure_dir(directory)?;
             // Make the ancestors searchable for non-root users, as in a container.
             for around in directory.ancestors().skip(1) {
                 let own = layer.ensure_dir(around)?;
@@ -181,14 +148,9 @@ impl SandboxDirectory<'_> {
         if !layer.exists(Path::new("etc/shadow")) {
             layer.write(Path::new("etc/shadow"), shadow().as_bytes(), 0o640)?;
         }
-        for path in mounts::private_etc_paths() {
-            let around: Vec<&Path> = path.ancestors().skip(1).collect();
-            for directory in around.into_iter().rev() {
-                mirror_directory(layer, directory, directory)?;
-            }
-            layer.whiteout(&path)?;
-        }
-        Ok(())
+        let private = mounts::private_etc_paths().into_iter();
+        let is_covered = |path: &Path| shown.binds.iter().any(|bind| path.starts_with(bind));
+        private.filter(|path| !is_covered(path)).try_for_each(|path| layer.whiteout(&path))
     }
 
     /// Prepares the root file system and returns the plan that spawns the guest, with stdout and
@@ -197,51 +159,31 @@ impl SandboxDirectory<'_> {
         &self,
         resident: &SandboxSetup<'_>,
         output: RawFd,
-        random: &mut SeededRandom,
     ) -> io::Result<SpawnPlan> {
-        let SandboxSetup { config, host, address, volumes } = resident;
+        let SandboxSetup { config, host, address, .. } = resident;
         let layer = self.layer()?;
-        for directory in ["/dev", "/proc"] {
+        for directory in ["/dev", "/proc", "/sys"] {
             layer.ensure_dir(directory)?;
         }
-        self.populate_layer()?;
-        let put = |path: &str, content: &[u8]| layer.write(Path::new(path), content, 0o644);
+        self.populate_layer(&layer)?;
+        let put = |path: &str, content: &[u8]| {
+            let path = Path::new("/").join(path);
+            if container_files::is_mounted_file(config, &path) {
+                return Ok(());
+            }
+            layer.write(&path, content, 0o644).map(drop)
+        };
         put("etc/hosts", hosts(host.name(), *address).as_bytes())?;
         put("etc/resolv.conf", resolv_conf(&host.net).as_bytes())?;
         put("etc/hostname", format!("{}\n", host.name()).as_bytes())?;
-        for (path, content) in SYS {
-            put(&format!("sys/{path}"), content.as_bytes())?;
-        }
-        let files: Vec<(String, Bytes)> = host.files.all().collect();
-        let is_file = |place: &&String| files.iter().any(|(path, _)| path == *place);
-        let volumes = volumes.iter().map(|(directory, _)| directory);
-        let directories = config.directories.iter().chain(volumes);
-        for directory in directories.filter(|place| !is_file(place)) {
-            layer.ensure_dir(directory)?;
-        }
-        for directory in host.files.covered().iter().map(Path::new) {
-            let has_own =
-                self.mounts.directories.iter().any(|(place, _)| place.starts_with(directory));
-            if !has_own {
-                // If the kernel cannot mark the directory opaque, the local files stay visible.
-                let _ = set_opaque(&layer.ensure_dir(directory)?);
-            }
-        }
+        container_files::populate(&layer, resident)?;
         let has_sdk = config.sdk_command_id.is_some();
-        for (path, content) in &files {
-            // Mounted files have no mode, and a workload's scripts must be executable.
-            let is_script = has_sdk && content.starts_with(b"#!");
-            layer.write(Path::new(path), content, if is_script { 0o755 } else { 0o644 })?;
-        }
         for (path, content) in EXECUTABLES.iter().filter(|_| has_sdk) {
             layer.write(Path::new(path), content, 0o755)?;
         }
         let mut plan = SpawnPlan::default();
-        self.plan_mounts(&mut plan, resident, random)?;
+        self.plan_mounts(&mut plan, resident)?;
         interface::configure_interfaces(&mut plan, *address);
-        // Limit System V shared memory: unmapped segments count towards no process's memory.
-        let pages = config.limits.memory_bytes / 4_096;
-        write_proc_setting(&mut plan, "/proc/sys/kernel/shmall", &pages.to_string());
         for path in KERNEL_PROC_ENTRIES.map(|name| format!("/proc/{name}")) {
             if Path::new(&path).exists() {
                 bind(&mut plan, "mount kernel files read-only", &path, &path);
@@ -252,12 +194,7 @@ impl SandboxDirectory<'_> {
         Ok(plan)
     }
 
-    fn plan_mounts(
-        &self,
-        plan: &mut SpawnPlan,
-        resident: &SandboxSetup<'_>,
-        random: &mut SeededRandom,
-    ) -> io::Result<()> {
+    fn plan_mounts(&self, plan: &mut SpawnPlan, resident: &SandboxSetup<'_>) -> io::Result<()> {
         // Signals to the guest's process group must not reach our parent.
         plan.require("create a session", libc::SYS_setsid, []);
         let name = resident.host.name();
@@ -271,28 +208,12 @@ impl SandboxDirectory<'_> {
         // Use short relative paths from here on, because guests see them in /proc/self/mounts.
         let here = plan.add_c_string(&self.directory.to_string_lossy());
         plan.require("enter the sandbox directory", libc::SYS_chdir, [here]);
-        self.mount_overlays(plan, &resident.volumes)?;
-        for (directory, place) in &resident.volumes {
-            self.populate_volume(directory, place)?;
-            let (from, to) =
-                (place.to_string_lossy(), format!("root{}", self.ensure_dir(directory)?));
-            let what = format!("mount {directory}");
-            bind(plan, what, &from, &to);
-        }
+        self.mount_files(plan, resident)?;
         self.limit_writes(plan, resident.config)?;
         mount(plan, "mount /proc", "proc", "root/proc", "proc", 0, "");
-        for (file, text) in PROC {
-            let own = format!("proc/{}", file.replace('/', "."));
-            let text = match file {
-                "meminfo" => meminfo(resident.config.limits.memory_bytes),
-                _ if file.contains("random") => random_uuid(random),
-                _ => text.to_owned(),
-            };
-            fs::write(self.directory.join(&own), text)?;
-            let what = format!("hide /proc/{file}");
-            bind(plan, what, &own, &format!("root/proc/{file}"));
-        }
+        sysfs::mount_sysfs(plan, self.directory, resident.config.limits)?;
         bind(plan, "mount /dev", "dev", "root/dev");
+        mount_tmpfs(plan, "root/dev/shm", resident.config);
         for node in ["null", "zero", "full", "tty"] {
             let what = format!("mount /dev/{node}");
             let (real, own) = (format!("/dev/{node}"), format!("root/dev/{node}"));
@@ -317,74 +238,93 @@ impl SandboxDirectory<'_> {
         Ok(())
     }
 
-    /// Mounts an overlay on each visible directory that is not a volume.
-    fn mount_overlays(
-        &self,
-        plan: &mut SpawnPlan,
-        volumes: &[(String, PathBuf)],
-    ) -> io::Result<()> {
+    /// Mounts the overlays, volumes, tmpfs directories and bind-mounted files, parents first.
+    fn mount_files(&self, plan: &mut SpawnPlan, setup: &SandboxSetup<'_>) -> io::Result<()> {
         bind(plan, "bind-mount the upper layer", "files", "root");
-        let rights = if is_real_root() { "" } else { ",userxattr" };
-        let is_volume =
-            |place: &Path| volumes.iter().any(|(directory, _)| Path::new(directory) == place);
-        let directories = self.mounts.directories.iter().filter(|(place, _)| !is_volume(place));
-        for (index, (place, from)) in directories.enumerate() {
-            let from = from.to_string_lossy();
-            let place = self.ensure_dir(place)?;
-            if place.contains(SEPARATORS) {
-                let message = format!(
-                    "cannot mount `{place}` in a guest: overlayfs paths must not contain `,`, \
-                     `:` or `\\`; rename the directory"
-                );
-                return Err(io::Error::other(message));
+        // Directories that are not stored in the upper layer, with their local paths.
+        let mut external = BTreeMap::new();
+        for (target, source) in &setup.volumes {
+            container_files::populate_volume(setup.config, Path::new(target), source)?;
+            external.insert(Path::new(target), source.clone());
+        }
+        let tmpfs: Vec<&Path> = setup.config.tmpfs.iter().map(Path::new).collect();
+        let targets = self.mounts.directories.keys().chain(&self.mounts.binds);
+        let mut targets: Vec<&Path> =
+            targets.map(PathBuf::as_path).chain(external.keys().chain(&tmpfs).copied()).collect();
+        targets.sort_unstable();
+        targets.dedup();
+        for (index, target) in targets.into_iter().enumerate() {
+            let is_file = self.mounts.is_bound_file(target);
+            let path = if is_file { self.file_path(target)? } else { self.ensure_dir(target)? };
+            let mut parents = target.ancestors().skip(1);
+            let parent = parents.find(|path| external.contains_key(path) || tmpfs.contains(path));
+            if parent.is_some_and(|parent| tmpfs.contains(&parent)) {
+                create_mount_point(plan, &path, is_file);
+            } else if let Some((parent, source)) = parent.and_then(|it| external.get_key_value(it))
+            {
+                let root = GuestRoot::new(source)?;
+                let rest = target.strip_prefix(parent).unwrap_or(target);
+                if !is_file {
+                    root.ensure_dir(rest)?;
+                } else if !root.exists(rest) {
+                    root.write(rest, b"", 0o644)?;
+                }
             }
-            let [below, work] = ["below", "work"].map(|directory| format!("{directory}/{index}"));
-            for directory in [&below, &work] {
-                fs::create_dir_all(self.directory.join(directory))?;
+            let (what, mount_point) = (format!("mount {path}"), format!("root{path}"));
+            match (external.get(target), self.mounts.directories.get(target)) {
+                _ if tmpfs.contains(&target) => mount_tmpfs(plan, &mount_point, setup.config),
+                (Some(source), _) => bind(plan, what, &source.to_string_lossy(), &mount_point),
+                (None, Some(source)) => self.mount_overlay(plan, index, source, &path)?,
+                // As on Docker, the file can be modified, but not removed or replaced.
+                (None, None) => bind(plan, what, &format!("files{path}"), &mount_point),
             }
-            // Bind to a fixed path: guests see `lowerdir`, and the real path's length varies
-            // between machines.
-            bind(plan, format!("bind-mount {from}"), &from, &below);
-            // A nested overlay's upper directory lies hidden inside its parent's, which requires
-            // `index=off`.
-            let layers =
-                format!("lowerdir={below},upperdir=files{place},workdir={work},index=off{rights}");
-            let what = format!("mount an overlay on {from}");
-            let to = format!("root{place}");
-            mount(plan, what, "overlay", &to, "overlay", libc::MS_NODEV, &layers);
         }
         Ok(())
     }
-}
 
-impl SandboxDirectory<'_> {
-    /// Populates an empty volume with the image's files at its mount point, as Docker does.
-    fn populate_volume(&self, directory: &str, place: &Path) -> io::Result<()> {
-        let Some(image) = &self.mounts.image else {
-            return Ok(());
-        };
-        if fs::read_dir(place)?.next().is_some() {
-            return Ok(());
-        }
-        match self.mounts.directories.get(Path::new(directory)) {
-            Some(mounted) => copy_directory(mounted, place),
-            None => match GuestRoot::new(image)?.real_path(Path::new(directory)) {
-                Ok(own) => copy_directory(&own, place),
-                Err(_) => return Ok(()), // the image has no such directory
-            },
-        }
-        .map(drop)
+    /// Returns the path of a file within the upper layer, with a symlink-free parent directory.
+    fn file_path(&self, path: &Path) -> io::Result<String> {
+        let parent = self.ensure_dir(path.parent().unwrap_or(path))?;
+        let path = Path::new(&parent).join(path.file_name().unwrap_or_default());
+        Ok(path.to_string_lossy().into_owned())
     }
 
-    /// Mounts the tmpfs directories and applies the container's read-only settings.
-    fn limit_writes(&self, plan: &mut SpawnPlan, config: &Config) -> io::Result<()> {
-        for (index, directory) in config.tmpfs.iter().enumerate() {
-            let own = format!("memory/{index}");
-            fs::create_dir_all(self.directory.join(&own))?;
-            set_mode(&self.directory.join(&own), 0o1777)?;
-            let to = format!("root{}", self.ensure_dir(directory)?);
-            bind(plan, format!("mount {directory}"), &own, &to);
+    /// Mounts an overlay at `place`, with the local directory `from` as its lower layer.
+    fn mount_overlay(
+        &self,
+        plan: &mut SpawnPlan,
+        index: usize,
+        from: &Path,
+        place: &str,
+    ) -> io::Result<()> {
+        let rights = if is_real_root() { "" } else { ",userxattr" };
+        let from = from.to_string_lossy();
+        if place.contains(SEPARATORS) {
+            let message = format!(
+                "cannot mount `{place}` in a guest: overlayfs paths must not contain `,`, \
+                 `:` or `\\`; rename the directory"
+            );
+            return Err(io::Error::other(message));
         }
+        let [below, work] = ["below", "work"].map(|directory| format!("{directory}/{index}"));
+        for directory in [&below, &work] {
+            fs::create_dir_all(self.directory.join(directory))?;
+        }
+        // Bind to a fixed path: guests see `lowerdir`, and the real path's length varies between
+        // machines.
+        bind(plan, format!("bind-mount {from}"), &from, &below);
+        // A nested overlay's upper directory lies hidden inside its parent's, which requires
+        // `index=off`.
+        let layers =
+            format!("lowerdir={below},upperdir=files{place},workdir={work},index=off{rights}");
+        let what = format!("mount an overlay on {from}");
+        let to = format!("root{place}");
+        mount(plan, what, "overlay", &to, "overlay", libc::MS_NODEV, &layers);
+        Ok(())
+    }
+
+    /// Applies the container's read-only settings.
+    fn limit_writes(&self, plan: &mut SpawnPlan, config: &Config) -> io::Result<()> {
         let is_inside = |directory: &String| {
             config.read_only_paths.iter().any(|it| Path::new(directory).starts_with(it))
         };
@@ -395,15 +335,20 @@ impl SandboxDirectory<'_> {
         let mut only_read = Vec::new();
         if config.is_read_only {
             only_read.push("root".to_owned());
+            let lower = self.mounts.directories.keys().filter(|path| path.parent().is_some());
+            for directory in lower.filter(|path| !self.mounts.binds.contains(*path)) {
+                only_read.push(format!("root{}", self.ensure_dir(directory)?));
+            }
         }
         for path in &config.read_only_paths {
-            let (around, name) = path.rsplit_once('/').unwrap_or_default();
-            let place = format!("root{}/{name}", self.ensure_dir(format!("{around}/"))?);
+            let place = format!("root{}", self.file_path(Path::new(path))?);
             bind_to_self(plan, path, &place);
             only_read.push(place);
         }
         let nothing = plan.add_c_string("");
-        let flags = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY;
+        // Without root, the layer is in the local /dev/shm, whose flags cannot be cleared.
+        let locked = if geteuid().is_root() { 0 } else { libc::MS_NOSUID };
+        let flags = libc::MS_BIND | libc::MS_REMOUNT | libc::MS_RDONLY | libc::MS_NODEV | locked;
         for place in only_read {
             let place = plan.add_c_string(&place);
             let args = [nothing, place, nothing, flags, 0];
@@ -449,6 +394,27 @@ fn mount(
     plan.require(what, libc::SYS_mount, [from, to, kind, flags, data]);
 }
 
+/// Adds a tmpfs mount to the plan. Its files count towards the memory limit, which is reached
+/// before its size.
+fn mount_tmpfs(plan: &mut SpawnPlan, to: &str, config: &Config) {
+    let size_bytes = config.limits.memory_bytes.saturating_add(1);
+    let options = format!("size={size_bytes},nr_inodes=1m,mode=1777");
+    mount(plan, "mount a tmpfs", "tmpfs", to, "tmpfs", 0, &options);
+}
+
+/// Adds the creation of a mount point to the plan, for a file system that exists only in the child.
+fn create_mount_point(plan: &mut SpawnPlan, path: &str, is_file: bool) {
+    let directories = path.match_indices('/').map(|(end, _)| &path[..end]);
+    for directory in directories.chain((!is_file).then_some(path)) {
+        let directory = plan.add_c_string(&format!("root{directory}"));
+        plan.attempt(libc::SYS_mkdir, [directory, 0o755]);
+    }
+    if is_file {
+        let file = plan.add_c_string(&format!("root{path}"));
+        plan.attempt(libc::SYS_mknod, [file, u64::from(libc::S_IFREG | 0o644), 0]);
+    }
+}
+
 /// Adds a bind mount to the plan.
 fn bind(plan: &mut SpawnPlan, what: impl Into<String>, from: &str, to: &str) {
     mount(plan, what, from, to, "", libc::MS_BIND, "");
@@ -489,7 +455,7 @@ fn remount_read_only(plan: &mut SpawnPlan, path: &str) {
 /// Resets all inherited process state, installs the seccomp filter, and executes the program.
 /// Without `input`, stdin is /dev/null.
 fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, output: [RawFd; 2]) {
-    // Some guest memory is not accounted, such as pipe buffers. If the local machine runs out, the
+    // Some guest memory is not accounted, such as page tables. If the local machine runs out, the
     // OOM killer should pick the guest.
     write_proc_setting(plan, "/proc/self/oom_score_adj", "1000");
     let (null, here) = (plan.add_c_string("/dev/null"), libc::AT_FDCWD as u64);
@@ -517,16 +483,9 @@ fn reset_and_exec(plan: &mut SpawnPlan, config: &Config, input: Option<RawFd>, o
     let set = libc::SIG_SETMASK as u64;
     plan.attempt(libc::SYS_rt_sigprocmask, [set, nothing, 0, 8]);
     plan.attempt(libc::SYS_umask, [0o022]);
-    let limits = [
-        (libc::RLIMIT_NOFILE, 65_536, 65_536),
-        (libc::RLIMIT_STACK, 8 << 20, libc::RLIM_INFINITY),
-        // With a limit of 0, the kernel would still run the local machine's core dump handler.
-        (libc::RLIMIT_CORE, 1, 1),
-        // Memory is limited by checking resident size instead.
-        (libc::RLIMIT_DATA, libc::RLIM_INFINITY, libc::RLIM_INFINITY),
-        (libc::RLIMIT_MEMLOCK, 8 << 20, 8 << 20),
-    ];
-    for (what, soft, hard) in limits {
+    // Whether the kernel finds a huge page depends on the machine, and changes memory usage.
+    plan.attempt(libc::SYS_prctl, [libc::PR_SET_THP_DISABLE as u64, 1]);
+    for (what, _, soft, hard) in RLIMITS {
         let limit = plan.add_bytes([soft, hard].map(u64::to_ne_bytes).concat());
         plan.attempt(libc::SYS_prlimit64, [0, u64::from(what), limit, 0]);
     }
@@ -591,7 +550,7 @@ pub(crate) fn exec_plan(config: &Config, [read, written]: [OwnedFd; 2]) -> Spawn
     plan.keep_open(read).keep_open(written)
 }
 
-/// Returns the plan that spawns a workload command in the container's working directory.
+/// Returns the plan that spawns a command in the container's working directory.
 pub(crate) fn command_plan(config: &Config, [stdout, stderr]: [OwnedFd; 2]) -> SpawnPlan {
     let mut plan = SpawnPlan::default();
     plan.require("create a session", libc::SYS_setsid, []);
@@ -601,7 +560,7 @@ pub(crate) fn command_plan(config: &Config, [stdout, stderr]: [OwnedFd; 2]) -> S
 }
 
 fn enter_workdir(plan: &mut SpawnPlan, config: &Config) {
-    let directory = config.container_workdir.as_ref().unwrap_or(&config.directory);
+    let directory = &config.directory;
     let path = plan.add_c_string(directory);
     plan.require(format!("enter {directory}"), libc::SYS_chdir, [path]);
 }
@@ -640,27 +599,4 @@ fn resolv_conf(net: &Net) -> String {
         domains => format!("search {}\noptions ndots:{ndots}\n", domains.join(" ")),
     };
     servers.chain([search]).collect()
-}
-
-/// Returns /proc/meminfo for a machine with `all_bytes` of memory.
-fn meminfo(all_bytes: u64) -> String {
-    let all = all_bytes / 1024;
-    let (free, cached) = (all / 4 * 3, all / 8);
-    format!(
-        "MemTotal: {all} kB\nMemFree: {free} kB\nMemAvailable: {free} kB\nBuffers: 0 kB\nCached: {cached} kB\n\
-         SwapTotal: 0 kB\nSwapFree: 0 kB\n"
-    )
-}
-
-/// Returns a random UUID, formatted as in /proc/sys/kernel/random/uuid.
-pub(crate) fn random_uuid(random: &mut SeededRandom) -> String {
-    let [high, low] = [random.next(), random.next()];
-    format!(
-        "{:08x}-{:04x}-4{:03x}-a{:03x}-{:012x}\n",
-        high >> 32,
-        high >> 16 & 0xffff,
-        high & 0xfff,
-        low >> 52,
-        low & 0xffff_ffff_ffff
-    )
 }

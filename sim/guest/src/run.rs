@@ -12,12 +12,12 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use crate::config::Config;
-use crate::handle::GuestHandle;
+use crate::handle::{GuestHandle, SleepFn};
 use crate::sandbox::{BatchResult, ExecSession, Sandbox};
 use crate::spawn::SpawnError;
 use crate::userns::is_real_root;
 
-/// Resolution of the simulation's timers.
+/// Resolution of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
 
 /// An error that prevented a guest from starting, or its non-zero exit.
@@ -71,13 +71,14 @@ pub(crate) async fn run_with(
         let _ = door.try_send(visitor); // the channel has capacity for one
     }
     *sandbox.files.exec_sender.lock() = Some(door);
+    let timer = GuestHandle::current().timer();
     let mut is_asked = false;
     loop {
         if let Ok(visitor) = visitors.try_recv() {
             sandbox.start_exec_session(visitor);
         }
         if let Ok(command) = commands.try_recv() {
-            sandbox.start_command(&config, command);
+            sandbox.handle_request(&config, command);
         }
         let rest = poll_fn(|cx| Poll::Ready(sandbox.run_batch_with_consoles(cx))).await;
         let debt = sandbox.uncharged_cpu_time();
@@ -91,9 +92,9 @@ pub(crate) async fn run_with(
                 biased;
                 () = shutdown.requested(), if !is_asked => {} // handled below
                 Some(visitor) = visitors.recv() => sandbox.start_exec_session(visitor),
-                Some(command) = commands.recv() => sandbox.start_command(&config, command),
+                Some(command) = commands.recv() => sandbox.handle_request(&config, command),
                 () = next_wakeup() => {}
-                () = sleep_or_pending(time) => {}
+                () = sleep_or_pending(timer, time.map(|time| time + sandbox.ahead())) => {}
             },
             BatchResult::Busy | BatchResult::Idle(_) => {
                 host.cpu.charge(debt);
@@ -112,9 +113,9 @@ pub(crate) async fn run_with(
     }
 }
 
-async fn sleep_or_pending(time: Option<Duration>) {
+async fn sleep_or_pending(timer: SleepFn, time: Option<Duration>) {
     match time {
-        Some(time) => sleep(time).await,
+        Some(time) => timer(time).await,
         None => pending().await,
     }
 }

@@ -1,6 +1,7 @@
 //! Symlink-safe access to a guest's files. A guest can replace any name with a symlink, so paths
 //! are resolved as the guest would resolve them (`RESOLVE_IN_ROOT`) and cannot escape its root.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{File, Metadata};
 use std::io::{self, Write};
@@ -19,20 +20,23 @@ const LINKS_MAX: u32 = 40;
 /// A directory that acts as `/` when resolving paths inside it.
 pub(crate) struct GuestRoot {
     directory: OwnedFd,
-    /// The lower layer, if this directory is the upper layer of an overlay.
-    lower: Option<Box<GuestRoot>>,
+    /// The lower layers by mount point, if this directory is the upper layer of overlays.
+    lower: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl GuestRoot {
     pub(crate) fn new(root: &Path) -> io::Result<Self> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        Ok(Self { directory: rustix::fs::open(root, flags, Mode::empty())?, lower: None })
+        Ok(Self {
+            directory: rustix::fs::open(root, flags, Mode::empty())?,
+            lower: BTreeMap::new(),
+        })
     }
 
-    /// Sets the overlay's lower layer. Symlinks that exist only there are followed, and a directory
-    /// created in the upper layer copies its owner and mode from there.
-    pub(crate) fn with_lower(self, below: &Path) -> io::Result<Self> {
-        Ok(Self { lower: Some(Box::new(Self::new(below)?)), ..self })
+    /// Sets the lower layers, by mount point. Symlinks that exist only there are followed, and a
+    /// directory created in the upper layer copies its owner and mode from there.
+    pub(crate) fn with_lower(self, lower: BTreeMap<PathBuf, PathBuf>) -> Self {
+        Self { lower, ..self }
     }
 
     /// Reads a file as text, following symlinks within the root.
@@ -121,7 +125,13 @@ impl GuestRoot {
     fn resolve(&self, path: &Path, flags: OFlags) -> rustix::io::Result<OwnedFd> {
         let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-        rustix::fs::openat2(&self.directory, path, flags | OFlags::CLOEXEC, Mode::empty(), inside)
+        let flags = flags | OFlags::CLOEXEC;
+        let open = |_| rustix::fs::openat2(&self.directory, path, flags, Mode::empty(), inside);
+        // A rename or mount anywhere on the local machine can fail the lookup of `..`.
+        (0..1_000)
+            .map(open)
+            .find(|it| !matches!(it, Err(Errno::AGAIN)))
+            .unwrap_or(Err(Errno::AGAIN))
     }
 
     /// Opens the lower layer's counterpart of `name` in an upper-layer directory.
@@ -130,7 +140,10 @@ impl GuestRoot {
             |file: &OwnedFd| std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
         let inside =
             path(directory).ok()?.strip_prefix(path(&self.directory).ok()?).ok()?.join(name);
-        self.lower.as_ref()?.resolve(&inside, OFlags::PATH | OFlags::NOFOLLOW).ok()
+        let inside = Path::new("/").join(inside);
+        let (source, rest) = (self.lower.iter().rev())
+            .find_map(|(target, source)| Some((source, inside.strip_prefix(target).ok()?)))?;
+        Self::new(source).ok()?.resolve(rest, OFlags::PATH | OFlags::NOFOLLOW).ok()
     }
 
     fn create_dirs(&self, path: &Path, links_left: u32) -> rustix::io::Result<OwnedFd> {
@@ -254,7 +267,7 @@ mod tests {
         }
         fs::set_permissions(below.join("var/private"), fs::Permissions::from_mode(0o1700)).unwrap();
         symlink("/run", below.join("var/run")).unwrap();
-        let inside = GuestRoot::new(&layer).unwrap().with_lower(&below).unwrap();
+        let inside = GuestRoot::new(&layer).unwrap().with_lower([("/".into(), below)].into());
         inside.write(Path::new("/var/run/app.pid"), b"1", 0o644).unwrap();
         assert_eq!(fs::read_to_string(layer.join("run/app.pid")).unwrap(), "1");
         let private = inside.ensure_dir("/var/private").unwrap();

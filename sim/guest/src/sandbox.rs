@@ -12,30 +12,40 @@
 //! | `lifecycle` | clone, exec and exit |
 //! | `wait` | blocking and waking threads |
 //! | `signal` | signal delivery to blocked threads |
+//! | `startup` | the time that a program needs to load its code |
 //! | `timer` | timerfds and signal timers |
 //! | `watchdog` | threads that do not reach a ptrace stop |
 //! | `preempt` | preemption between syscalls |
 //! | `spin` | spin loop detection |
 //! | `write` | writes that block on a full buffer |
 //! | `lock` | file locks |
-//! | `limit` | resource limits |
+//! | `cpu` | trapped `cpuid` and `rdtsc` instructions |
+//! | `mmap` | syscalls that map code or create shared memory |
+//! | `memory`, `shared_memory`, `kernel_buffers` | the memory limit |
+//! | `limit` | the process and disk limits |
 //! | `ids` | deterministic file metadata |
 //! | `output` | stdout and stderr |
 //! | `exec` | additional processes, as with `docker exec` |
 //! | `command`, `messages` | workload commands and Antithesis SDK messages |
 
 mod command;
+mod cpu;
 mod exec;
 mod ids;
+mod kernel_buffers;
 mod lifecycle;
 mod limit;
 pub(crate) mod lock;
+mod memory;
 pub(crate) mod messages;
+mod mmap;
 mod output;
 mod preempt;
 mod run_queue;
+mod shared_memory;
 pub(crate) mod signal;
 mod spin;
+mod startup;
 mod step;
 pub(crate) mod timer;
 mod wait;
@@ -63,17 +73,21 @@ use crate::affinity::TscTrapGuard;
 use crate::clock::{GuestClock, S};
 use crate::config::Config;
 use crate::filesystem::{GuestFiles, volume_creation_times, volumes};
+use crate::handle::GuestHandle;
 use crate::rootfs::{self, SandboxDirectory, SandboxSetup};
 use crate::run::Error;
 use crate::settings::{GuestLimits, GuestUser};
 use crate::sockets::GuestSockets;
-use crate::spawn::{self, ProcessNamespaces};
+use crate::spawn::ProcessNamespaces;
 use crate::sys::{self, subprocess::GuestCountGuard};
 use crate::tracee::{Registers, RunUntil, Syscall};
 use crate::userns::is_real_root;
+use crate::volume::VolumeMount;
 
 pub(crate) use exec::ExecSession;
 pub(crate) use ids::{FileMetadata, VirtualIds};
+use memory::{MemoryAccount, ProcessMemory};
+pub(crate) use mmap::MEMORY_SYSCALLS;
 use output::GuestOutput;
 use preempt::{NextSearch, PreemptionState};
 use run_queue::RunQueue;
@@ -190,7 +204,11 @@ pub(crate) struct GuestThread {
     is_in_loop: bool,
     /// Length of the thread's last spin loop, in instructions.
     loop_length: usize,
+    /// One iteration of that loop, if it counts its iterations.
+    counting_loop: Option<spin::LoopTrace>,
     next_search: NextSearch,
+    /// Startup time that the thread has been charged and has not yet waited for.
+    startup_debt_ns: u64,
 }
 
 pub(crate) struct GuestProcess {
@@ -206,11 +224,13 @@ pub(crate) struct GuestProcess {
     pub(crate) program: String,
     /// The emulated uid and gid, used when Squall is not root.
     pub(crate) user: GuestUser,
+    /// Syscall stops until the next check for synchronous fds, or 0 if the process has none.
+    pub(crate) sync_fd_stops: u32,
     /// The id of the command that this process descends from, or 0.
     command_id: u32,
+    startup: startup::ProcessStartup,
     status: i32,
-    /// Private and shared resident memory at the last check, in bytes.
-    memory: (u64, u64),
+    memory: ProcessMemory,
 }
 
 /// A running guest: all its processes and threads, and their scheduler state.
@@ -229,6 +249,8 @@ pub(crate) struct Sandbox {
     pub(crate) jobs: Vec<(ThreadId, BoxFuture<'static, CompletionHook>)>,
     /// Whether a disk fault is active, in which case all file I/O goes through the simulated disk.
     pub(crate) has_disk_fault: bool,
+    /// Whether file changes are recorded, because the host can lose power.
+    pub(crate) tracks_changes: bool,
     /// CPU time charged for each request that the guest serves.
     pub(crate) request_ns: u64,
     pub(crate) metadata: FileMetadata,
@@ -238,6 +260,7 @@ pub(crate) struct Sandbox {
     futexes: BTreeMap<FutexKey, VecDeque<ThreadId>>,
     watchdog: Watchdog,
     preemption: PreemptionState,
+    startup: startup::SandboxStartup,
     runs: u64,
     /// The scheduler's run counter (`runs`) when blocked file lock requests were last retried.
     locks_tried: u64,
@@ -253,9 +276,18 @@ pub(crate) struct Sandbox {
     messages: Option<MessageWatcher>,
     /// The signal that stops the guest gracefully, if it overrides the image's default.
     stop_signal: Option<i32>,
+    /// See [`Config::has_init`].
+    has_init: bool,
     pub(crate) limits: GuestLimits,
-    /// Memory limit for all processes together, in bytes, capped by `--memory-limit`.
-    memory_max: u64,
+    memory: MemoryAccount,
+    /// How many more pipes and Unix sockets can be created before their contents are measured.
+    buffers_until_check: usize,
+    /// The pids of exited processes that their parents may not have reaped yet.
+    zombies: Vec<i32>,
+    next_disk_check_ns: u64,
+    /// How many more times spinning threads are rechecked although no other thread has run.
+    spin_retries: u32,
+    pub(crate) boot_id: String,
     _counted: GuestCountGuard,
 }
 
@@ -278,10 +310,18 @@ impl Sandbox {
             GuestFiles::from_annex(host.disk.external_store(&|| Arc::new(GuestFiles::new())));
         let mut random = SeededRandom::from_state(sys::entropy());
         let prepared = Self::prepare(config, host, address, &store, &mut random);
-        let (clock, urandom, output, plan) = prepared?;
+        let (clock, urandom, output, mut plan) = prepared?;
+        let tracks_changes = host.disk.may_lose_power();
+        let mut tracking_random = random.clone(); // tracking must not advance `random`
+        if tracks_changes {
+            store.start_tracking(tracking_random.branch())?;
+            plan.add_filter(crate::syscalls::changes::tracking_filter());
+        }
         let pid = rootfs::start(&plan, ProcessNamespaces::New).map_err(Error::Start)?;
+        let volume_creation_times = volume_creation_times(host, &store);
         let mut sandbox = Self {
             host: host.clone(),
+            boot_id: crate::syscalls::procfs::random_uuid(&mut random),
             clock,
             sockets: GuestSockets::new(host.net.clone(), address, &store.directory)?,
             files: store,
@@ -291,10 +331,11 @@ impl Sandbox {
             timers: Timers::default(),
             jobs: Vec::new(),
             has_disk_fault: false,
+            tracks_changes,
             request_ns: config.cpu_per_request.as_nanos() as u64,
             metadata: FileMetadata {
                 ids: VirtualIds::new(config.mounts.image.is_none() && !is_real_root()),
-                volume_creation_times: volume_creation_times(host),
+                volume_creation_times,
                 mounted: config.mounts.mounted(),
                 ..FileMetadata::default()
             },
@@ -303,6 +344,7 @@ impl Sandbox {
             futexes: BTreeMap::new(),
             watchdog: Watchdog::new()?,
             preemption: PreemptionState::new(random.branch()),
+            startup: startup::SandboxStartup::default(),
             runs: 0,
             locks_tried: 0,
             last_status: 0,
@@ -314,14 +356,24 @@ impl Sandbox {
             commands: Vec::new(),
             messages: None,
             stop_signal: config.stop_signal,
+            has_init: config.has_init,
             limits: config.limits,
-            memory_max: memory_max(config.limits),
-            _counted: GuestCountGuard::new(),
+            memory: MemoryAccount::new(config, pid),
+            buffers_until_check: kernel_buffers::BUFFERS_PER_CHECK,
+            zombies: Vec::new(),
+            next_disk_check_ns: 0,
+            spin_retries: 0,
+            _counted: GuestCountGuard::acquire(),
             random,
         };
         let first = sandbox.add_process(pid, None);
         sandbox.processes[first].user = config.user;
         sandbox.add_thread(pid, first);
+        if tracks_changes {
+            let mounts = VolumeMount::track_all(host, &sandbox.files, pid, &mut tracking_random)?;
+            *sandbox.files.volume_mounts.lock() = mounts;
+        }
+        sandbox.begin_startup(GuestHandle::current().startup);
         if config.sdk_command_id.is_some() {
             let directory = format!("/proc/{pid}/root{MESSAGE_DIRECTORY}");
             sandbox.messages = Some(MessageWatcher::create(directory.as_ref())?);
@@ -353,7 +405,7 @@ impl Sandbox {
         fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
         rustix::io::ioctl_fionbio(&output, true)?;
         let resident = SandboxSetup { config, host, address, volumes: volumes(host)? };
-        let plan = room.build_rootfs(&resident, written.as_raw_fd(), random)?;
+        let plan = room.build_rootfs(&resident, written.as_raw_fd())?;
         // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
         Ok((clock, urandom, output.into(), plan.keep_open(written)))
     }
@@ -372,9 +424,10 @@ impl Sandbox {
     /// Runs threads one at a time until all are blocked or the per-poll limit on ptrace stops or
     /// virtual time is reached.
     pub(crate) fn run_batch(&mut self, cx: &mut Context<'_>) -> BatchResult {
-        let _uncopied = spawn::block_forks();
+        let _uncopied = crate::fork_lock::block_forks();
         self.clock.sync_with_host();
         self.check_disk_fault();
+        self.report_unapplied_power_losses();
         self.kill_cancelled_commands(cx);
         self.fill_urandom();
         self.relay_sockets(cx);
@@ -382,6 +435,7 @@ impl Sandbox {
         self.finish_jobs(cx);
         self.expire();
         self.watchdog.arm();
+        self.sample_memory(None);
         self.wake_sleepers();
         self.wake_polled();
         let mut mode = None;
@@ -389,7 +443,7 @@ impl Sandbox {
             let Some(thread) = self.run_queue.next_thread(&self.threads, &mut self.random) else {
                 break;
             };
-            mode.get_or_insert_with(TscTrapGuard::new);
+            mode.get_or_insert_with(TscTrapGuard::acquire);
             self.forward_messages();
             self.step(thread);
             self.wake_sleepers();
@@ -416,6 +470,9 @@ impl Sandbox {
             self.check_disk_space();
             return BatchResult::Exited(status);
         }
+        if self.clock.now_ns >= self.next_disk_check_ns {
+            self.check_disk_space();
+        }
         if has_woken || !self.run_queue.is_idle() {
             return BatchResult::Busy;
         }
@@ -437,6 +494,14 @@ impl Sandbox {
                         own.program
                     ));
                 }
+            }
+        }
+    }
+
+    fn report_unapplied_power_losses(&self) {
+        for mount in self.files.volume_mounts.lock().iter() {
+            if let Some(text) = mount.take_unapplied_power_loss() {
+                self.host.out.report_unsupported(&text);
             }
         }
     }
@@ -494,25 +559,28 @@ impl Sandbox {
     /// Resumes a thread until its next ptrace stop.
     fn resume(&mut self, thread: ThreadId, until: RunUntil, signal: i32) {
         self.clock.publish();
-        let until = if self.stops_at_every_syscall(thread) { RunUntil::SyscallStop } else { until };
+        self.processes[self.threads[thread].process].memory.has_run = true;
+        let needs_stop = self.stops_at_every_syscall(thread) || self.has_transparent_stops(thread);
+        let until = if needs_stop { RunUntil::SyscallStop } else { until };
         crate::tracee::resume(self.threads[thread].tid, until, signal);
     }
 
-    /// Returns the mode in which to resume a thread after an interruption.
-    fn resume_mode(&self, thread: ThreadId) -> RunUntil {
-        if self.stops_at_every_syscall(thread) || self.threads[thread].exit_hook.is_some() {
-            RunUntil::SyscallStop
-        } else {
-            RunUntil::SeccompStop
-        }
+    /// Returns true if the thread's syscall-entry and syscall-exit stops are part of the simulation.
+    fn needs_syscall_stops(&self, thread: ThreadId) -> bool {
+        self.stops_at_every_syscall(thread) || self.threads[thread].exit_hook.is_some()
     }
-}
 
-/// Returns the guest's memory limit, capped by `--memory-limit`, which is this process's
-/// `RLIMIT_DATA`.
-fn memory_max(limits: GuestLimits) -> u64 {
-    let of_run = rustix::process::getrlimit(rustix::process::Resource::Data).current;
-    limits.memory_bytes.min(of_run.unwrap_or(u64::MAX))
+    /// Returns true if the thread stops at every syscall only so that it can be observed.
+    fn has_transparent_stops(&self, thread: ThreadId) -> bool {
+        self.memory.is_near_limit || self.may_have_sync_fd(thread)
+    }
+
+    /// Resumes a thread after a ptrace stop that must have no effect on the simulation.
+    fn resume_transparently(&self, thread: ThreadId) {
+        let needs_stop = self.needs_syscall_stops(thread) || self.has_transparent_stops(thread);
+        let until = if needs_stop { RunUntil::SyscallStop } else { RunUntil::SeccompStop };
+        crate::tracee::resume(self.threads[thread].tid, until, 0);
+    }
 }
 
 /// Returns `PIPE_BUF` random bytes, the largest atomic pipe write.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use squall_machine::MachineSize;
 use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
 
@@ -19,7 +20,7 @@ pub struct Guest {
     /// Working directory, relative to the scenario file. Default: the scenario file's directory.
     #[serde(default, rename = "workdir")]
     pub directory: Option<Located<String>>,
-    /// User to run as, by name or uid. Default: the container's root.
+    /// User to run as, by name or uid. Default: the container's user.
     #[serde(default)]
     pub user: Option<Located<String>>,
     /// Environment variables in addition to those from the Compose file or manifest.
@@ -32,7 +33,7 @@ pub struct Guest {
     /// Additional local files and directories to make visible to the program: `[../models]`.
     #[serde(default)]
     pub mounts: Vec<Located<String>>,
-    /// Memory limit for all of the program's processes together, also reported as total RAM.
+    /// Memory limit for all of the program's processes together, including shared memory.
     /// Default: the container's limit, or 8 GiB.
     #[serde(default)]
     pub memory: Option<Bytes>,
@@ -50,11 +51,20 @@ pub struct GuestLimits {
     pub memory_bytes: u64,
     pub disk_bytes: u64,
     pub processes: u32,
+    /// The CPU quota that the guest reads from its cgroup, in thousandths of a CPU.
+    pub cpu_millis: Option<u64>,
+}
+
+impl GuestLimits {
+    pub(crate) fn machine_size(self) -> MachineSize {
+        let Self { memory_bytes, cpu_millis, processes, .. } = self;
+        MachineSize { memory_bytes, cpu_millis, processes }
+    }
 }
 
 impl Default for GuestLimits {
     fn default() -> Self {
-        Self { memory_bytes: 8 << 30, disk_bytes: 4 << 30, processes: 4_096 }
+        Self { memory_bytes: 8 << 30, disk_bytes: 4 << 30, processes: 4_096, cpu_millis: None }
     }
 }
 
@@ -65,6 +75,7 @@ impl Guest {
             memory_bytes: self.memory.map_or(usual.memory_bytes, u64::from),
             disk_bytes: self.disk.map_or(usual.disk_bytes, u64::from),
             processes: self.processes.unwrap_or(usual.processes),
+            cpu_millis: None,
         }
     }
 }
@@ -110,7 +121,8 @@ impl UserAccounts {
             let gid = fields.next()?.parse().ok()?;
             (own == name || uid.to_string() == name).then_some(GuestUser { uid, gid })
         });
-        let unnamed = || name.parse().ok().map(|uid| GuestUser { uid, gid: uid });
+        // As on Docker, a uid without an account has the root group.
+        let unnamed = || name.parse().ok().map(|uid| GuestUser { uid, gid: 0 });
         let user = entries.next().or_else(unnamed)?;
         let gid = match group {
             Some(group) => group.parse().ok().or_else(|| self.group(group))?,
@@ -183,7 +195,7 @@ mod tests {
         let found = |name| accounts.find(name).map(|user| (user.uid, user.gid));
         assert_eq!(found("postgres"), Some((106, 113)));
         assert_eq!(found("106"), Some((106, 113)));
-        assert_eq!(found("1000"), Some((1000, 1000)));
+        assert_eq!(found("1000"), Some((1000, 0)));
         assert_eq!(found("1000:1001"), Some((1000, 1001)));
         assert_eq!(found("postgres:ssl-cert"), Some((106, 112)));
         assert_eq!(found("nobody"), None);

@@ -43,9 +43,6 @@ pub fn restore(host: &Host, from: &Path) -> io::Result<()> {
             copy_directory(&from.join(name), &place)?;
         }
     }
-    if host.disk.may_lose_power() {
-        own.sync_all(); // volumes are always durable
-    }
     Ok(())
 }
 

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use rustix::pipe::{PipeFlags, pipe_with};
 
@@ -10,20 +9,6 @@ pub(crate) use crate::sys::fork::ProcessNamespaces;
 use crate::sys::fork::{Step, fork_child, pad_args};
 use crate::sys::signal;
 use crate::tracee;
-
-/// Keeps guests from running while a new child holds inherited fds. The child inherits the sockets
-/// of guests on other simulator threads, which would otherwise observe a close late.
-static FORK_LOCK: RwLock<()> = RwLock::new(()); // process-wide: so is the fd table
-
-/// Returns a guard that guarantees that no new child holds copies of our fds. Guests run under it.
-pub(crate) fn block_forks() -> RwLockReadGuard<'static, ()> {
-    FORK_LOCK.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns the exclusive guard under which a new child may hold copies of our fds.
-pub(crate) fn lock_for_fork() -> RwLockWriteGuard<'static, ()> {
-    FORK_LOCK.write().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The syscalls that a new child runs before it becomes the guest, and the buffers they point to.
 #[derive(Default)]
@@ -89,6 +74,17 @@ impl SpawnPlan {
         self.push(None, number, pad_args(args), true);
     }
 
+    /// Adds a seccomp filter, which is installed just before the plan's own.
+    pub(crate) fn add_filter(&mut self, filter: Vec<u8>) {
+        let index = self.steps.iter().position(|step| step.number == libc::SYS_seccomp);
+        let index = index.unwrap_or(self.steps.len());
+        let program = [filter.len() as u64 / 8, self.add_bytes(filter)]; // struct sock_fprog
+        let program = self.add_bytes(program.map(u64::to_ne_bytes).concat());
+        let args = [libc::SECCOMP_SET_MODE_FILTER.into(), 0, program];
+        self.require("install the seccomp filter", libc::SYS_seccomp, args);
+        self.steps[index..].rotate_right(1);
+    }
+
     fn push(&mut self, what: Option<String>, number: i64, args: [u64; 6], uses_last_fd: bool) {
         self.steps.push(Step { what, number, args, uses_last_fd });
     }
@@ -107,7 +103,7 @@ impl SpawnPlan {
         let (go_out, go_in) = pipe()?;
         let (news_out, news_in) = pipe()?;
         let others = self.fd_ranges_to_close([go_out.as_raw_fd(), news_in.as_raw_fd()]);
-        let copied = lock_for_fork();
+        let copied = crate::fork_lock::lock_for_fork();
         let process =
             fork_child(home, kinds, &self.steps, [go_out.as_fd(), news_in.as_fd()], &others)
                 .map_err(SpawnError::Process)?;

@@ -15,18 +15,24 @@
 //! | `thread` | `futex` and `sched_yield` |
 //! | `pi_futex` | priority-inheritance futexes |
 //! | `process` | `wait`, `kill` and signal handling |
-//! | `open` | /proc files that would expose the local machine |
-//! | `files` | file metadata, syncs and disk faults |
+//! | `open` | `open` and `readlink` |
+//! | `procfs` | the files in /proc |
+//! | `files` | file metadata and disk faults |
+//! | `sync` | syncs and synchronous writes |
+//! | `changes` | file changes that a power loss can discard |
 //! | `user` | emulated uids and gids when Squall is not root |
 //! | `system` | randomness, system information and pipes |
 
 pub(crate) mod address;
 mod buffers;
+pub(crate) mod changes;
 mod files;
 mod net;
 mod open;
 mod pi_futex;
 mod process;
+pub(crate) mod procfs;
+mod sync;
 mod system;
 mod thread;
 mod time;
@@ -38,12 +44,14 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 use std::sync::LazyLock;
 
-use crate::sandbox::{Sandbox, SyscallResult, ThreadId, messages};
+use crate::sandbox::{MEMORY_SYSCALLS, Sandbox, SyscallResult, ThreadId, messages};
 use crate::sockets::interface;
+use crate::sys;
 use crate::tracee::Syscall;
 pub(crate) use buffers::SyscallBuffers;
 pub(crate) use files::shared_file_mappings;
 pub(crate) use pi_futex::FUTEX_OWNER_DIED;
+pub(crate) use sync::has_sync_flag;
 pub(crate) use wait::{is_read_closed, is_ready};
 
 type SyscallHandler = fn(&mut Sandbox, ThreadId, &Syscall) -> SyscallResult;
@@ -113,12 +121,13 @@ intercepted! {
     time::getrusage: SYS_getrusage[0];
     system::getrandom: SYS_getrandom[1 2];
     system::sysinfo: SYS_sysinfo[];
+    system::uname: SYS_uname[];
     system::sched_getaffinity: SYS_sched_getaffinity[0 1];
     system::getcpu: SYS_getcpu[];
     files::lock: SYS_flock[0 1];
     files::statfs: SYS_statfs[] SYS_fstatfs[0];
     files::touch: SYS_fchmod[0 1] SYS_chmod[1] SYS_fchmodat[0 2] SYS_utimensat[0 3] SYS_utimes[] SYS_utime[];
-    files::fsync: SYS_fsync[0] SYS_fdatasync[0] SYS_sync[] SYS_syncfs[0] SYS_msync[1 2];
+    sync::fsync: SYS_fsync[0] SYS_fdatasync[0] SYS_sync[] SYS_syncfs[0] SYS_msync[1 2];
     system::pipe: SYS_pipe[] SYS_pipe2[1];
     user::get: SYS_getuid[] SYS_geteuid[] SYS_getgid[] SYS_getegid[] SYS_getresuid[] SYS_getresgid[];
     user::set: SYS_setuid[0] SYS_setgid[0] SYS_setreuid[0 1] SYS_setregid[0 1] SYS_setresuid[0 1 2] SYS_setresgid[0 1 2] SYS_setgroups[0];
@@ -148,6 +157,12 @@ intercepted! {
     net::sendto: SYS_sendto[0 2 3];
     files::lock: SYS_fcntl[0 1];
     net::ioctl: SYS_ioctl[0 1];
+    system::rlimit: SYS_prlimit64[0 1] SYS_getrlimit[0] SYS_setrlimit[0];
+    pass_through: SYS_sendfile[0 1 3] SYS_splice[0 2 4] SYS_copy_file_range[0 2 4]; // to a synchronous fd
+}
+
+fn pass_through(_: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
+    SyscallResult::PassThrough
 }
 
 /// The x86-64 syscall ABI (linux/audit.h), the only one that the seccomp filter allows. Other ABIs
@@ -241,6 +256,9 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
     if !IDLE.contains(&call.number) {
         sandbox.threads[thread].idle_calls = 0;
     }
+    if let Some(wait) = sandbox.startup_wait(thread, call.number) {
+        return SyscallResult::Block(wait);
+    }
     if sandbox.is_sdk_truncation(call) {
         let is_on_faulty_disk = sandbox.has_disk_fault && is_disk_syscall(call.number);
         return match is_on_faulty_disk.then(|| files::modify(sandbox, thread, call)) {
@@ -255,28 +273,33 @@ pub(crate) fn dispatch(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
 }
 
 /// Formats a syscall for the trace: its name and its integer arguments.
-impl Display for Syscall {
+pub(crate) struct SyscallDisplay<'a>(pub(crate) &'a Syscall);
+
+impl Display for SyscallDisplay<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Some(InterceptedSyscall { name, numbers, .. }) = find(self.number) else {
+        let Some(InterceptedSyscall { name, numbers, .. }) = find(self.0.number) else {
             return f.write_str("?");
         };
         f.write_str(name.strip_prefix("SYS_").unwrap_or(name))?;
         for (place, index) in numbers.iter().enumerate() {
             f.write_str(if place == 0 { "(" } else { ", " })?;
-            self.int(*index).fmt(f)?;
+            self.0.int(*index).fmt(f)?;
         }
         f.write_str(if numbers.is_empty() { "()" } else { ")" })
     }
 }
 
+/// Encodes a `struct sock_filter`.
+fn bpf_instruction(code: u32, value: u32, if_true: u8, if_false: u8) -> [u8; 8] {
+    let [low, high, ..] = code.to_ne_bytes();
+    let [a, b, c, d] = value.to_ne_bytes();
+    [low, high, if_true, if_false, a, b, c, d]
+}
+
 /// Builds the seccomp(2) BPF program that intercepts or denies syscalls. Each instruction is eight
 /// bytes.
 pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
-    let instruction = |code: u32, value: u32, if_true: u8, if_false: u8| {
-        let [low, high, ..] = code.to_ne_bytes();
-        let [a, b, c, d] = value.to_ne_bytes();
-        [low, high, if_true, if_false, a, b, c, d]
-    };
+    let instruction = bpf_instruction;
     let load = |at| instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, at, 0, 0);
     let is = |value: u32, yes, no| {
         instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, value, yes, no)
@@ -329,20 +352,53 @@ pub(crate) fn seccomp_filter(has_sdk: bool) -> Vec<u8> {
         answer(forbidden),
         answer(libc::SECCOMP_RET_ALLOW),
     ];
-    // Intercept `open` and `openat` only for read-only opens, and with the SDK for truncations.
+    // Intercept `pwritev2` only if it is synchronous.
+    program.extend([
+        is(libc::SYS_pwritev2 as u32, 0, 4),
+        argument(5),
+        has(sync::SYNC_WRITE_FLAGS, 1, 0),
+        answer(libc::SECCOMP_RET_ALLOW),
+        answer(libc::SECCOMP_RET_TRACE),
+    ]);
+    // Intercept read-only and synchronous opens, and with the SDK truncations.
     for (number, flags) in [(libc::SYS_openat, 2), (libc::SYS_open, 1)] {
         program.extend([
             is(number as u32, 0, 5),
             argument(flags),
-            has(if has_sdk { libc::O_TRUNC } else { 0 }, 2, 0),
+            has(libc::O_DSYNC | if has_sdk { libc::O_TRUNC } else { 0 }, 2, 0),
             has(UNINTERCEPTED_OPEN_FLAGS, 0, 1),
             answer(libc::SECCOMP_RET_ALLOW),
             answer(libc::SECCOMP_RET_TRACE),
         ]);
     }
+    // Intercept the resource limits that the kernel applies to all processes of the local user.
+    for (number, resource) in
+        [(libc::SYS_prlimit64, 1), (libc::SYS_getrlimit, 0), (libc::SYS_setrlimit, 0)]
+    {
+        program.extend([
+            is(number as u32, 0, 5),
+            argument(resource),
+            is(libc::RLIMIT_NPROC, 2, 0),
+            is(libc::RLIMIT_SIGPENDING, 1, 0),
+            answer(libc::SECCOMP_RET_ALLOW),
+            answer(libc::SECCOMP_RET_TRACE),
+        ]);
+    }
+    // Intercept `mmap` only for shared mappings, and for code that must be patched.
+    program.extend([
+        is(libc::SYS_mmap as u32, 0, 7),
+        argument(3),
+        has(libc::MAP_SHARED, 4, 0),
+        has(libc::MAP_ANONYMOUS, 2, 0),
+        argument(2),
+        has(if sys::has_cpuid_faulting() { 0 } else { libc::PROT_EXEC }, 1, 0),
+        answer(libc::SECCOMP_RET_ALLOW),
+        answer(libc::SECCOMP_RET_TRACE),
+    ]);
     let mut each =
         |number: i64, action: u32| program.extend([is(number as u32, 0, 1), answer(action)]);
     INTERCEPTED.iter().for_each(|entry| each(entry.number, libc::SECCOMP_RET_TRACE));
+    MEMORY_SYSCALLS.iter().for_each(|it| each(*it, libc::SECCOMP_RET_TRACE));
     TRUNCATIONS.iter().filter(|_| has_sdk).for_each(|it| each(*it, libc::SECCOMP_RET_TRACE));
     let missing = libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32;
     UNSUPPORTED.iter().for_each(|(number, _)| each(*number, missing));

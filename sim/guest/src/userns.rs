@@ -8,7 +8,7 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::fd::AsFd;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
 use rustix::process::{DumpableBehavior, getegid, geteuid, set_dumpable_behavior};
@@ -17,13 +17,15 @@ use crate::settings::UserAccounts;
 use crate::sys;
 
 /// Becomes root in a new user namespace with subordinate IDs, if the local machine allows it.
-/// Otherwise guest uids are only emulated. Call this while the process is single-threaded, as the
-/// kernel requires.
+/// Otherwise guest uids are only emulated, and the namespace maps only the current user. In both
+/// cases the guests' files are on private mounts, which the kernel frees when the process ends. Call
+/// this while the process is single-threaded, as the kernel requires.
 pub fn become_root() {
     if geteuid().is_root() {
         return;
     }
-    let _ = enter(geteuid().as_raw(), getegid().as_raw());
+    let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
+    let _ = enter_with_subordinate_ids(uid, gid).or_else(|_| enter_with_own_ids(uid, gid));
 }
 
 static IS_INITIAL_USERNS: LazyLock<bool> = LazyLock::new(is_initial_userns); // process-wide: so is the user namespace
@@ -38,42 +40,55 @@ pub(crate) fn is_real_root() -> bool {
     geteuid().is_root() && *IS_INITIAL_USERNS
 }
 
-fn enter(uid: u32, gid: u32) -> io::Result<()> {
+fn enter_with_subordinate_ids(uid: u32, gid: u32) -> io::Result<()> {
     let missing = || io::Error::from(io::ErrorKind::NotFound);
     let users = subordinate_range("/etc/subuid", uid).ok_or_else(missing)?;
     let groups = subordinate_range("/etc/subgid", uid).ok_or_else(missing)?;
-    // A helper process creates the namespace, so this process is unaffected if mapping the IDs
-    // fails.
-    let mut maker = Command::new("unshare");
-    maker.args(["--user", "sh", "-c", "echo; read -r _"]);
-    let mut maker = maker.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    let entered =
-        join_helper_namespace(&mut maker, [("newuidmap", uid, users), ("newgidmap", gid, groups)]);
-    drop(maker.stdin.take()); // makes the helper exit
-    maker.wait()?;
-    entered
-}
-
-fn join_helper_namespace(maker: &mut Child, maps: [(&str, u32, [String; 2]); 2]) -> io::Result<()> {
-    let process = maker.id();
     // Without these variables, Podman would use the real root's image store.
     let env = [
         ("_CONTAINERS_USERNS_CONFIGURED", 1),
-        ("_CONTAINERS_ROOTLESS_UID", maps[0].1),
-        ("_CONTAINERS_ROOTLESS_GID", maps[1].1),
+        ("_CONTAINERS_ROOTLESS_UID", uid),
+        ("_CONTAINERS_ROOTLESS_GID", gid),
     ];
-    maker.stdout.take().map_or(Ok(()), |mut made| made.read_exact(&mut [0]))?;
-    for (program, own, [first, count]) in maps {
-        let mut program = Command::new(program);
-        program.args([&process.to_string(), "0", &own.to_string(), "1", "1", &first, &count]);
-        if !program.stderr(Stdio::null()).status()?.success() {
-            return Err(io::ErrorKind::PermissionDenied.into());
+    enter(&env, |pid| {
+        for (program, own, [first, count]) in
+            [("newuidmap", uid, users), ("newgidmap", gid, groups)]
+        {
+            let mut program = Command::new(program);
+            program.args([&pid.to_string(), "0", &own.to_string(), "1", "1", &first, &count]);
+            if !program.stderr(Stdio::null()).status()?.success() {
+                return Err(io::ErrorKind::PermissionDenied.into());
+            }
         }
-    }
-    let namespace = File::open(format!("/proc/{process}/ns/user"))?;
-    sys::join_user_namespace(namespace.as_fd(), &env)?;
-    // Otherwise this process's /proc files would belong to the real root.
-    Ok(set_dumpable_behavior(DumpableBehavior::Dumpable)?)
+        Ok(())
+    })
+}
+
+fn enter_with_own_ids(uid: u32, gid: u32) -> io::Result<()> {
+    enter(&[], |pid| {
+        fs::write(format!("/proc/{pid}/setgroups"), "deny")?;
+        fs::write(format!("/proc/{pid}/uid_map"), format!("{uid} {uid} 1"))?;
+        fs::write(format!("/proc/{pid}/gid_map"), format!("{gid} {gid} 1"))
+    })
+}
+
+/// Joins a new user namespace and sets `env`. A helper process creates the namespace, so this
+/// process is unaffected if `map_ids`, which gets the helper's pid, fails.
+fn enter(env: &[(&str, u32)], map_ids: impl FnOnce(u32) -> io::Result<()>) -> io::Result<()> {
+    let mut helper = Command::new("unshare");
+    helper.args(["--user", "sh", "-c", "echo; read -r _"]).stderr(Stdio::null());
+    let mut helper = helper.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let is_ready = helper.stdout.take().map_or(Ok(()), |mut output| output.read_exact(&mut [0]));
+    let entered = is_ready.and_then(|()| {
+        map_ids(helper.id())?;
+        let namespace = File::open(format!("/proc/{}/ns/user", helper.id()))?;
+        sys::join_user_namespace(namespace.as_fd(), env)?;
+        // Otherwise this process's /proc files would belong to the real root.
+        Ok(set_dumpable_behavior(DumpableBehavior::Dumpable)?)
+    });
+    drop(helper.stdin.take()); // makes the helper exit
+    helper.wait()?;
+    entered
 }
 
 /// Returns the start and length of a user's subordinate ID range in `path`.

@@ -46,6 +46,10 @@ impl Archive {
             let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
             return Ok(Self::Directory(rustix::fs::open(path, flags, Mode::empty())?));
         }
+        // Opening a FIFO would block.
+        if !path.metadata()?.is_file() {
+            return Err(invalid_data("not a regular file"));
+        }
         let file = File::open(path)?;
         let mut start = [0; 4];
         let length = file.read_at(&mut start, 0)?;

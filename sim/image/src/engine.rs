@@ -1,6 +1,7 @@
 //! Access to the local Docker or Podman engine through its CLI, which handles connection and
 //! authentication.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::Command;
@@ -13,6 +14,7 @@ use crate::name::is_digest;
 use crate::subprocess::run;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
 const SAVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 const BUILD_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
@@ -81,13 +83,39 @@ impl Engine {
         files: &[PathBuf],
         project: &str,
         service: &str,
+        env: &[(OsString, OsString)],
     ) -> Result<(), ImageError> {
+        let mut command = self.compose_project(files, project, env)?;
+        command.args(["build", service]);
+        run(&mut command, None, BUILD_TIMEOUT)?.check(&command).map(drop)
+    }
+
+    /// Returns the Compose files as a build reads them: merged and interpolated.
+    pub(crate) fn merged_files(
+        &self,
+        files: &[PathBuf],
+        project: &str,
+        env: &[(OsString, OsString)],
+    ) -> Result<String, ImageError> {
+        let mut command = self.compose_project(files, project, env)?;
+        command.arg("config");
+        Ok(run(&mut command, None, CONFIG_TIMEOUT)?.check(&command)?.stdout)
+    }
+
+    /// Returns a Compose command for all services of a project, with only the variables in `env`.
+    fn compose_project(
+        &self,
+        files: &[PathBuf],
+        project: &str,
+        env: &[(OsString, OsString)],
+    ) -> Result<Command, ImageError> {
         let mut command = self.compose()?;
+        command.env_clear().envs(env.iter().cloned()).env("COMPOSE_PROFILES", "*");
         for file in files {
             command.arg("-f").arg(file);
         }
-        command.args(["-p", project, "build", service]);
-        run(&mut command, None, BUILD_TIMEOUT)?.check(&command).map(drop)
+        command.args(["-p", project]);
+        Ok(command)
     }
 
     /// Returns the Compose command: `docker compose`, or else `docker-compose`.

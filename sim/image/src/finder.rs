@@ -2,6 +2,7 @@
 //! are never contacted.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -30,6 +31,8 @@ pub struct ImageFinder {
     engine: OnceLock<Option<Engine>>,
     known: Mutex<LookupCache>,
     files_max: u64,
+    /// The whole environment of Compose.
+    build_env: Vec<(OsString, OsString)>,
     progress: ProgressFn,
 }
 
@@ -50,6 +53,7 @@ impl ImageFinder {
             engine: OnceLock::new(),
             known: Mutex::default(),
             files_max: FILES_MAX,
+            build_env: Vec::new(),
             progress: Box::new(|_| {}),
         }
     }
@@ -59,6 +63,26 @@ impl ImageFinder {
     pub fn with_engines(mut self, engines: Vec<PathBuf>) -> Self {
         self.engines = engines;
         self
+    }
+
+    /// Sets the environment of builds. They inherit no other variables.
+    #[must_use]
+    pub fn with_build_env(mut self, env: Vec<(OsString, OsString)>) -> Self {
+        self.build_env = env;
+        self
+    }
+
+    /// Returns the output of `docker compose config` for a build, or `None` without an engine.
+    ///
+    /// # Errors
+    /// Fails if Compose rejects the files.
+    pub fn merged_files(
+        &self,
+        files: &[PathBuf],
+        project: &str,
+    ) -> Result<Option<String>, ImageError> {
+        let engine = self.reach_engine();
+        engine.map(|engine| engine.merged_files(files, project, &self.build_env)).transpose()
     }
 
     /// Sets a callback that receives a progress message before each slow operation.
@@ -95,8 +119,11 @@ impl ImageFinder {
             command: format!("docker compose build {service}"),
             reason: "neither Docker nor Podman is available on this machine".to_owned(),
         })?;
-        (self.progress)(&format!("building {service} with {}", engine.name()));
-        let built = engine.build(files, project, service);
+        (self.progress)(&format!(
+            "building {service} with {}: its Dockerfile runs outside the sandbox; `--no-build` prevents this",
+            engine.name()
+        ));
+        let built = engine.build(files, project, service, &self.build_env);
         self.known().images.clear(); // names may now refer to different images
         built
     }

@@ -29,6 +29,7 @@ mod name;
 mod safe_open;
 mod store;
 mod subprocess;
+mod sys;
 mod tree;
 mod unpack;
 

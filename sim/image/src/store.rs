@@ -94,6 +94,11 @@ impl ImageStore {
         set("SQUALL_IMAGES").unwrap_or_else(directory)
     }
 
+    /// Returns the [digest](UnpackedImage::digest) of the image with this root directory.
+    pub fn digest_of_root(root: &Path) -> Option<String> {
+        Some(format!("sha256:{}", root.parent()?.file_name()?.to_str()?))
+    }
+
     /// Removes all images that are not in use.
     ///
     /// # Errors

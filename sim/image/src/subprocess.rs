@@ -69,6 +69,7 @@ impl CommandOutput {
 /// Spawns the command and returns its exit status, or `None` if it timed out and was killed.
 fn wait(command: &mut Command, deadline: Duration) -> io::Result<Option<ExitStatus>> {
     let end = Instant::now() + deadline;
+    crate::sys::terminate_with_parent(command);
     let mut child = command.spawn()?;
     let process = pidfd_open(Pid::from_child(&child), PidfdFlags::empty())?;
     loop {

@@ -1,7 +1,12 @@
 //! How each container was run. Reports show this first, because it determines what the results
 //! mean.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+
+/// Maximum number of stubs, and of skipped containers, that are named next to a verdict.
+const NAMES_MAX: usize = 8;
 
 /// A container, or a group of identical replicas, and the implementation that ran it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,4 +40,47 @@ pub enum Implementation {
     /// The generic stub service.
     Stub,
     Skipped,
+}
+
+/// The containers whose code did not run, so that a verdict does not cover it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplacedContainers {
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stubs: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub skipped: BTreeSet<String>,
+}
+
+impl ReplacedContainers {
+    pub fn new(containers: &[ContainerInfo]) -> Self {
+        let names = |implementation| {
+            let matching = containers.iter().filter(|one| one.implementation == implementation);
+            matching.map(|one| one.name.clone()).collect()
+        };
+        Self { stubs: names(Implementation::Stub), skipped: names(Implementation::Skipped) }
+    }
+
+    /// Adds the containers of another run.
+    pub fn extend(&mut self, other: &Self) {
+        self.stubs.extend(other.stubs.iter().cloned());
+        self.skipped.extend(other.skipped.iter().cloned());
+    }
+
+    /// Returns ` (web ran as a stub; admin was skipped)`, or an empty string if there are none.
+    pub fn verdict_suffix(&self) -> String {
+        let describe = |names: &BTreeSet<String>, singular: &str, plural: &str| {
+            let listed =
+                Vec::from_iter(names.iter().take(NAMES_MAX).map(String::as_str)).join(", ");
+            match names.len() {
+                0 => None,
+                1 => Some(format!("{listed} {singular}")),
+                2..=NAMES_MAX => Some(format!("{listed} {plural}")),
+                count => Some(format!("{listed} and {} more {plural}", count - NAMES_MAX)),
+            }
+        };
+        let stubs = describe(&self.stubs, "ran as a stub", "ran as stubs");
+        let skipped = describe(&self.skipped, "was skipped", "were skipped");
+        let text = Vec::from_iter(stubs.into_iter().chain(skipped)).join("; ");
+        if text.is_empty() { text } else { format!(" ({text})") }
+    }
 }

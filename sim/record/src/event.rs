@@ -30,6 +30,10 @@ pub enum Event {
     RolloutRestarted,
     /// `kubectl set image`
     ImageSet(String),
+    /// The main process of the target received this signal, such as `SIGHUP`.
+    Signalled(String),
+    /// The target's containers are replaced by new ones.
+    Recreated,
     /// A step ran this command in a container.
     Ran(String),
     /// The named chaos resource killed a pod, which is then replaced.
@@ -54,6 +58,9 @@ pub enum Event {
     /// An informational message that only appears in reports.
     Note(String),
 }
+
+/// The signals that conventionally terminate a server. Others reload or reconfigure it.
+const TERMINATION_SIGNALS: [&str; 4] = ["SIGINT", "SIGKILL", "SIGQUIT", "SIGTERM"];
 
 /// Classifies an event as a fault, a repair or neither.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +91,8 @@ impl Event {
             | Self::Unpaused
             | Self::PowerRestored
             | Self::Scaled(_)
+            | Self::Signalled(_)
+            | Self::Recreated
             | Self::Ran(_)
             | Self::Healed(_) => Cause::Repair,
             Self::Cordoned
@@ -102,11 +111,15 @@ impl Event {
 
     /// Returns true if this event is a step that terminates the processes of its targets.
     pub fn ends_processes(&self) -> bool {
+        if let Self::Signalled(signal) = self {
+            return TERMINATION_SIGNALS.contains(&signal.as_str());
+        }
         matches!(
             self,
             Self::Killed
                 | Self::StopRequested
                 | Self::RestartRequested
+                | Self::Recreated
                 | Self::PowerLost
                 | Self::Deleted
                 | Self::Drained
@@ -143,6 +156,8 @@ impl fmt::Display for Event {
             Self::Scaled(replicas) => write!(f, "scaled to {replicas}"),
             Self::RolloutRestarted => f.write_str("rollout restarted"),
             Self::ImageSet(image) => write!(f, "image set to {image}"),
+            Self::Signalled(signal) => write!(f, "received {signal}"),
+            Self::Recreated => f.write_str("recreated"),
             Self::Ran(command) => write!(f, "ran `{command}`"),
             Self::PodKilled(by) => write!(f, "{by}: killed, will be replaced"),
             Self::ContainerKilled(by) => write!(f, "{by}: container killed, will be restarted"),

@@ -16,14 +16,23 @@ pub struct FailedCheck {
 }
 
 impl FailedCheck {
-    /// Returns all failed checks, invariants first.
+    /// The name under which a run's [unsupported](Summary::unsupported) behaviour is listed.
+    pub const UNSUPPORTED: &str = "unsupported behaviour";
+
+    /// Returns all failed checks, invariants first. A run that depended on unsupported behaviour
+    /// has none, because the real system may pass them.
     pub fn from_summary(summary: &Summary) -> Vec<Self> {
+        if !summary.unsupported.is_empty() {
+            return Vec::new();
+        }
         Self::with_result(Some(false), summary)
     }
 
     /// Returns all inconclusive checks, which may hide a failure.
     pub fn inconclusive_in(summary: &Summary) -> Vec<Self> {
-        Self::with_result(None, summary)
+        let unsupported = Self { what: Self::UNSUPPORTED.to_owned(), phase: None };
+        let unsupported = (!summary.unsupported.is_empty()).then_some(unsupported);
+        unsupported.into_iter().chain(Self::with_result(None, summary)).collect()
     }
 
     fn with_result(wanted: Option<bool>, summary: &Summary) -> Vec<Self> {

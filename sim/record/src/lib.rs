@@ -10,12 +10,15 @@
 //! | [`property`] | the details of checks that are properties |
 //! | [`event`] | event types |
 //! | [`timed_event`] | an event with its timestamp and targets |
+//! | [`fault_interval`] | when each fault began and ended |
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request through the system |
 //! | [`origin`] | the scenario's description and the replay command |
 //! | [`view`] | the requests, events and log lines of one phase |
 //! | [`name`] | shared strings |
+//! | [`text`] | visits the strings of a record, to mask them |
+//! | [`untrusted`] | makes program output safe to print |
 //!
 //! Times are virtual and relative to the start of the run. Out of scope: evaluating checks (apart
 //! from combining results into a verdict), formatting, and simulator types.
@@ -24,6 +27,7 @@ pub mod change;
 pub mod container;
 pub mod event;
 pub mod failed_check;
+pub mod fault_interval;
 pub mod log;
 pub mod name;
 pub mod operation;
@@ -32,7 +36,9 @@ pub mod property;
 pub mod request;
 pub mod request_trace;
 pub mod summary;
+pub mod text;
 pub mod timed_event;
+pub mod untrusted;
 pub mod view;
 
 use std::collections::BTreeMap;
@@ -40,9 +46,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use change::{Pod, State, StateChange};
-pub use container::{ContainerInfo, Implementation};
+pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
 pub use failed_check::FailedCheck;
+pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
 pub use name::Name;
 pub use operation::{Dependency, Operation};
@@ -52,7 +59,7 @@ pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, Phase, PlatformKind,
-    Summary, Verdict,
+    Startup, Summary, Verdict,
 };
 pub use timed_event::TimedEvent;
 pub use view::PhaseView;

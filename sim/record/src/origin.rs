@@ -1,5 +1,7 @@
 //! Run metadata: the scenario's description, the containers and the replay command.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::container::ContainerInfo;
@@ -19,6 +21,10 @@ pub struct Origin {
     /// The Squall version and date of the run, if the caller provided them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<BuildInfo>,
+    /// Everything other than the seed that determines the run, by name: `image redis:7`, `file
+    /// compose.yaml`. The values are versions or hashes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fingerprint: BTreeMap<String, String>,
 }
 
 /// The Squall version that produced a run, and the date of the run.

@@ -43,6 +43,16 @@ pub struct Summary {
     /// port with no listener.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The startup time of each service for which one was assumed or measured.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub startups: BTreeMap<String, Startup>,
+    /// Known differences from the real system that could decide the verdict. If there are any, the
+    /// run is inconclusive, whatever its checks found.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsupported: Vec<String>,
+    /// Sources of nondeterminism that the run used. If there are any, the seed may not replay it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nondeterminism: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +78,15 @@ impl fmt::Display for PlatformKind {
     }
 }
 
+/// The fastest start of a service in a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Startup {
+    /// The time that the simulation charged for loading the program. 0 on a real platform.
+    pub assumed_ms: u64,
+    /// The time from the start of the process to its first listening TCP socket, if it had one.
+    pub listening_ms: Option<u64>,
+}
+
 /// A setting that is accepted and has no effect in the simulation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IgnoredSetting {
@@ -85,7 +104,8 @@ pub enum Verdict {
     /// All expectations and invariants passed.
     Passed,
     Failed,
-    /// No check failed, but at least one was inconclusive or there were no checks.
+    /// No check failed, but at least one was inconclusive or there were no checks. Also the result
+    /// of a run that depended on [unsupported](Summary::unsupported) behaviour.
     Inconclusive,
 }
 
@@ -158,6 +178,10 @@ pub struct IneffectiveFault {
     pub what: String,
     /// Why the fault had no effect, for example that its target received no requests.
     pub why: String,
+    /// The fault's id, as in [`TimedEvent::begins`](crate::TimedEvent::begins), for a link, disk,
+    /// HTTP or DNS fault or a power loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<u32>,
 }
 
 impl fmt::Display for IneffectiveFault {
@@ -220,6 +244,9 @@ impl Invariant {
 impl Summary {
     /// Computes the verdict from the expectations and invariants.
     pub fn compute_verdict(&self) -> Verdict {
+        if !self.unsupported.is_empty() {
+            return Verdict::Inconclusive;
+        }
         let expectations = self
             .phases
             .iter()
@@ -275,6 +302,9 @@ mod tests {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            startups: Default::default(),
+            unsupported: Vec::new(),
+            nondeterminism: Vec::new(),
             ignored: vec![],
             notes: vec![],
         };

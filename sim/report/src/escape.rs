@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Write};
 
+use crate::untrusted::is_unprintable;
+
 /// Displays a string escaped for element content and quoted attributes.
 pub(crate) struct HtmlEscaped<'a>(pub(crate) &'a str);
 
@@ -14,10 +16,7 @@ impl fmt::Display for HtmlEscaped<'_> {
                 '>' => f.write_str("&gt;")?,
                 '"' => f.write_str("&quot;")?,
                 '\'' => f.write_str("&#39;")?,
-                '\n' | '\t' => f.write_char(letter)?,
-                // XML 1.0 cannot represent these characters.
-                '\u{fffe}' | '\u{ffff}' => f.write_char('\u{fffd}')?,
-                control if control.is_control() => f.write_char('\u{fffd}')?,
+                control if is_unprintable(control) => f.write_char('\u{fffd}')?,
                 other => f.write_char(other)?,
             }
         }

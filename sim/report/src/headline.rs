@@ -1,15 +1,12 @@
 //! The text that follows the verdict in the headline of every report.
 
-use squall_record::{Implementation, Invariant, PropertyKind, RunRecord, Summary, Verdict};
+use squall_record::{Invariant, PropertyKind, ReplacedContainers, RunRecord, Summary, Verdict};
 
+use crate::impact;
 use crate::untrusted::one_line;
-use crate::{impact, operation};
 
 /// Maximum length of a check's name or detail in the headline, in characters.
 const TEXT_MAX: usize = 300;
-
-/// Maximum number of stubs that are named in the headline.
-const STUBS_MAX: usize = 3;
 
 /// Returns the failed check of a failed run, the reason for an inconclusive run, or the client
 /// impact of a run that passed.
@@ -18,6 +15,7 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
     match summary.verdict {
         Verdict::Passed => impact::summarize(record),
         Verdict::Failed => describe_checks(summary, Some(false)),
+        Verdict::Inconclusive if !summary.unsupported.is_empty() => describe_unsupported(summary),
         Verdict::Inconclusive => describe_checks(summary, None).or_else(|| {
             Some(if summary.unmet.is_empty() {
                 "the scenario has no checks; add `expect`, `invariants` or `properties`".to_owned()
@@ -28,31 +26,19 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
     }
 }
 
-/// Returns `web ran as a stub` for a run with stubs and a workload or properties, whose verdict
-/// would otherwise appear to cover the replaced code.
-pub(crate) fn stubs(record: &RunRecord) -> Option<String> {
-    let summary = &record.summary;
-    // Any scenario can fail a default property.
-    let is_declared = |one: &Invariant| {
-        one.is_passed_default()
-            || one.property.as_ref().is_some_and(|one| one.kind != PropertyKind::Default)
-    };
-    let tests_code = summary.invariants.iter().any(is_declared)
-        || !summary.unmet.is_empty()
-        || record.requests.iter().any(operation::is_reported);
-    let stubs = record.origin.containers.iter();
-    let stubs = stubs.filter(|one| one.implementation == Implementation::Stub);
-    let names: Vec<&str> = stubs.map(|one| one.name.as_str()).collect();
-    match names.len() {
-        _ if !tests_code => None,
-        0 => None,
-        1 => Some(format!("{} ran as a stub", names[0])),
-        2..=STUBS_MAX => Some(format!("{} ran as stubs", names.join(", "))),
-        count => {
-            let (named, more) = (names[..STUBS_MAX].join(", "), count - STUBS_MAX);
-            Some(format!("{named} and {more} more ran as stubs"))
-        }
-    }
+/// Returns ` (web ran as a stub)` if the verdict does not cover the code of some containers.
+pub(crate) fn replaced_containers(record: &RunRecord) -> String {
+    ReplacedContainers::new(&record.origin.containers).verdict_suffix()
+}
+
+/// Describes the first unsupported behaviour, and counts the others.
+fn describe_unsupported(summary: &Summary) -> Option<String> {
+    // The limit is higher than for checks, because the remedy is at the end.
+    let first = one_line(summary.unsupported.first()?, 4 * TEXT_MAX);
+    Some(match summary.unsupported.len() - 1 {
+        0 => first,
+        more => format!("{first}; {more} more unsupported"),
+    })
 }
 
 /// Describes the first check with this result, invariants first, and counts the others.

@@ -3,32 +3,33 @@
 
 use squall_record::{RequestRecord, RunRecord};
 
+use crate::exposure::{FaultExposure, exposures};
 use crate::operation;
+use crate::outages::find_ineffective;
 use crate::time::span;
-use crate::watch::{Downtime, Watch};
 
 /// Maximum number of hosts named in the headline.
 const NAMED_MAX: usize = 3;
 
-/// Minimum latency at which a request is reported as slow. Requests within this time after a host
-/// recovers also count towards its downtime.
+/// Minimum latency at which a request is reported as slow.
 const LONG_US: u64 = 1_000_000;
 
 /// Returns a summary such as `51 of 140 requests failed while db was down`. If no request failed,
 /// describes a request that was much slower than those sent while all hosts were up. Returns `None`
 /// if clients were not affected.
 pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
-    let absences = Watch::new(record).downtimes();
+    let mut outages = exposures(record);
+    outages.retain(|one| one.fault.is_outage() && find_ineffective(record, &one.fault).is_none());
     let samples = &record.requests;
     let noun = operation::noun(samples);
     let failed: Vec<&RequestRecord> = samples.iter().filter(|one| !one.is_ok()).collect();
     if failed.is_empty() {
         let (during, other): (Vec<&RequestRecord>, Vec<&RequestRecord>) =
-            samples.iter().partition(|one| absences.iter().any(|absence| is_during(one, absence)));
+            samples.iter().partition(|one| outages.iter().any(|outage| outage.includes(one)));
         let slowest = during.into_iter().max_by_key(|one| one.latency_us)?;
         let usual_us = other.iter().map(|one| one.latency_us).max().unwrap_or(0);
         let is_long = slowest.latency_us >= LONG_US.max(2 * usual_us);
-        let targets = while_down_clause(&absences, &[slowest]);
+        let targets = while_down_clause(&outages, &[slowest]);
         let article = if noun == "operation" { "an" } else { "a" };
         return is_long
             .then(|| format!("{article} {noun} took {}{targets}", span(slowest.latency_us)));
@@ -36,9 +37,9 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
     let (count, all) = (failed.len(), samples.len());
     let plural = if all == 1 { "" } else { "s" };
     let during = failed.iter().copied();
-    let during = during.filter(|one| absences.iter().any(|absence| is_during(one, absence)));
+    let during = during.filter(|one| outages.iter().any(|outage| outage.includes(one)));
     let during: Vec<&RequestRecord> = during.collect();
-    let targets = while_down_clause(&absences, &during);
+    let targets = while_down_clause(&outages, &during);
     let part = match during.len() {
         part if part == 0 || part == count => String::new(),
         part => format!(", {part} of them"),
@@ -46,20 +47,15 @@ pub(crate) fn summarize(record: &RunRecord) -> Option<String> {
     Some(format!("{count} of {all} {noun}{plural} failed{part}{targets}"))
 }
 
-/// Returns true if the request was in flight while the host was down or had only just recovered.
-fn is_during(sample: &RequestRecord, absence: &Downtime<'_>) -> bool {
-    let to_us = absence.to_us.saturating_add(LONG_US);
-    sample.sent_us < to_us && sample.ended_us() >= absence.from_us
-}
-
 /// Returns ` while db or cache was down`, naming the hosts that were down during any of these
 /// requests.
-fn while_down_clause(absences: &[Downtime<'_>], samples: &[&RequestRecord]) -> String {
+fn while_down_clause(outages: &[FaultExposure<'_>], samples: &[&RequestRecord]) -> String {
     let mut names: Vec<&str> = Vec::new();
-    for absence in absences {
-        let name = absence.host.as_str();
-        if !names.contains(&name) && samples.iter().any(|one| is_during(one, absence)) {
-            names.push(name);
+    for outage in outages.iter().filter(|outage| samples.iter().any(|one| outage.includes(one))) {
+        for name in outage.fault.events().map(|one| one.host.as_str()) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
         }
     }
     match &names[..] {

@@ -1,5 +1,6 @@
 //! JSON output: a run's summary, or its full record.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use serde::Serialize;
@@ -11,16 +12,19 @@ struct Result<'a> {
     #[serde(flatten)]
     summary: &'a Summary,
     containers: &'a [ContainerInfo],
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    fingerprint: &'a BTreeMap<String, String>,
     #[serde(flatten)]
     build: &'a Option<BuildInfo>,
 }
 
 /// Writes one JSON object and a newline. The keys are those of [`Summary`], plus `containers`,
-/// `squall` and `date`.
+/// `fingerprint`, `squall` and `date`.
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let result = Result {
         summary: &record.summary,
         containers: &record.origin.containers,
+        fingerprint: &record.origin.fingerprint,
         build: &record.origin.build,
     };
     serde_json::to_writer_pretty(&mut *out, &result)?;

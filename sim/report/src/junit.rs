@@ -7,12 +7,12 @@
 
 use std::io::{self, Write};
 
-use squall_record::{RunRecord, Verdict};
+use squall_record::{FailedCheck, RunRecord, Verdict};
 
 use crate::checks::{self, CheckRow};
 use crate::escape::HtmlEscaped;
 use crate::untrusted::printable;
-use crate::{containers, evidence, headline};
+use crate::{containers, evidence, headline, replay};
 
 /// A marker near the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "<!-- Written by Squall -->";
@@ -24,9 +24,10 @@ const WHOLE: &str = "the whole run";
 const PROPERTIES: &str = "properties";
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let replay = record.origin.replay.as_ref();
-    let replay = replay.map(|it| format!("\nreplay: {}", it.command("run")));
-    let replay = replay.unwrap_or_default();
+    let warning = replay::warning(&record.summary.nondeterminism);
+    let warning = warning.map(|text| format!("\nwarning: {text}"));
+    let command = replay::command(record).map(|command| format!("\nreplay: {command}"));
+    let replay: String = warning.into_iter().chain(command).collect();
     write_suites(out, &record.summary.scenario, &suites(record), &replay, properties(record))
 }
 
@@ -80,8 +81,9 @@ impl<'a> JunitCase<'a> {
     fn new(record: &RunRecord, check: CheckRow<'a>) -> Self {
         let element = match check.passed {
             Some(true) => None,
-            Some(false) => Some("failure"),
-            None => Some("error"),
+            // The real system may pass a check that failed because of unsupported behaviour.
+            Some(false) if record.summary.unsupported.is_empty() => Some("failure"),
+            Some(false) | None => Some("error"),
         };
         let evidence = check.invariant.map(|one| evidence::lines(record, one, evidence::LINES_MAX));
         Self {
@@ -104,8 +106,15 @@ fn suites(record: &RunRecord) -> Vec<(&str, u64, Vec<JunitCase<'_>>)> {
     let (properties, invariants): (Vec<_>, Vec<_>) =
         checks::invariants(summary).partition(CheckRow::is_property);
     let mut invariants: Vec<JunitCase<'_>> = invariants.into_iter().map(case).collect();
+    invariants.extend(summary.unsupported.split_first().map(|(first, others)| JunitCase {
+        name: FailedCheck::UNSUPPORTED,
+        element: Some("error"),
+        message: first.clone(),
+        evidence: others.to_vec(),
+    }));
     // Without this case, a run that checked nothing would look as if it had passed.
-    if summary.verdict != Verdict::Passed
+    if summary.unsupported.is_empty()
+        && summary.verdict != Verdict::Passed
         && checks::all_checks(summary).all(|one| one.passed == Some(true))
     {
         let message = headline::detail(record).unwrap_or_default();
@@ -140,7 +149,23 @@ fn properties(record: &RunRecord) -> String {
             containers::describe_with_assumptions(resolved),
         )
     });
-    let lines = made.chain(cast).map(|(name, value)| {
+    let warning = replay::warning(&record.summary.nondeterminism);
+    let warning = warning.map(|text| ("nondeterminism".to_owned(), text));
+    let replaced = headline::replaced_containers(record);
+    let verdict = ("verdict".to_owned(), format!("{}{replaced}", record.summary.verdict.as_str()));
+    properties_element(
+        (!replaced.is_empty())
+            .then_some(verdict)
+            .into_iter()
+            .chain(made)
+            .chain(warning)
+            .chain(cast),
+    )
+}
+
+/// Formats names and values as a suite's `properties` element, which is omitted if it is empty.
+pub fn properties_element(properties: impl IntoIterator<Item = (String, String)>) -> String {
+    let lines = properties.into_iter().map(|(name, value)| {
         let (name, value) = (HtmlEscaped(&name), HtmlEscaped(&value));
         format!("      <property name=\"{name}\" value=\"{value}\"/>\n")
     });

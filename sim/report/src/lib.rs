@@ -14,6 +14,7 @@
 //! | [`history`] | Jepsen-style histories and their diagrams |
 //! | [`operation`] | labels of operations |
 //! | [`untrusted`] | makes program output safe to print |
+//! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
 //! | [`watch`] | the dashboard's view of a run at a given time |
 //!
@@ -26,6 +27,7 @@ pub mod comparison;
 mod containers;
 mod escape;
 mod evidence;
+mod exposure;
 mod headline;
 pub mod history;
 mod impact;
@@ -38,9 +40,11 @@ mod outages;
 pub mod page;
 pub mod perfetto;
 mod reasons;
+pub mod replay;
 pub mod request_trace;
 pub mod sparkline;
 pub mod text;
 mod time;
-pub mod untrusted;
 pub mod watch;
+
+pub use squall_record::untrusted;

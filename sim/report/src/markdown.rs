@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use squall_record::{Phase, RunRecord, Verdict};
 
 use crate::time::millis;
-use crate::untrusted::one_line;
+use crate::untrusted::{is_unprintable, one_line};
 use crate::{checks, containers, evidence, headline, operation, outages};
 
 /// A marker near the start of the file that identifies it as Squall's output.
@@ -30,6 +30,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     };
     let verdict = summary.verdict.as_str();
     write!(out, "{MARK}\n### {mark} {} {verdict}", Plain(&summary.scenario))?;
+    write!(out, "{}", Plain(&headline::replaced_containers(record)))?;
     if let Some(detail) = headline::detail(record) {
         write!(out, "{separator}{}", Plain(&detail))?;
     }
@@ -77,8 +78,11 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
         writeln!(out, "\nIgnored settings: {some}. The real system may behave differently.")?;
     }
     write_containers(out, record)?;
-    match &record.origin.replay {
-        Some(replay) => writeln!(out, "\n```sh\n{}\n```", replay.command("run")),
+    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
+        writeln!(out, "\nWarning: {}.", Plain(&warning))?;
+    }
+    match crate::replay::command(record) {
+        Some(command) => writeln!(out, "\n```sh\n{command}\n```"),
         None => Ok(()),
     }
 }
@@ -174,7 +178,7 @@ impl fmt::Display for Plain<'_> {
                 }
                 // Prevent @-mentions.
                 '@' => f.write_str("@\u{2060}")?,
-                control if control.is_control() => f.write_str(" ")?,
+                control if control.is_control() || is_unprintable(control) => f.write_str(" ")?,
                 other => write!(f, "{other}")?,
             }
         }

@@ -1,10 +1,12 @@
 //! The impact of each fault: how requests fared while it was active, and how quickly the system
 //! recovered.
 //!
-//! An outage is a fault that stops a whole host. The effects of concurrent faults are included.
+//! An outage is a fault that stops a whole host. The effects of concurrent faults are included, and
+//! the description says so.
 
-use squall_record::{Event, IneffectiveFault, RequestRecord, RunRecord, TimedEvent};
+use squall_record::{Event, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
 
+use crate::exposure::{FaultExposure, exposures};
 use crate::operation;
 use crate::time::span;
 
@@ -20,7 +22,8 @@ pub(crate) struct FaultImpact {
     pub(crate) at_us: u64,
     /// Number of requests that failed while the fault was active.
     pub(crate) failed: usize,
-    is_outage: bool,
+    /// True for an outage or a signal.
+    affects_processes: bool,
     /// The row label: `without db`.
     pub(crate) label: String,
     /// The impact: `35% of the requests fail, recovered 0.6 s after it was restored`. In a run
@@ -30,113 +33,138 @@ pub(crate) struct FaultImpact {
     pub(crate) is_conclusive: bool,
 }
 
-/// Returns the impact of each outage, in time order.
+/// Returns the impact of each outage and signal, in time order.
 pub(crate) fn impacts(record: &RunRecord) -> Vec<FaultImpact> {
     let mut all = all_impacts(record);
-    all.retain(|one| one.is_outage);
+    all.retain(|one| one.affects_processes);
     all
 }
 
 /// Returns the impact of each fault of any kind, in time order.
 pub(crate) fn all_impacts(record: &RunRecord) -> Vec<FaultImpact> {
-    let faults = record.events.iter().enumerate().filter(|(_, one)| one.is_fault());
-    faults.map(|(index, fault)| impact_of_fault(record, index, fault)).collect()
+    let all = exposures(record);
+    all.iter().map(|exposure| impact(record, exposure, &all)).collect()
 }
 
-fn impact_of_fault(record: &RunRecord, index: usize, fault: &TimedEvent) -> FaultImpact {
-    let later = &record.events[index + 1..];
-    let is_outage = fault.event.stops_processes();
-    let back_us = later.iter().find(|one| undoes(one, fault)).map(|one| one.at_us);
-    let label = match back_us {
-        _ if !is_outage && fault.host.as_str() == NETWORK => fault.event.to_string(),
-        _ if !is_outage => format!("{}: {}", fault.host, fault.event),
-        Some(_) => format!("without {}", fault.host),
-        // No step restored the host, but it may have restarted automatically.
-        None => format!("{} {}", fault.host, fault.event),
-    };
+fn impact(
+    record: &RunRecord,
+    exposure: &FaultExposure<'_>,
+    all: &[FaultExposure<'_>],
+) -> FaultImpact {
+    let fault = &exposure.fault;
+    let requests = Vec::from_iter(record.requests.iter().filter(|one| exposure.includes(one)));
+    let failures = Vec::from_iter(requests.iter().copied().filter(|one| !one.is_ok()));
     let ineffective = find_ineffective(record, fault);
-    let (failed, description) = match ineffective {
-        Some(one) => (0, format!("inconclusive: {}", one.why)),
+    let description = match ineffective {
+        Some(one) => format!("inconclusive: {}", one.why),
         None if record.requests.is_empty() => {
-            let duration =
-                back_us.map(|us| format!("for {}", span(us.saturating_sub(fault.at_us))));
-            (0, duration.unwrap_or_default())
+            let duration_us = fault.restored_us.map(|us| us.saturating_sub(fault.from_us));
+            duration_us.map(|us| format!("for {}", span(us))).unwrap_or_default()
         }
         None => {
-            let next = later.iter().find(|one| one.is_fault() && one.at_us > fault.at_us);
-            effect(record, fault, back_us, next.map(|one| one.at_us))
+            let others = all.iter().filter(|other| !std::ptr::eq(*other, exposure));
+            let others = others.filter(|other| other.fault.overlaps(fault.from_us, end_us(fault)));
+            let others = others.filter(|other| failures.iter().any(|one| other.includes(one)));
+            let others = Vec::from_iter(others.map(|other| &other.fault));
+            let is_masked = others.iter().any(|other| other.overlaps(end_us(fault), end_us(fault)));
+            let effect = describe_effect(record, exposure, &requests, is_masked);
+            match others[..] {
+                [] => effect,
+                [other] => format!("{effect}; overlaps with {}", name(other)),
+                _ => format!("{effect}; overlaps with {} other faults", others.len()),
+            }
         }
     };
-    let is_conclusive = ineffective.is_none();
-    FaultImpact { at_us: fault.at_us, failed, is_outage, label, description, is_conclusive }
-}
-
-/// Returns true if `step` undoes `fault`. Targeting the same host is not sufficient.
-fn undoes(step: &TimedEvent, fault: &TimedEvent) -> bool {
-    let ends_it = fault.begins.is_some_and(|it| step.ends.contains(&it));
-    if !fault.event.stops_processes() {
-        return ends_it;
+    FaultImpact {
+        at_us: fault.from_us,
+        failed: if ineffective.is_some() { 0 } else { failures.len() },
+        affects_processes: fault.is_outage() || matches!(fault.event.event, Event::Signalled(_)),
+        label: match fault.restored_us {
+            Some(_) if fault.is_outage() => format!("without {}", fault.host_list()),
+            _ => name(fault),
+        },
+        description,
+        is_conclusive: ineffective.is_none(),
     }
-    step.host == fault.host
-        && match step.event {
-            Event::Started | Event::RestartRequested | Event::Scaled(_) => true,
-            Event::Uncordoned => fault.event == Event::Drained,
-            _ => step.is_repair() && ends_it,
-        }
 }
 
-fn find_ineffective<'a>(record: &'a RunRecord, fault: &TimedEvent) -> Option<&'a IneffectiveFault> {
+/// Returns `db killed`, `db: cpu stress` or the description of a link fault.
+fn name(fault: &FaultInterval<'_>) -> String {
+    match &fault.event.event {
+        Event::Fault(text) if fault.event.host.as_str() == NETWORK => text.clone(),
+        Event::Fault(text) => format!("{}: {text}", fault.host_list()),
+        event => format!("{} {event}", fault.host_list()),
+    }
+}
+
+fn end_us(fault: &FaultInterval<'_>) -> u64 {
+    fault.to_us.unwrap_or(u64::MAX)
+}
+
+pub(crate) fn find_ineffective<'a>(
+    record: &'a RunRecord,
+    fault: &FaultInterval<'_>,
+) -> Option<&'a IneffectiveFault> {
     let mut phases = record.summary.phases.iter();
     let phase =
-        phases.find(|phase| (phase.from_ms..phase.to_ms).contains(&(fault.at_us / 1000)))?;
-    let host = fault.host.as_str();
-    phase.ineffective_faults.iter().find(|one| match &fault.event {
-        // The reason for a host fault starts with the names of its hosts.
-        Event::Fault(text) => one.what == *text && (host == NETWORK || one.why.contains(host)),
-        _ => one.what == host,
+        phases.find(|phase| (phase.from_ms..phase.to_ms).contains(&(fault.from_us / 1000)))?;
+    phase.ineffective_faults.iter().find(|one| match one.id {
+        Some(_) => one.id == fault.event.begins,
+        None => one.what == fault.host_list(),
     })
 }
 
-/// Counts the failed requests and describes what clients observed between a fault and the next one.
-fn effect(
+/// Describes the results of the `requests` that were exposed to a fault. `is_masked` means that
+/// another fault was still active at its end, so that the recovery cannot be measured.
+fn describe_effect(
     record: &RunRecord,
-    fault: &TimedEvent,
-    back_us: Option<u64>,
-    next_us: Option<u64>,
-) -> (usize, String) {
-    let between = |from_us: u64, to_us: Option<u64>| -> &[RequestRecord] {
-        let place = |us: u64| record.requests.partition_point(|one| one.sent_us < us);
-        let to = to_us.map_or(record.requests.len(), place);
-        &record.requests[place(from_us).min(to)..to]
+    exposure: &FaultExposure<'_>,
+    requests: &[&RequestRecord],
+    is_masked: bool,
+) -> String {
+    let (fault, noun) = (&exposure.fault, operation::noun(&record.requests));
+    let Some(slowest_us) = requests.iter().map(|one| one.latency_us).max() else {
+        return format!("no {noun}s were sent during the fault");
     };
-    let mut meanwhile = Vec::from_iter(between(fault.at_us, back_us.or(next_us)));
-    if !fault.event.stops_processes() {
-        // A fault such as a connection reset affects only the requests in flight.
-        let earlier = between(0, Some(fault.at_us)).iter();
-        meanwhile.extend(earlier.filter(|one| one.ended_us() > fault.at_us));
+    let failures = Vec::from_iter(requests.iter().filter(|one| !one.is_ok()));
+    let Some(last_failure) = failures.last() else {
+        return format!("no {noun} fails, the slowest takes {}", span(slowest_us));
+    };
+    let count = match failures.len() {
+        1 => format!("1 {noun} fails"),
+        count => format!("{count} {noun}s fail"),
+    };
+    let rate = |to_us: u64| {
+        let sent = requests.iter().filter(|one| (fault.from_us..to_us).contains(&one.sent_us));
+        match sent.clone().filter(|one| !one.is_ok()).count() {
+            0 => count.clone(),
+            failed => format!("{} of the {noun}s fail", percent(failed, sent.count())),
+        }
+    };
+    match (fault.restored_us, fault.to_us) {
+        (Some(restored_us), _) if is_masked => rate(restored_us),
+        (Some(restored_us), _) => {
+            let recovery = describe_recovery(record, restored_us, exposure.next_us);
+            let recovery = recovery.map(|text| format!(", {text} after it was restored"));
+            rate(restored_us) + &recovery.unwrap_or_default()
+        }
+        (None, None) => rate(u64::MAX),
+        (None, Some(_)) if is_masked || last_failure.sent_us <= fault.from_us => count,
+        (None, Some(_)) => {
+            format!("{count}, the last one {} later", span(last_failure.sent_us - fault.from_us))
+        }
     }
-    let noun = operation::noun(&record.requests);
-    let failed = meanwhile.iter().filter(|one| !one.is_ok()).count();
-    let Some(slowest_us) = meanwhile.iter().map(|one| one.latency_us).max() else {
-        return (0, format!("no {noun}s were sent during the fault"));
-    };
-    let seen = match failed {
-        0 => format!("no {noun} fails, the slowest takes {}", span(slowest_us)),
-        failed => format!("{} of the {noun}s fail", percent(failed, meanwhile.len())),
-    };
-    // Recovery cannot be measured if another fault has started by then.
-    let Some(back_us) = back_us.filter(|back| next_us.is_none_or(|next| next > *back)) else {
-        return (failed, seen);
-    };
+}
+
+/// Describes the recovery between the step that restored a fault and the next fault. Returns `None`
+/// if no request completed in that time.
+fn describe_recovery(record: &RunRecord, restored_us: u64, next_us: u64) -> Option<String> {
+    let first = record.requests.partition_point(|one| one.sent_us < restored_us);
     // Exclude requests still in flight at the next fault, which may have caused their failure.
-    let is_over =
-        |one: &&RequestRecord| next_us.is_none_or(|next| one.sent_us + one.latency_us < next);
-    let after: Vec<&RequestRecord> = between(back_us, next_us).iter().filter(is_over).collect();
+    let after =
+        Vec::from_iter(record.requests[first..].iter().filter(|one| one.ended_us() < next_us));
     let Some(last) = after.iter().rposition(|one| !one.is_ok()) else {
-        return match failed {
-            0 => (0, seen),
-            _ => (failed, format!("{seen}, none after it was restored")),
-        };
+        return (!after.is_empty()).then(|| "none".to_owned());
     };
     // Reported operations also fail without a fault, as in a conflict, so the last failure does not
     // mark the recovery.
@@ -144,17 +172,12 @@ fn effect(
         && let Some(first_us) =
             after.iter().filter(|one| one.is_ok()).map(|one| one.ended_us()).min()
     {
-        let delay = span(first_us.saturating_sub(back_us));
-        return (failed, format!("{seen}, first success {delay} after it was restored"));
+        return Some(format!("first success {}", span(first_us.saturating_sub(restored_us))));
     }
-    let description = match after.get(last + 1) {
-        Some(well) => {
-            let well = span(well.sent_us.saturating_sub(back_us));
-            format!("{seen}, recovered {well} after it was restored")
-        }
-        None => format!("{seen}, not recovered after it was restored"),
-    };
-    (failed, description)
+    Some(match after.get(last + 1) {
+        Some(success) => format!("recovered {}", span(success.sent_us - restored_us)),
+        None => "not recovered".to_owned(),
+    })
 }
 
 /// Formats a percentage without rounding to 0% or 100%.

@@ -37,7 +37,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     let mut trace = Trace::new(out)?;
     for fault in watch.faults() {
         let (from_us, to_us) = (fault.from_us, fault.to_us.unwrap_or(watch.end_us()));
-        let name = format!("{}: {}", fault.host_list(), fault.what);
+        let name = format!("{}: {}", fault.host_list(), fault.event.event);
         let at = trace.row(FAULTS, from_us, to_us)?;
         trace.event(&slice(&name, "fault", from_us, to_us, at))?;
     }

@@ -156,10 +156,16 @@ impl<W: Write> TextReport<W> {
         if let Some(build) = &record.origin.build {
             self.dimmed_line(&format!("recorded: {}", containers::describe_build(build)))?;
         }
-        match &record.origin.replay {
-            Some(replay) => self.note("replay", &replay.command("run")),
+        self.nondeterminism(&record.summary.nondeterminism)?;
+        match crate::replay::command(record) {
+            Some(command) => self.note("replay", &command),
             None => self.out.flush(),
         }
+    }
+
+    /// Writes a warning that lists a run's sources of nondeterminism, if it has any.
+    pub fn nondeterminism(&mut self, sources: &[String]) -> io::Result<()> {
+        crate::replay::warning(sources).map_or(Ok(()), |text| self.note("warning", &text))
     }
 
     /// Writes a labelled footer line without wrapping it, so that a command can be copied.
@@ -207,7 +213,7 @@ fn verdict_line(record: &RunRecord) -> String {
         Verdict::Inconclusive => (OPEN.bold(), ": "),
     };
     let detail = headline::detail(record).map(|detail| format!("{separator}{detail}"));
-    let stubs = headline::stubs(record).map(|stubs| format!(" ({stubs})")).unwrap_or_default();
+    let stubs = headline::replaced_containers(record);
     format!("{style}{}{style:#}: {scenario}{stubs}{}", verdict.as_str(), detail.unwrap_or_default())
 }
 

@@ -4,39 +4,31 @@
 //! |---|---|
 //! | [`frame`] | the state at one time, as plain data |
 //! | `pods` | pods and endpoints over time |
-//! | `faults` | the period in which each fault is active |
 //! | `requests` | requests in completion order |
 //!
 //! A [`Watch`] indexes a record once. Any frame is then cheap to compute, so playback, seeking and
 //! rewinding work the same way. Out of scope: widgets, colours, key handling and real time.
 
-mod faults;
 pub mod frame;
 mod pods;
 mod requests;
 
-use squall_record::{Name, Pod, RunRecord};
+use squall_record::{FaultInterval, Name, Pod, RunRecord};
 
-pub use faults::FaultPeriod;
 pub use frame::{PhaseAt, ResponseCounts, ServedRate, WatchFrame};
 use pods::PodTimeline;
 use requests::RequestTimeline;
+
+/// Minimum time for which a frame shows a step without a duration, such as a kill or a signal.
+const SHOWN_US: u64 = 3_000_000;
 
 /// An index over a run's record for looking up its state at any time.
 #[derive(Debug)]
 pub struct Watch<'a> {
     record: &'a RunRecord,
     pods: PodTimeline<'a>,
-    faults: Vec<FaultPeriod<'a>>,
+    faults: Vec<FaultInterval<'a>>,
     requests: RequestTimeline<'a>,
-}
-
-/// A period in which a host was down. `to_us` is `u64::MAX` if the host never recovered.
-#[derive(Debug)]
-pub struct Downtime<'a> {
-    pub host: &'a Name,
-    pub from_us: u64,
-    pub to_us: u64,
 }
 
 impl<'a> Watch<'a> {
@@ -44,7 +36,7 @@ impl<'a> Watch<'a> {
         let pods = PodTimeline::new(&record.changes);
         Self {
             record,
-            faults: faults::periods(&record.events, &pods),
+            faults: record.fault_intervals(),
             requests: RequestTimeline::new(&record.requests),
             pods,
         }
@@ -64,22 +56,8 @@ impl<'a> Watch<'a> {
     }
 
     /// Returns all faults, ordered by start time.
-    pub fn faults(&self) -> &[FaultPeriod<'a>] {
+    pub fn faults(&self) -> &[FaultInterval<'a>] {
         &self.faults
-    }
-
-    /// Returns the periods in which a fault had stopped a whole host.
-    pub fn downtimes(&self) -> Vec<Downtime<'a>> {
-        let timed_events = self.record.events.iter();
-        let stops = timed_events.filter(|one| one.is_fault() && one.event.stops_processes());
-        let absences = stops.map(|fault| {
-            let targets = [&fault.host].into_iter().chain(&fault.targets);
-            let back = targets.map(|name| self.pods.recovery_time(name, fault.at_us));
-            let back: Option<Vec<u64>> = back.collect();
-            let to_us = back.and_then(|all| all.into_iter().max()).unwrap_or(u64::MAX);
-            Downtime { host: &fault.host, from_us: fault.at_us, to_us }
-        });
-        absences.collect()
     }
 
     /// Returns every pod or container of the run, sorted by name, with its states as `(from_us,
@@ -99,7 +77,10 @@ impl<'a> Watch<'a> {
             let mut pods = pods.iter();
             pods.any(|pod| pod.name == *name || pod.workload == *name)
         };
-        let faults = self.faults.iter().filter(|fault| fault.is_active_at(at_us));
+        let faults = self.faults.iter().filter(|fault| {
+            let is_recent = (fault.from_us..fault.from_us + SHOWN_US).contains(&at_us);
+            fault.overlaps(at_us, at_us) || (is_recent && fault.event.begins.is_none())
+        });
         WatchFrame {
             at_us,
             end_us: self.end_us(),

@@ -11,8 +11,8 @@
 //! | `call`, `redirect`, `cookies`, `tls` | sending a request |
 //! | `check`, `extract`, `metric` | reading a response |
 //! | `session` | state that lasts for the whole run |
+//! | `shift` | the offset of the send times, which depends on the seed |
 //! | `results` | check results for wrong responses and flows that never complete |
-//! | `mask` | removing secrets from the run record |
 
 mod call;
 mod check;
@@ -20,11 +20,11 @@ mod cookies;
 mod extract;
 mod flow;
 mod generate;
-mod mask;
 mod metric;
 mod redirect;
 mod results;
 mod session;
+mod shift;
 mod template;
 #[cfg(feature = "tls")]
 mod tls;
@@ -44,8 +44,8 @@ use crate::recorder::Recorder;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
 
-pub(crate) use mask::mask_record;
 pub use session::ClientSessions;
+pub use shift::ClientShift;
 
 /// Maximum number of in-flight iterations per client, so that an open loop cannot flood a stalled
 /// system. Further iterations are recorded as [`squall_record::Failure::Overload`].
@@ -56,6 +56,7 @@ const IN_FLIGHT_MAX: usize = 4096;
 pub fn program(
     client: &ScenarioClient,
     turn: &ClientSchedule,
+    shift: ClientShift,
     began: Instant,
     recorder: &Recorder,
     sessions: &ClientSessions,
@@ -64,13 +65,14 @@ pub fn program(
     let (turn, sessions) = (Arc::new(turn.clone()), sessions.clone());
     Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
         let (client, turn, recorder) = (client.clone(), turn.clone(), recorder.clone());
-        let sessions = sessions.clone();
+        let (sessions, shift) = (sessions.clone(), shift.clone());
         async move {
             let user = User {
                 number: 1,
                 flow: Arc::new(FlowRunner::new(client.clone(), host, shutdown, recorder, sessions)),
                 in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
                 sent: Arc::default(),
+                shift,
                 began,
             };
             let mut users = JoinSet::new();
@@ -93,6 +95,7 @@ struct User {
     /// The number of iterations that all users together have started, if the schedule has a fixed
     /// count.
     sent: Arc<AtomicU32>,
+    shift: ClientShift,
     began: Instant,
 }
 
@@ -130,7 +133,8 @@ impl User {
                 RequestPace::Open { period } if self.number == 1 => {
                     let mut at = stretch.from;
                     while at < stretch.to {
-                        if !self.flow.sleep_until(began + at).await {
+                        let shifted = at + self.shift.delay(at, period, stretch);
+                        if !self.flow.sleep_until(began + shifted).await {
                             break 'turn;
                         }
                         // A timer fires up to 1 ms late, which may be after the end of the
@@ -144,15 +148,19 @@ impl User {
                 }
                 RequestPace::Open { .. } => {}
                 RequestPace::Closed { pause } => {
+                    let mut delay = Duration::ZERO;
                     if !self.flow.sleep_until(began + stretch.from).await {
                         break 'turn;
                     }
                     while began.elapsed() < stretch.to {
                         self.flow.iterate(self.number, session, Some(end)).await;
-                        if began.elapsed() + pause >= stretch.to {
+                        // The time at which the next request would be sent without the shift.
+                        let at = began.elapsed().saturating_sub(delay) + pause;
+                        if at >= stretch.to {
                             break;
                         }
-                        if !self.flow.sleep_until(Instant::now() + pause).await {
+                        delay = self.shift.delay(at, pause, stretch);
+                        if !self.flow.sleep_until(began + at + delay).await {
                             break 'turn;
                         }
                     }

@@ -10,7 +10,7 @@ use std::sync::MutexGuard;
 use std::time::Duration;
 
 use squall_host::Mutex;
-use squall_record::{Event, Line, Log, Name, State, StateChange, TimedEvent};
+use squall_record::{Event, Line, Log, Name, Startup, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
 pub(crate) use messages::Reports;
@@ -42,6 +42,12 @@ pub struct JournalContents {
     pub log: Log,
     /// Notes about things that the report's reader may not expect.
     pub notes: Vec<String>,
+    /// See [`squall_record::Summary::startups`].
+    pub startups: BTreeMap<String, Startup>,
+    /// See [`squall_record::Summary::unsupported`].
+    pub unsupported: Vec<String>,
+    /// See [`squall_record::Summary::nondeterminism`].
+    pub nondeterminism: Vec<String>,
 }
 
 impl Journal {
@@ -62,9 +68,15 @@ impl Journal {
 
     /// Adds a note to the report, unless it is a duplicate.
     pub fn add_note(&self, what: String) {
-        let notes = &mut self.0.lock().notes;
-        if notes.len() < NOTES_MAX && !notes.contains(&what) {
-            notes.push(what);
+        push_distinct(&mut self.0.lock().notes, what);
+    }
+
+    /// Records a start of a service, unless an earlier start was listening sooner.
+    pub fn record_startup(&self, service: &str, startup: Startup) {
+        let startups = &mut self.0.lock().startups;
+        let fastest = startups.entry(service.to_owned()).or_insert(startup);
+        if startup.listening_ms.unwrap_or(u64::MAX) <= fastest.listening_ms.unwrap_or(u64::MAX) {
+            *fastest = startup;
         }
     }
 
@@ -182,6 +194,13 @@ fn push_bounded<T>(list: &mut Vec<T>, max: usize, log: &mut Log, item: T) {
 
 pub(crate) fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Appends a note, unless it is a duplicate or the list is full.
+fn push_distinct(notes: &mut Vec<String>, note: String) {
+    if notes.len() < NOTES_MAX && !notes.contains(&note) {
+        notes.push(note);
+    }
 }
 
 #[cfg(test)]

@@ -15,6 +15,10 @@ pub(crate) enum Message {
     /// A request to heal all faults and inject none for this duration.
     StopFaults(Duration),
     OomKill,
+    /// Behaviour that the program does not emulate.
+    Unsupported(String),
+    /// A source of nondeterminism that the program used.
+    Nondeterminism(String),
     /// An SDK message that carries no verdict, such as guidance.
     Ignored,
     /// Any other JSON: a user event, which is added to the log.
@@ -71,6 +75,12 @@ impl Message {
         }
         if json.contains_key("squall_oom_kill") {
             return Ok(Self::OomKill);
+        }
+        if let Some(Value::String(what)) = json.remove("squall_unsupported") {
+            return Ok(Self::Unsupported(what));
+        }
+        if let Some(Value::String(what)) = json.remove("squall_nondeterminism") {
+            return Ok(Self::Nondeterminism(what));
         }
         if json.contains_key("squall_output_full") {
             return Err("$ANTITHESIS_OUTPUT_DIR is full, so messages may be lost".to_owned());

@@ -55,6 +55,9 @@ use squall_scenario::timeline::Timeline;
 
 /// Receives progress notifications during a run.
 pub trait ProgressListener: Send + Sync + 'static {
+    /// Called first, with the journal that the run writes its events and log lines to.
+    fn run_started(&self, _journal: &Arc<Journal>) {}
+
     /// Called when the whole system has started, with the virtual time.
     fn system_is_up(&self, _at: Duration) {}
 
@@ -130,6 +133,7 @@ impl Runner {
             faults_had_no_effect: false,
             end: None,
         };
+        self.progress.run_started(&self.journal);
         declared::register(&self.scenario, &mut self.journal.reports());
         let timeline = Timeline::new(&self.scenario);
         let clients = self.clients().map(|name| self.platform.add_client(name));
@@ -181,6 +185,11 @@ impl Runner {
             let end = self.platform.now();
             trials.lock().ineffective_faults(Duration::ZERO, end, &*self.platform)
         };
+        // A fault can take effect after the end of the phase in which it began.
+        for phase in &mut reported.phases {
+            let is_ineffective = |id| unnoticed.iter().any(|fault| fault.id == Some(id));
+            phase.ineffective_faults.retain(|fault| fault.id.is_none_or(is_ineffective));
+        }
         reported.ineffective_fault = unnoticed.into_iter().next().filter(|_| is_all);
         reported.faults_had_no_effect = trials.lock().had_no_effect(&*self.platform);
         reported.end = Some(self.platform.now());
@@ -272,7 +281,8 @@ pub fn run_check(name: &str, holds: Option<bool>, detail: String) -> Invariant {
 }
 
 impl RunnerOutcome {
-    /// Builds the run record, checking the invariants and computing the verdict.
+    /// Builds the run record, checking the invariants and computing the verdict. The platform
+    /// masks it after adding its own results.
     pub fn into_record(self, measured: RunMeasurements, journal: &Journal) -> RunRecord {
         let kept = journal.take();
         let mut record = RunRecord {
@@ -291,6 +301,9 @@ impl RunnerOutcome {
                 faults_had_no_effect: self.faults_had_no_effect,
                 ignored: Vec::new(),
                 notes: kept.notes,
+                startups: kept.startups,
+                unsupported: kept.unsupported,
+                nondeterminism: kept.nondeterminism,
             },
             requests: self.requests,
             request_traces: BTreeMap::new(),
@@ -323,7 +336,6 @@ impl RunnerOutcome {
         results.extend(notes::unmatched_values(&self.scenario, &record));
         record.summary.invariants.extend(results);
         record.summary.verdict = record.summary.compute_verdict();
-        crate::client::mask_record(&self.scenario, &mut record);
         record
     }
 }

@@ -61,6 +61,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_check::{Invariant, InvariantRegistry};
+use squall_container::FileSource;
 use squall_fault::Link;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::Verdict;
@@ -192,11 +193,6 @@ impl Scenario {
         })
     }
 
-    /// Replaces the values of the clients' environment variables in `text` with their placeholders.
-    pub fn mask_secrets(&self, text: &mut String) {
-        self.clients.iter().for_each(|client| client.environment.mask(text));
-    }
-
     /// Returns true if this is the default scenario generated from a Compose file.
     pub fn is_generated(&self) -> bool {
         let SystemManifests::Compose(files) = &self.system.manifests else {
@@ -219,11 +215,28 @@ impl Scenario {
         invariants: &InvariantRegistry,
         on_host: HostPortLookup<'_>,
     ) -> Result<Self, Diagnostics> {
+        let source = crate::ProjectPermissions::default().source_for_file(path);
+        Self::open_from(&source, path, variant, invariants, on_host)
+    }
+
+    /// Like [`Self::open_as`], for the project that `source` is confined to.
+    pub fn open_from(
+        source: &FileSource,
+        path: &Path,
+        variant: Option<&str>,
+        invariants: &InvariantRegistry,
+        on_host: HostPortLookup<'_>,
+    ) -> Result<Self, Diagnostics> {
         let shown: Arc<str> = path.display().to_string().into();
-        match std::fs::read(path).and_then(squall_host::launch::text) {
+        source
+            .check_named(path)
+            .map_err(|error| Diagnostic::at(Origin::new(shown.clone(), 0), error))?;
+        match squall_container::limits::read_named_file(path) {
             Ok(text) => {
-                let text = starter::default_scenario(path, &text, on_host).unwrap_or(Ok(text))?;
-                Self::read_as(shown, &text, variant, invariants)
+                let text =
+                    starter::default_scenario(source, path, &text, on_host).unwrap_or(Ok(text));
+                text.and_then(|text| Self::read_as(shown, &text, variant, invariants))
+                    .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
             }
             Err(error) => {
                 let message = format!("cannot read the scenario: {error}");

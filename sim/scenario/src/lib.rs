@@ -7,6 +7,7 @@
 //! | [`timeline`] | the schedule of phases, steps and client load |
 //! | [`members`] | pods and containers as seen by chaos selectors |
 //! | `expected` | compares a run's result with the `expected` key |
+//! | `secrets` | collects the project's secrets, and masks them in output |
 //! | `servers` | distinguishes servers from services that only run commands |
 //! | [`units`] | durations, percentages, rates, comparisons |
 //!
@@ -17,6 +18,7 @@ mod expected;
 pub mod file;
 pub mod members;
 pub mod plan;
+mod secrets;
 mod servers;
 pub mod timeline;
 
@@ -24,9 +26,10 @@ pub use squall_units as units;
 
 pub use file::Scenario;
 pub use plan::{
-    ImageLookup, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry, ScenarioPlan,
-    SystemOutline, TestHarness, TestTemplate, WorkloadClient,
+    ImageLookup, ManifestSource, OutlineUnit, PlannedSystem, ProgramRegistry, ProjectPermissions,
+    ScenarioPlan, SystemOutline, TestHarness, TestTemplate, WorkloadClient,
 };
+pub use secrets::Secrets;
 
 /// Name of the check that fails if the system does not start. It can appear in `expected.failures`.
 pub const THE_SYSTEM_STARTS: &str = "the-system-starts";

@@ -7,8 +7,11 @@
 mod cluster;
 mod environment;
 mod harness;
+mod inputs;
 mod names;
 mod outline;
+mod permissions;
+mod real_targets;
 mod stubs;
 mod test_workload;
 
@@ -22,19 +25,23 @@ use std::time::Duration;
 use squall_check::InvariantRegistry;
 use squall_compose::ComposeProject;
 use squall_container::{
-    ChosenProgram, FileSource, ImageSource, LocalImage, PlanningContext, WantedImage,
+    ChosenProgram, FileSource, ImageSource, ImageUnavailable, LocalImage, PlanningContext,
+    StubPolicy, WantedImage,
 };
 use squall_host::launch::ProgramLoader;
 use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
-use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty, Verdict};
+use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty};
 
 use crate::file::{Located, Scenario, StepAction};
+use crate::secrets::Secrets;
 use crate::timeline::Timeline;
 use squall_yaml::{FileProblems, suggestion};
 
 pub use cluster::PlannedSystem;
 pub use harness::{TestHarness, TestTemplate};
+pub use inputs::PlanInputs;
 pub use outline::{ManifestTerms, OutlineUnit, SystemOutline};
+pub use permissions::ProjectPermissions;
 
 /// The available programs by name, and the commands that can be executed in their containers.
 #[derive(Clone, Debug)]
@@ -53,18 +60,25 @@ pub struct ProgramRegistry {
     pub images: Option<ImageLookup>,
     /// The invariants that scenario files can name.
     pub invariants: InvariantRegistry,
+    pub permissions: ProjectPermissions,
+    /// Returns a loader for guests that mount only what the given source may read.
+    pub confined_guest_loader: Option<fn(FileSource) -> ProgramLoader>,
 }
 
 /// Finds images on the local machine, searching the given archives and directories first.
 #[derive(Clone)]
 pub struct ImageLookup(Arc<FindImage>);
 
-type FindImage = dyn Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, String> + Send + Sync;
+type FindImage =
+    dyn Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, ImageUnavailable> + Send + Sync;
 
 impl ImageLookup {
-    /// Wraps a lookup function. Its error should explain how to obtain the image.
+    /// Wraps a lookup function.
     pub fn new(
-        find: impl Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, String> + Send + Sync + 'static,
+        find: impl Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, ImageUnavailable>
+        + Send
+        + Sync
+        + 'static,
     ) -> Self {
         Self(Arc::new(find))
     }
@@ -92,6 +106,8 @@ impl ProgramRegistry {
             own: BTreeMap::new(),
             default_program: None,
             check_command: knows,
+            permissions: ProjectPermissions::default(),
+            confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),
         }
@@ -110,6 +126,8 @@ impl ProgramRegistry {
             own: BTreeMap::new(),
             default_program: Some("stub"),
             check_command: |_| Ok(()),
+            permissions: ProjectPermissions::default(),
+            confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),
         }
@@ -154,6 +172,9 @@ impl ProgramRegistry {
             load: &|name| self.load(name),
             check_command: &self.check_command,
             images: find.as_ref().map(|find| find as &ImageSource<'_>),
+            stubs: StubPolicy::default(),
+            unsupported_step: None,
+            is_real_platform: self.is_for_real_platform(),
         })
     }
 
@@ -195,6 +216,7 @@ pub struct ScenarioPlan {
     /// The names, ports and pods that the scenario can refer to.
     pub outline: Arc<SystemOutline>,
     pub timeline: Arc<Timeline>,
+    pub inputs: Arc<PlanInputs>,
     /// Clients implemented as user-defined programs.
     pub workloads: Vec<WorkloadClient>,
     /// Warnings from chaos documents and about workloads.
@@ -206,8 +228,11 @@ pub struct ScenarioPlan {
     pub expected_commands: BTreeSet<String>,
     /// Services that may be tests, but that the stub replaces by default.
     pub stubbed_tests: Vec<String>,
+    pub permissions: ProjectPermissions,
     /// See [`ProgramRegistry::check_command`].
     pub check_command: fn(&[String]) -> Result<(), String>,
+    /// The project's secrets. They are already masked in the plan's warnings and outline.
+    pub secrets: Arc<Secrets>,
 }
 
 /// A client implemented as a program. It runs on a host outside the system from the start of the
@@ -231,6 +256,9 @@ pub enum ManifestSource<'a> {
 /// Maximum number of requests per run. Their records are held in memory, at about 100 bytes each.
 const REQUESTS_MAX: u128 = 5_000_000;
 
+/// Maximum number of clients. Each has its own host.
+const CLIENTS_MAX: usize = 1_000;
+
 impl ScenarioPlan {
     /// Reads the scenario at `path` and all files that it references, without applying a variant.
     pub fn open(path: &Path, programs: &ProgramRegistry) -> Result<Self, Diagnostics> {
@@ -244,9 +272,7 @@ impl ScenarioPlan {
         variant: Option<&str>,
         programs: &ProgramRegistry,
     ) -> Result<Self, Diagnostics> {
-        let scenario = Scenario::open_as(path, variant, &programs.invariants, &|project| {
-            programs.host_network_ports(project)
-        })?;
+        let scenario = programs.open_scenario(path, variant)?;
         Self::new(scenario, path.parent().unwrap_or(Path::new("")), programs)
     }
 
@@ -256,7 +282,7 @@ impl ScenarioPlan {
         directory: &Path,
         programs: &ProgramRegistry,
     ) -> Result<Self, Diagnostics> {
-        let manifest = ManifestSource::In(directory, &FileSource::default());
+        let manifest = ManifestSource::In(directory, &programs.source(directory));
         Self::with(scenario, manifest, Vec::new(), programs)
     }
 
@@ -268,39 +294,49 @@ impl ScenarioPlan {
         programs: &ProgramRegistry,
     ) -> Result<Self, Diagnostics> {
         let mut problems = FileProblems::new(scenario.file.clone());
-        let directory = match manifest {
-            ManifestSource::In(directory, _) => directory,
-            ManifestSource::Read(_) => Path::new(""),
+        let (directory, source) = match manifest {
+            ManifestSource::In(directory, source) => (directory, source),
+            ManifestSource::Read(project) => (Path::new(""), &project.source),
         };
-        let mut warnings = documents(&mut scenario, directory, &mut problems);
+        permissions::check_archives(&scenario, directory, source)?;
+        let (recorder, programs) = inputs::InputRecorder::new(&programs.confined_to(source));
+        let programs = &programs;
+        let mut warnings = documents(&mut scenario, directory, source, &mut problems);
         if let ManifestSource::In(directory, source) = manifest {
             warnings.extend(scenario.prepare_workloads(directory, source));
         }
-        environment::resolve(&mut scenario, directory, &mut problems);
+        let allowed = &programs.permissions.variables;
+        environment::resolve(&mut scenario, directory, source, allowed, &mut problems);
         let timeline = Timeline::new(&scenario);
         check_size(&scenario, &timeline, &mut problems);
         let cluster = cluster::plan(&scenario, manifest, programs, &mut problems);
-        let replaced = cluster.and_then(|system| {
-            problems.take(stubs::replace(system, &mut scenario, manifest, programs))
-        });
-        let (cluster, stubbed_tests) = replaced.unzip();
-        let outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
+        let simulated = cluster.as_ref().filter(|_| !programs.is_for_real_platform());
+        let stubbed_tests = simulated.map(stubs::stubbed_tests);
+        let mut outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
         if cluster.is_some() {
             let knows = &programs.check_command;
             names::check(&scenario, &workloads, &outline, knows, &mut problems);
         }
-        let cluster = problems.finish(cluster)?;
+        let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
+        let cluster = problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
+        secrets.mask_diagnostics(&mut warnings);
+        secrets.mask_diagnostics(&mut outline.warnings);
+        secrets.mask(&mut outline.containers);
+        outline.without_effect.iter_mut().for_each(|(setting, _)| secrets.mask(setting));
         Ok(Self {
             timeline: Arc::new(timeline),
+            inputs: Arc::new(recorder.finish(&scenario, manifest)),
             scenario: Arc::new(scenario),
             cluster,
             outline: Arc::new(outline),
             workloads,
             warnings,
             allow_ineffective_faults: false,
+            permissions: programs.permissions.clone(),
             expected_commands: BTreeSet::new(),
             stubbed_tests: stubbed_tests.unwrap_or_default(),
             check_command: programs.check_command,
+            secrets: Arc::new(secrets),
         })
     }
 
@@ -312,28 +348,15 @@ impl ScenarioPlan {
         check_size(&scenario, &timeline, &mut problems);
         names::check(&scenario, &self.workloads, &self.outline, &self.check_command, &mut problems);
         let (scenario, timeline) = (Arc::new(scenario), Arc::new(timeline));
-        problems.finish(Some(Self { scenario, timeline, ..self.clone() }))
+        let plan = problems.finish(Some(Self { scenario, timeline, ..self.clone() }));
+        plan.map_err(|errors| self.secrets.masked_errors(errors))
     }
 
-    /// Adds the tests that a run did not complete to its summary. A test command is an unmet
-    /// property, and a test service that the stub replaced is an inconclusive check.
+    /// Adds each test command that a run did not complete to its summary, as an unmet property.
     pub fn add_unmet_commands(&self, summary: &mut Summary) {
-        if !self.stubbed_tests.is_empty() {
-            let names = self.stubbed_tests.join(", ");
-            summary.invariants.push(Invariant {
-                name: "test-services-run".to_owned(),
-                passed: None,
-                detail: format!(
-                    "the stub replaced {names}, which may be a test; provide the image, or set \
-                     `real: [{names}]` or `stub: [{names}]` under `system`"
-                ),
-                ..Invariant::default()
-            });
-            if summary.verdict == Verdict::Passed {
-                summary.verdict = Verdict::Inconclusive;
-            }
-        }
         for name in &self.expected_commands {
+            // The summary is already masked.
+            let name = &self.secrets.masked(name);
             let mut checks = summary.invariants.iter();
             let has_result = checks.any(|check| check.name == *name && check.passed.is_some());
             if !has_result && summary.unmet.iter().all(|unmet| unmet.name != *name) {
@@ -345,6 +368,20 @@ impl ScenarioPlan {
                 });
             }
         }
+    }
+
+    /// Returns an inconclusive check if the default stub replaces a service that may be a test.
+    pub fn stubbed_tests_check(&self) -> Option<Invariant> {
+        let names = self.stubbed_tests.join(", ");
+        (!names.is_empty()).then(|| Invariant {
+            name: "test-services-run".to_owned(),
+            passed: None,
+            detail: format!(
+                "the stub replaced {names}, which may be a test; provide the image, or set \
+                 `real: [{names}]` or `stub: [{names}]` under `system`"
+            ),
+            ..Invariant::default()
+        })
     }
 
     /// Returns true if containers get the library, files and variables of the Antithesis SDKs.
@@ -376,6 +413,7 @@ impl ScenarioPlan {
 fn documents(
     scenario: &mut Scenario,
     directory: &Path,
+    source: &FileSource,
     problems: &mut FileProblems,
 ) -> Vec<Diagnostic> {
     let lengths = scenario.max_phase_durations();
@@ -387,7 +425,7 @@ fn documents(
             let StepAction::Chaos(applied) = &mut step.action else {
                 continue;
             };
-            applied.load(directory, problems);
+            applied.load(directory, source, problems);
             let at = start + step.at;
             let deleted = step.duration.map(|lasts| at + lasts);
             for document in applied.documents.iter().flatten() {
@@ -410,6 +448,10 @@ fn documents(
 }
 
 fn check_size(scenario: &Scenario, timeline: &Timeline, problems: &mut FileProblems) {
+    if let Some(client) = scenario.clients.get(CLIENTS_MAX) {
+        let message = format!("the scenario exceeds the limit of {CLIENTS_MAX} clients");
+        problems.add_with_help(client.name.line, message, "set `users` or `rate` of one client");
+    }
     let requests = timeline.requests_max(scenario);
     if requests > REQUESTS_MAX {
         problems.add_with_help(

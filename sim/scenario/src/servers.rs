@@ -5,12 +5,9 @@
 //! the stub may replace a service.
 
 use squall_compose::{ComposeRestartPolicy, ComposeService, HealthcheckSetting};
-use squall_container::images;
+use squall_container::images::{self, ImageKind};
 
 use crate::{PlannedSystem, ScenarioPlan};
-
-/// Programs that implement images which need not be servers.
-const GENERIC: [&str; 2] = [images::REAL, images::SHELL_PROGRAM];
 
 /// Words in the names of test services. `sut` is the name that Docker Hub's automated tests use.
 const TEST_WORDS: [&str; 7] = ["test", "tests", "tester", "e2e", "pytest", "smoke", "sut"];
@@ -92,7 +89,9 @@ fn is_server<'a>(service: &ComposeService, all: impl Iterator<Item = &'a Compose
     !service.ports.is_empty()
         || !service.exposed.is_empty()
         || matches!(service.healthcheck, HealthcheckSetting::Given(_))
-        || known.is_some_and(|image| image.port.is_some() || !GENERIC.contains(&image.program))
+        || known.is_some_and(|image| {
+            image.port.is_some() || matches!(image.kind, ImageKind::Emulated(_) | ImageKind::Tool)
+        })
         || others.any(|other| refers_to(other, &service.name))
 }
 
@@ -115,9 +114,12 @@ pub(crate) fn is_idle(args: &[String]) -> bool {
         args => args.join(" "),
     };
     let words: Vec<&str> = line.split_whitespace().collect();
+    let is_plain =
+        line.chars().all(|c| c.is_alphanumeric() || c.is_whitespace() || "/.-".contains(c));
     match words.as_slice() {
-        [program, _] => program.ends_with("sleep"),
-        [program, "-f", "/dev/null"] => program.ends_with("tail"),
+        _ if !is_plain || line.trim().contains('\n') => false,
+        [program, _] => images::file_name(program) == "sleep",
+        [program, "-f", "/dev/null"] => images::file_name(program) == "tail",
         _ => false,
     }
 }

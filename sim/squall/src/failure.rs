@@ -5,10 +5,11 @@ use std::{fmt, io};
 
 use squall_host::Diagnostics;
 use squall_record::{RunRecord, Verdict};
+use squall_report::replay::short_hash;
 use squall_report::text::TextReport;
 
 use crate::Fault;
-use crate::seeds::ONE;
+use crate::seeds::{ONE, TRACE};
 
 /// The reason that a test failed. Its `Display` output is a complete report.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +58,16 @@ impl Replay {
         let package = std::env::var("CARGO_PKG_NAME").ok();
         let thread = std::thread::current();
         Self::new(seed, package.as_deref(), thread.name())
+    }
+
+    /// Adds the variable with which the replay checks that it reproduces this trace.
+    pub(crate) fn expecting(self, trace_hash: &str) -> Self {
+        match (short_hash(trace_hash), self.0.split_once("cargo test")) {
+            (Some(digits), Some((seed, rest))) => {
+                Self(format!("{seed}{TRACE}={digits} cargo test{rest}"))
+            }
+            _ => self,
+        }
     }
 
     fn new(seed: Option<u64>, package: Option<&str>, thread: Option<&str>) -> Self {
@@ -112,6 +123,9 @@ impl Failed {
             let code: Vec<String> = faults.map(|fault| format!("test.fault({fault});")).collect();
             // The trailing newline puts even a single fault on its own line, for copying.
             text.note("faults", &(code.join("\n") + "\n"))?;
+        }
+        if let Ok(record) = &self.cause {
+            text.nondeterminism(&record.summary.nondeterminism)?;
         }
         text.note("replay", &self.replay.0)?;
         Ok(text.into_inner())

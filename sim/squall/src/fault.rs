@@ -63,6 +63,7 @@ macro_rules! processes {
         fn word(process: &ProcessAction) -> &'static str {
             match process {
                 $(ProcessAction::$process => stringify!($name),)*
+                ProcessAction::Signal(_) => "signal",
             }
         }
     };
@@ -193,7 +194,7 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ScenarioStep { at, action: act, duration: lasts, .. } = &self.0;
         match act {
-            StepAction::Process(process, names) => {
+            StepAction::Process(process, names) if !matches!(process, ProcessAction::Signal(_)) => {
                 write!(f, "{}({})", word(process), Code(names))?;
             }
             StepAction::Power(names, false) => write!(f, "power_off({})", Code(names))?,

@@ -28,11 +28,13 @@ impl Test {
         for (name, (_, loader)) in &self.programs {
             programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
+        programs.permissions = self.permissions.clone();
         let (scenario, mut problems) = self.scenario(faults);
         let project = self.project();
-        let disk = FileSource::default();
-        let manifest = match &self.directory {
-            Some(directory) => ManifestSource::In(directory, &disk),
+        let files =
+            self.directory.as_ref().map(|directory| (directory, programs.source(directory)));
+        let manifest = match &files {
+            Some((directory, source)) => ManifestSource::In(directory, source),
             None => ManifestSource::Read(&project),
         };
         let workloads = self.workloads(&vec![WorkloadSlot::default(); self.workloads.len()]);
@@ -147,6 +149,7 @@ impl Test {
             networks: BTreeMap::new(),
             without_effect: Vec::new(),
             warnings: Vec::new(),
+            outside_paths: Vec::new(),
         }
     }
 

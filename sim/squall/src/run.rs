@@ -4,6 +4,7 @@
 //! does in statement names. A second run in the same process would differ from the first.
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -35,7 +36,8 @@ const SHRINK_TIME_MAX: Duration = Duration::from_secs(30);
 pub struct Run {
     /// The seed of the run.
     pub seed: u64,
-    /// The full record of the run: requests, events, logs and results.
+    /// The full record of the run: requests, events, logs and results. Secrets are masked only
+    /// after all checks.
     pub record: RunRecord,
     values: Vec<WorkloadValue>,
 }
@@ -89,12 +91,13 @@ impl Test {
         let mut last = None;
         for seed in seeds {
             let drawn = self.generated_faults(&plan, seed);
-            last = Some(if drawn.is_empty() {
-                self.run_seed(&plan, &self.faults, seed)?
+            let result = if drawn.is_empty() {
+                self.run_seed(&plan, &self.faults, seed)
             } else {
                 let faults = [self.faults.clone(), drawn].concat();
-                self.run_seed(&self.plan(&faults)?, &faults, seed)?
-            });
+                self.run_seed(&self.plan(&faults)?, &faults, seed)
+            };
+            last = Some(check_replay(result)?);
         }
         last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was run").into()))
     }
@@ -113,7 +116,7 @@ impl Test {
         let cause = match result.map(ChildOutcome::value) {
             Ok(Ok(result)) => result,
             Ok(Err((failure_summary, details))) => {
-                Err(format!("{failure_summary}\n{details}").trim_end().to_owned())
+                Err(plan.secrets.masked(format!("{failure_summary}\n{details}").trim_end()))
             }
             Err(error) => Err(chain(&error)),
         };
@@ -155,8 +158,12 @@ impl Test {
             self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
         let plan = ScenarioPlan { workloads: self.workloads(&slots), ..plan.clone() };
         let options = RunOptions { seed, trace: None };
-        let record =
-            squall_platform_simulated::run(&plan, squall_service::exec, &options, Arc::new(()));
+        let record = squall_platform_simulated::run_unmasked(
+            &plan,
+            squall_service::exec,
+            &options,
+            Arc::new(()),
+        );
         let record = record.map_err(|error| chain(&error))?;
         let values: Option<Vec<WorkloadValue>> = slots.iter().map(WorkloadSlot::take).collect();
         let mut run = Run { seed, record, values: values.unwrap_or_default() };
@@ -168,6 +175,7 @@ impl Test {
             summary.invariants.extend(results);
             summary.verdict = summary.compute_verdict();
         }
+        plan.secrets.mask(&mut run.record);
         Ok(run.record)
     }
 
@@ -191,7 +199,8 @@ impl Test {
             if let Err(Failure::Seed(failed)) = result
                 && breaches(&failed).contains(&breach)
             {
-                smallest = failed;
+                // The command replays the run with all faults.
+                smallest = Box::new(Failed { replay: smallest.replay, ..*failed });
             }
             if began.elapsed() > SHRINK_TIME_MAX {
                 break;
@@ -199,6 +208,30 @@ impl Test {
         }
         smallest
     }
+}
+
+/// Warns if a run does not have the trace that the environment expects, and adds the trace of a
+/// failed run to its replay command.
+fn check_replay(mut result: Result<RunRecord, Failure>) -> Result<RunRecord, Failure> {
+    let trace_hash = match &mut result {
+        Ok(record) => &record.summary.trace_hash,
+        Err(Failure::Seed(failed)) => {
+            let Ok(record) = &failed.cause else { return result };
+            failed.replay = failed.replay.clone().expecting(&record.summary.trace_hash);
+            &record.summary.trace_hash
+        }
+        Err(_) => return result,
+    };
+    if let Ok(expected) = std::env::var(seeds::TRACE)
+        && !trace_hash.starts_with(&expected)
+    {
+        // Unlike `eprintln!`, this is also visible if the test passes.
+        drop(writeln!(
+            std::io::stderr(),
+            "warning: not reproduced: the trace is {trace_hash}, not {expected}; the code, its inputs or the machine differ"
+        ));
+    }
+    result
 }
 
 fn breaches(failed: &Failed) -> Vec<FailedCheck> {

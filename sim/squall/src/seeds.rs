@@ -9,6 +9,8 @@ pub(crate) const DEFAULT: Range<u64> = 0..10;
 
 /// Environment variable that selects one seed, to replay a failure.
 pub(crate) const ONE: &str = "SQUALL_SEED";
+/// Environment variable with the first digits of the trace hash that a replay expects.
+pub(crate) const TRACE: &str = "SQUALL_TRACE";
 /// Environment variable that selects a range of seeds.
 pub(crate) const MANY: &str = "SQUALL_SEEDS";
 

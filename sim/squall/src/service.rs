@@ -80,6 +80,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
     squall_compose::ComposeService {
         name: name.to_owned(),
         image: None,
+        init: None,
         build: None,
         command: None,
         entrypoint: None,
@@ -103,8 +104,6 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
         extra_hosts: Vec::new(),
         exposed: Vec::new(),
         is_interactive: false,
-        cap_add: Vec::new(),
-        cap_drop: Vec::new(),
         working_dir: None,
         user: None,
         read_only: None,

@@ -20,12 +20,12 @@ use squall_host::{
     Diagnostic, Diagnostics, Host, Origin, ProcessSpec, Program, ProgramInfo, Shutdown,
 };
 use squall_record::Verdict;
-use squall_scenario::Scenario;
 use squall_scenario::file::link::network;
 use squall_scenario::file::{
     self, CpuSettings, DEFAULT_STARTUP_TIMEOUT, Located, StartMode, SystemManifests, SystemSpec,
     ToleranceSettings,
 };
+use squall_scenario::{ProjectPermissions, Scenario};
 
 use crate::client::{self, Client};
 use crate::fault::Fault;
@@ -52,6 +52,7 @@ pub struct Test {
     pub(crate) checks: Vec<(String, RunCheck)>,
     pub(crate) seeds: Range<u64>,
     pub(crate) problems: Vec<Diagnostic>,
+    pub(crate) permissions: ProjectPermissions,
 }
 
 impl Test {
@@ -71,6 +72,7 @@ impl Test {
                 images: Vec::new(),
                 start: StartMode::Cold,
                 startup_timeout: DEFAULT_STARTUP_TIMEOUT,
+                startup: BTreeMap::new(),
                 exclude: Vec::new(),
                 scale: BTreeMap::new(),
                 preemptions: None,
@@ -158,12 +160,25 @@ impl Test {
             checks: Vec::new(),
             seeds: seeds::DEFAULT,
             problems: Vec::new(),
+            permissions: ProjectPermissions::default(),
         }
     }
 
     /// Sets a short description for the test's report.
     pub fn description(&mut self, about: &str) -> &mut Self {
         self.scenario.description = Some(about.to_owned());
+        self
+    }
+
+    /// Lets the test's files use a file or directory outside their project, like `--allow-path`.
+    pub fn allow_path(&mut self, path: impl AsRef<Path>) -> &mut Self {
+        self.permissions.paths.push(path.as_ref().to_owned());
+        self
+    }
+
+    /// Lets clients send a variable of the process environment, like `--allow-env`.
+    pub fn allow_env(&mut self, name: &str) -> &mut Self {
+        self.permissions.variables.push(name.to_owned());
         self
     }
 

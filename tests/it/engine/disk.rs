@@ -250,6 +250,22 @@ fn unsynced_data_survives_kill_but_not_power_loss() {
 }
 
 #[test]
+fn background_writeback_makes_unsynced_changes_durable_after_30_seconds() {
+    let is_kept = |seed, age_s| {
+        simulate(seed, None, async move |control, host| {
+            let write = async |disk: Disk| disk.append(LOG, bytes(1_000)).await.unwrap();
+            process(&control, host, write).await;
+            sleep(Duration::from_secs(age_s)).await;
+            cycle_power(&control, host);
+            let read = async |disk: Disk| disk.read(LOG).await.ok();
+            process(&control, host, read).await == Some(bytes(1_000))
+        })
+    };
+    assert!((0..10).all(|seed| is_kept(seed, 30)));
+    assert!(!(0..10).all(|seed| is_kept(seed, 29)));
+}
+
+#[test]
 fn power_loss_keeps_prefix_of_unsynced_directory_operations() {
     let mut seen = BTreeSet::new();
     for seed in 0..80 {

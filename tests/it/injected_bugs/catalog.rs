@@ -75,7 +75,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "haproxy/leaks-places",
         "a slot leaks if the client disconnects during the server connect",
         "writes",
-        Some((1, "`recovers`", "5 → 1 step, 14 s → 5 s")),
+        Some((11, "`recovers`", "5 → 2 steps, 14 s → 6.2 s")),
     ),
     bug(
         "nginx/never-forgives",
@@ -117,7 +117,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "postgres/rollback-keeps-lock",
         "a rollback does not release its locks",
         "turns",
-        Some((0, "`recovers`", "2 → 2 steps, 8 s → 3.2 s")),
+        Some((10, "`recovers`", "2 → 2 steps, 8 s → 4.7 s")),
     ),
     bug(
         "postgres/leaks-slots",
@@ -129,7 +129,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "postgres/shows-uncommitted",
         "reads see uncommitted data of other transactions",
         "deaths",
-        Some((5, "`monotonic-reads`", "6 → 2 steps, 24 s → 3 s")),
+        Some((25, "`monotonic-reads`", "6 → 2 steps, 24 s → 3 s")),
     ),
     bug(
         "users-api/no-query-deadline",
@@ -147,7 +147,7 @@ pub(crate) const BUGS: &[InjectedBug] = &[
         "users-api/repeats-inserts",
         "a transaction with an indeterminate outcome is retried",
         "writes",
-        Some((0, "`counter`", "5 → 2 steps, 14 s → 1.9 s")),
+        Some((1, "`counter`", "5 → 2 steps, 14 s → 1.9 s")),
     ),
     bug(
         "users-api/cuts-off-at-stop",

@@ -49,7 +49,8 @@ fn acknowledging_before_replication_is_reported_as_a_lost_note() {
         "FAIL   every acknowledged note is on the backup   note-",
         "was acknowledged and is gone",
         r#"test.fault(partition(between("primary", "backup")).at(secs(5)).lasting(secs(2)));"#,
-        "replay: SQUALL_SEED=0 cargo test -p notes-example -- --exact faults::acknowledging_before_replication_is_reported_as_a_lost_note",
+        "replay: SQUALL_SEED=0 SQUALL_TRACE=",
+        " cargo test -p notes-example -- --exact faults::acknowledging_before_replication_is_reported_as_a_lost_note",
     ] {
         assert!(text.contains(wanted), "{wanted}\n{text}");
     }

@@ -126,7 +126,7 @@ impl Config {
             name,
         };
         config.check(&mut given);
-        launch.check(given.problems)?;
+        Diagnostics::check(given.problems)?;
         Ok(config)
     }
 

@@ -6,11 +6,13 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 use squall_host::metrics::MetricsPage;
+use squall_host::output::StandardOutput;
 use tokio::time::{Duration, timeout};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use crate::grpc::{EtcdNode, VERSION};
 
@@ -24,6 +26,29 @@ pub(crate) fn with_http(router: Router, node: EtcdNode) -> Router {
         .route("/metrics", get(metrics))
         .with_state(node);
     router.merge(http).fallback(not_found)
+}
+
+/// Middleware that makes the run inconclusive if etcd serves a request that the emulator does not.
+pub(crate) async fn report_unsupported(
+    State(out): State<StandardOutput>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let uri = request.uri().clone();
+    let response = next.run(request).await;
+    let (path, status) = (uri.path(), response.headers().get("grpc-status"));
+    let is_unimplemented =
+        status.is_some_and(|status| Code::from_bytes(status.as_bytes()) == Code::Unimplemented);
+    if (is_unimplemented
+        && ["/etcdserverpb.", "/grpc.health."].iter().any(|it| path.starts_with(it)))
+        || response.status() == StatusCode::NOT_IMPLEMENTED
+        || ["/livez", "/readyz", "/debug/vars"].iter().any(|it| path.starts_with(it))
+    {
+        out.report_unsupported(&format!(
+            "the etcd emulator does not support {path}; set `real: [etcd]` under `system`"
+        ));
+    }
+    response
 }
 
 /// A member is healthy if a linearizable read succeeds and no NOSPACE alarm is active.

@@ -99,7 +99,9 @@ pub async fn run(
     let limits = limits(config.request_timeout());
     let services = grpc::routes(node.clone());
     let json = gateway::routes(services.clone(), node.message_bytes_max());
-    let router = http::with_http(services.merge(json), node);
+    let reporting =
+        axum::middleware::from_fn_with_state(host.out.clone(), http::report_unsupported);
+    let router = http::with_http(services.merge(json), node).layer(reporting);
     let serving = listeners
         .into_iter()
         .map(|listener| limits.serve(listener, router.clone(), shutdown.clone()));

@@ -17,6 +17,7 @@ use crate::relay::BufferPool;
 pub(crate) struct HaproxyProcess {
     pub(crate) net: Net,
     pub(crate) host_name: String,
+    out: squall_host::output::StandardOutput,
     pub(crate) limiter: Arc<SessionLimiter>,
     pub(crate) pool: Arc<BufferPool>,
     pub(crate) begun: Instant,
@@ -30,12 +31,20 @@ impl HaproxyProcess {
         Arc::new(Self {
             net: host.net.clone(),
             host_name: host.name().to_owned(),
+            out: host.out.clone(),
             limiter: SessionLimiter::new(global.maxconn),
             pool: BufferPool::new(global.bufsize),
             begun: Instant::now(),
             proxies: OnceLock::new(),
             numbers: AtomicU64::new(0),
         })
+    }
+
+    /// Makes the run inconclusive, because HAProxy would have handled `what` differently.
+    pub(crate) fn report_unsupported(&self, what: &str) {
+        self.out.report_unsupported(&format!(
+            "the HAProxy emulator does not support {what}; set `real: [haproxy]` under `system`"
+        ));
     }
 
     /// Returns the next session number, starting at 0.

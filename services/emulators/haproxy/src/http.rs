@@ -97,6 +97,10 @@ impl ClientSession {
         }
         let mut asked = LoggedRequest::new(SystemTime::now());
         asked.idle = waiting.elapsed();
+        // HAProxy accepts the HTTP/2 preface on any cleartext connection.
+        if is_first && self.wire.received.starts_with(b"PRI * HTTP/2") {
+            self.process.report_unsupported("HTTP/2");
+        }
         let started = Instant::now();
         let bytes_max = self.process.pool.size - REWRITE_BYTES;
         let mut head = RequestHead::default();

@@ -39,6 +39,7 @@ pub(crate) fn handle_request(
         return Some(BufferedResponse::standard(403));
     }
     if rest.contains(";json") {
+        process.report_unsupported("statistics as JSON");
         return Some(BufferedResponse::standard(501));
     }
     let rows = rows::collect_rows(process);

@@ -43,6 +43,13 @@ pub(crate) struct Counters {
 }
 
 impl NginxInstance {
+    /// Makes the run inconclusive, because nginx would have handled `what` differently.
+    pub(crate) fn report_unsupported(&self, what: &str) {
+        self.host.out.report_unsupported(&format!(
+            "the nginx emulator does not support {what}; set `real: [nginx]` under `system`"
+        ));
+    }
+
     /// Creates the instance and resolves every name that nginx requires at startup.
     pub(crate) async fn new(config: Arc<NginxConfig>, host: Host) -> Result<Self, Error> {
         let mut app = Self {

@@ -7,8 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use http::header::{
-    ACCEPT_RANGES, CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_MODIFIED_SINCE,
-    IF_NONE_MATCH, IF_RANGE, LAST_MODIFIED, RANGE,
+    ACCEPT_RANGES, CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_MATCH,
+    IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, IF_UNMODIFIED_SINCE, LAST_MODIFIED, RANGE,
 };
 
 use crate::reply::{HttpReply, ReplyContent};
@@ -25,6 +25,18 @@ pub(crate) fn add_validators(request: &ActiveRequest, reply: &mut HttpReply, mod
         set(reply, ETAG, tag);
     }
     set(reply, LAST_MODIFIED, httpdate::fmt_http_date(modified));
+}
+
+/// Returns the first header of a request for a file that [`apply_conditions`] does not evaluate.
+pub(crate) fn unsupported_condition(request: &ActiveRequest) -> Option<&'static str> {
+    let headers = &request.head.headers;
+    let has_ranges = headers.get(RANGE).is_some_and(|range| range.as_bytes().contains(&b','));
+    let conditions = [
+        (headers.contains_key(IF_MATCH), "If-Match"),
+        (headers.contains_key(IF_UNMODIFIED_SINCE), "If-Unmodified-Since"),
+        (has_ranges, "multiple ranges"),
+    ];
+    conditions.into_iter().find_map(|(is_present, name)| is_present.then_some(name))
 }
 
 /// Turns a file response into 304, 206 or 416 according to the request's conditional and range

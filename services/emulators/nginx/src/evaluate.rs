@@ -17,6 +17,9 @@ use crate::variables::RequestVariable;
 /// Maximum nesting depth of maps that reference maps. nginx detects a cycle at evaluation time.
 const DEPTH_MAX: u8 = 16;
 
+/// Length at which a value stops growing. Bounds a series of `set $a $a$a`.
+const VALUE_MAX_BYTES: usize = 1 << 20;
+
 /// The context in which variables are evaluated.
 #[derive(Clone, Copy)]
 pub(crate) struct VariableScope<'a> {
@@ -57,6 +60,9 @@ impl NginxInstance {
 impl VariableScope<'_> {
     pub(crate) fn write(&self, template: &VariableTemplate, out: &mut String) {
         for part in template.parts() {
+            if out.len() > VALUE_MAX_BYTES {
+                return tracing::warn!("a value is truncated: it exceeds {VALUE_MAX_BYTES} bytes");
+            }
             match part {
                 VariableTemplatePart::Text(text) => out.push_str(text),
                 VariableTemplatePart::Variable(variable) => {

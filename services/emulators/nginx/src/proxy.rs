@@ -32,6 +32,11 @@ use request::UpstreamRequest;
 /// nginx's status for a client that closed the connection before the response.
 const CLIENT_CLOSED_REQUEST: u16 = 499;
 
+/// The response headers that control nginx and that the emulator lacks. `X-Accel-Buffering` and
+/// `X-Accel-Expires` change nothing here: responses are always streamed, and caching is unsupported.
+const UNSUPPORTED_HEADERS: [&str; 3] =
+    ["X-Accel-Redirect", "X-Accel-Limit-Rate", "X-Accel-Charset"];
+
 impl NginxInstance {
     /// Handles a request with `proxy_pass`.
     pub(crate) async fn proxy(
@@ -267,6 +272,9 @@ impl NginxInstance {
         {
             request.end_attempt(status);
             return PhaseOutcome::Error(status);
+        }
+        for name in UNSUPPORTED_HEADERS.into_iter().filter(|name| headers.contains_key(*name)) {
+            self.report_unsupported(&format!("the response header {name}"));
         }
         if status == 101 && !request.head.headers.contains_key(UPGRADE) {
             request.log_upstream_error("upstream switched protocols without an Upgrade request");

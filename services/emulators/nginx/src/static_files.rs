@@ -43,6 +43,9 @@ impl NginxInstance {
         let name = self.file_name(request, &request.path);
         PhaseStep::Respond(match self.host.disk.read(&name).await {
             Ok(content) => {
+                if let Some(condition) = conditions::unsupported_condition(request) {
+                    self.report_unsupported(&format!("{condition} for static files"));
+                }
                 let modified = self.host.disk.modified(&name).await;
                 let content_type = content_type(&request.location.settings, &name);
                 let mut reply = HttpReply::new(200, &content_type, content);

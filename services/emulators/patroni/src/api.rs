@@ -102,6 +102,8 @@ enum ApiError {
     /// An error status, sent with an HTML page like Python's default error page.
     Page(StatusCode),
     Message(StatusCode, String),
+    /// Like `Message`, for a request that real Patroni accepts.
+    Unsupported(StatusCode, String),
     /// Credentials are missing or invalid.
     Unauthorized(&'static str),
     Etcd(dcs::DcsError),
@@ -125,6 +127,10 @@ async fn answer(State(app): State<Arc<PatroniApi>>, asked: Asked) -> Response {
         Ok(response) => response,
         Err(ApiError::Page(status)) => page(status),
         Err(ApiError::Message(status, text)) => text_response(status, text),
+        Err(ApiError::Unsupported(status, text)) => {
+            app.log.report_unsupported(&text);
+            text_response(status, text)
+        }
         Err(ApiError::Unauthorized(reason)) => {
             let mut response = text_response(StatusCode::UNAUTHORIZED, reason);
             let realm = HeaderValue::from_static("Basic realm=\"Patroni\"");
@@ -198,6 +204,11 @@ impl PatroniApi {
                 self.switch(action, asked).await
             }
             ("POST", "failsafe") => self.post_failsafe(self.authenticate(head)?, body).await,
+            ("DELETE", "restart" | "switchover") => {
+                let message = format!("DELETE /{first} is not supported by the Patroni emulator");
+                self.log.report_unsupported(&message);
+                Err(StatusCode::NOT_IMPLEMENTED.into())
+            }
             _ => Err(StatusCode::NOT_IMPLEMENTED.into()),
         }
     }

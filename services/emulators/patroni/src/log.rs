@@ -31,6 +31,11 @@ impl PatroniLog {
         self.line("ERROR", message);
     }
 
+    /// Makes the run inconclusive, because Patroni would have behaved differently.
+    pub fn report_unsupported(&self, message: &str) {
+        self.0.report_unsupported(&format!("{message}; set `real: [patroni]` under `system`"));
+    }
+
     /// Converts a result to an `Option`, logging any error.
     pub fn ok<T, E: Display>(&self, result: Result<T, E>) -> Option<T> {
         result.map_err(|error| self.error(error)).ok()

@@ -144,7 +144,7 @@ pub fn load(launch: &ProcessSpec) -> Result<(Config, ProgramInfo), Diagnostics> 
     let listens = all.get("listen_addresses");
     let listens = listen_addresses(listens, port.unwrap_or(5432), &mut found.errors);
     found.info.listens = listens.iter().map(|address| (*address, None)).collect();
-    launch.check(found.errors)?;
+    Diagnostics::check(found.errors)?;
     let config = Config {
         listens,
         verifier: password.map(|password| ScramVerifier::new(&user, &password)),
@@ -282,10 +282,10 @@ mod tests {
         };
         let error = sent("CREATE TABLE t (a int);\nCREATE EXTENSION pg_trgm;").unwrap_err();
         assert!(error.all_unsupported() && error.to_string().contains("migrate.sql:2"), "{error}");
-        assert!(
-            sent("CREATE TABEL t (a int)").is_ok(),
-            "psql reports syntax errors itself and continues"
-        );
+        let dump = "CREATE SEQUENCE s AS integer START WITH 1 INCREMENT BY 1 NO MINVALUE NO MAXVALUE CACHE 1";
+        let error = sent(dump).unwrap_err();
+        assert!(error.all_unsupported() && !error.to_string().contains("syntax error"), "{error}");
+        assert!(sent("SELECT * FROM missing").is_ok(), "psql reports other errors itself");
     }
 
     #[test]
@@ -407,7 +407,12 @@ mod tests {
         ];
         let error = load(&launch(&[], &[PASSWORD], &files)).unwrap_err();
         let shown = error.to_string();
-        assert!(shown.contains("001.sql:2: syntax error at or near \"SELEC\""), "{shown}");
+        assert!(
+            shown.contains(
+                "001.sql:2: Squall's PostgreSQL cannot parse this statement at or near \"SELEC\""
+            ),
+            "{shown}"
+        );
         assert!(shown.contains("002.sh: the PostgreSQL emulator runs only scripts"), "{shown}");
     }
 }

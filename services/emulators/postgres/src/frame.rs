@@ -72,7 +72,7 @@ pub fn take(input: &mut BytesMut, phase: AuthPhase) -> Result<Option<FrontendMes
     check(kind, &frame[5..])?;
     if kind == b'F' {
         let output = "fastpath function calls are not supported by Squall's PostgreSQL";
-        return Err(PgError::protocol(output));
+        return Err(PgError::protocol(output).mark_unsupported());
     }
     let mut context = DecodeContext::new(ProtocolVersion::PROTOCOL3_0);
     context.awaiting_frontend_ssl = false;

@@ -28,7 +28,7 @@
 //! - Vacuum, bloat, transaction ID wraparound and per-connection memory exhaustion do not occur.
 //! - User-defined functions, triggers, types and extensions are not supported. If an init script
 //!   creates one, the service falls back to real PostgreSQL. A client request that needs one fails,
-//!   and the report lists it.
+//!   and the run is inconclusive. The same applies to SQL that the emulator cannot parse.
 //! - Privileges are not checked.
 //! - A day in an interval is 24 hours, so `36 hours` prints as `1 day 12:00:00`. Intervals with
 //!   months are rejected.

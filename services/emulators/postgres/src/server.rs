@@ -450,11 +450,12 @@ impl PostgresServer {
         self.host.out.line(line);
     }
 
-    /// Adds a note to the run report about a feature that needs real PostgreSQL.
-    pub fn note_unsupported(&self, what: &str, why: &PgError) {
-        let why = &why.message;
-        let output = format!("{what}: {why}. Set `real: [postgres]` in the scenario to run it");
-        self.host.out.report_note(&output);
+    /// Makes the run inconclusive because of an error that real PostgreSQL may not return.
+    pub fn report_unsupported(&self, what: &str, error: &PgError) {
+        let reason = error.report_message();
+        self.host.out.report_unsupported(&format!(
+            "{what}: {reason}; set `real: [postgres]` under `system`"
+        ));
     }
 
     pub fn log(&self, pid: i32, message: impl Display) {

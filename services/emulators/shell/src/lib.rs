@@ -18,7 +18,8 @@
 //! # Simplified
 //!
 //! - Commands use almost no time and no memory.
-//! - Unsupported commands are rejected before the system starts.
+//! - Unsupported commands are rejected before the system starts. One that is known only at run time
+//!   makes the run inconclusive.
 
 mod files;
 mod fill;
@@ -131,6 +132,21 @@ enum ShellCommand {
     Timeout(Duration, Box<ShellCommand>),
 }
 
+/// Makes the run inconclusive, because the image's shell might have run the command. Returns the
+/// output of a command that is not found. The runner replaces `NAME` with the service's name.
+fn report_unsupported(host: &Host, reason: &str) -> CommandOutput {
+    // Omit the list of supported commands.
+    let reason = reason.split("; supported:").next().unwrap_or(reason);
+    host.out.report_unsupported(&format!(
+        "shell emulator: {reason}; set `real: [NAME]` under `system`"
+    ));
+    CommandOutput::status(STATUS_NOT_FOUND)
+}
+
+fn report_unsupported_program(host: &Host, words: &[String]) -> CommandOutput {
+    report_unsupported(host, &format!("cannot start `{}`", words.join(" ")))
+}
+
 impl InstalledCommands {
     /// Checks that [`InstalledCommands::exec`] supports this command and its options.
     ///
@@ -147,8 +163,9 @@ impl InstalledCommands {
         env: &BTreeMap<String, String>,
         command: &[String],
     ) -> CommandOutput {
-        let Ok(command) = self.parse(command) else {
-            return CommandOutput::status(STATUS_NOT_FOUND);
+        let command = match self.parse(command) {
+            Ok(command) => command,
+            Err(reason) => return report_unsupported(host, &reason),
         };
         let machine = ShellContext {
             installed: self,
@@ -371,7 +388,7 @@ impl ShellContext<'_> {
         match command {
             ShellCommand::Program(words) => match self.programs {
                 Some(programs) => programs.run(words, self.host, becomes).await,
-                None => CommandOutput::status(STATUS_NOT_FOUND),
+                None => report_unsupported_program(self.host, words),
             },
             ShellCommand::Exec(command) => Box::pin(self.run(command, input)).await,
             ShellCommand::Done(outcome) => outcome.clone(),

@@ -16,7 +16,8 @@ use squall_host::{Diagnostic, Diagnostics, Host, ProcessSpec, Program, ProgramIn
 
 use super::shell::ShellVariables;
 use super::{
-    ErrorDestination, InstalledCommands, STATUS_NOT_FOUND, ShellCommand, ShellContext, fill,
+    ErrorDestination, InstalledCommands, ShellCommand, ShellContext, fill,
+    report_unsupported_program,
 };
 
 /// The multi-call binary that contains all built-in programs. Its first argument selects one.
@@ -178,7 +179,7 @@ impl ExecPrograms {
     /// runs as the shell's child.
     pub(super) async fn run(&self, words: &[String], host: &Host, becomes: bool) -> CommandOutput {
         let Some(program) = self.loaded.get(words) else {
-            return CommandOutput::status(STATUS_NOT_FOUND);
+            return report_unsupported_program(host, words);
         };
         let shutdown = if becomes || self.forwards_shutdown {
             self.shutdown.clone()

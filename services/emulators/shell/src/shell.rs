@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use squall_host::command::CommandOutput;
 
-use super::{ErrorDestination, OUTPUT_BYTES_MAX, STATUS_NOT_FOUND, ShellContext};
+use super::{ErrorDestination, OUTPUT_BYTES_MAX, ShellContext, report_unsupported};
 
 pub(super) use self::parse::parse;
 use self::words::ShellWord;
@@ -274,7 +274,7 @@ impl SimpleCommand {
                 let inside = ShellContext { variables: &variables, ..machine };
                 inside.run(&command, input).await
             }
-            Err(_) => CommandOutput::status(STATUS_NOT_FOUND),
+            Err(reason) => report_unsupported(machine.host, &reason),
         };
         (outcome, exits)
     }

@@ -40,6 +40,15 @@ pub struct ProcessSpec {
     pub stop_signal: Option<String>,
     /// The container's memory limit in bytes. Enforced only for guests.
     pub memory_limit_bytes: Option<u64>,
+    /// The container's CPU limit in thousandths of a CPU, which a guest reads from its cgroup.
+    pub cpu_limit_millis: Option<u64>,
+    /// The user that a guest runs as: a name or a uid, optionally followed by `:GROUP`.
+    pub user: Option<String>,
+    /// A guest's bind mounts, from container path to local path. Writes do not reach the local
+    /// files.
+    pub binds: BTreeMap<String, PathBuf>,
+    /// True if a guest's root filesystem is read-only.
+    pub has_read_only_root: bool,
     /// tmpfs mount points, which are empty each time a guest starts.
     pub tmpfs_mounts: Vec<String>,
     /// Mounted files and directories that are read-only for a guest.
@@ -51,36 +60,13 @@ pub struct ProcessSpec {
     pub topology: Arc<ServiceTopology>,
     /// Whether a guest gets the library, files and variables of the Antithesis SDK protocol.
     pub has_sdk: bool,
-    /// If true, the program is loaded only to obtain its [`ProgramInfo`], so settings that the
-    /// emulator does not support are ignored instead of rejected.
-    pub is_outline: bool,
 }
 
-impl ProcessSpec {
-    /// Converts the problems found while loading into a result.
-    ///
-    /// # Errors
-    ///
-    /// Returns the problems, if any. Unsupported settings are dropped first if
-    /// [`ProcessSpec::is_outline`] is set.
-    pub fn check(&self, mut problems: Vec<Diagnostic>) -> Result<(), Diagnostics> {
-        problems.retain(|problem| !(self.is_outline && problem.is_unsupported));
-        Diagnostics::check(problems)
-    }
-}
-
-/// A container image that is unpacked on the local machine, with the container's mounts.
+/// A container image that is unpacked on the local machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImageFiles {
     /// The directory that is the container's `/`. Never modified.
     pub root: PathBuf,
-    /// The user to run as: a name from the image's accounts or a uid, optionally followed by
-    /// `:GROUP`.
-    pub user: Option<String>,
-    /// Bind mounts, from container path to local path. Writes do not reach the local files.
-    pub binds: BTreeMap<String, PathBuf>,
-    /// True if the root filesystem is read-only.
-    pub is_read_only: bool,
 }
 
 /// Host names for the loopback interface.
@@ -188,6 +174,14 @@ pub fn text(bytes: Vec<u8>) -> io::Result<String> {
     })
 }
 
+/// Reads a file, unless it is a device or a pipe, which may never end.
+fn read_regular_file(path: &str) -> io::Result<Vec<u8>> {
+    if !std::fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("not a regular file"));
+    }
+    std::fs::read(path)
+}
+
 impl Files {
     /// Returns a view of the real filesystem.
     pub fn real() -> Self {
@@ -251,7 +245,7 @@ impl Files {
     pub fn read(&self, path: &str) -> Result<SourceFile, Diagnostic> {
         let report_error = |message: String| Diagnostic::at(Origin::new(path, 0), message);
         match &self.0 {
-            None => match std::fs::read(path).and_then(text) {
+            None => match read_regular_file(path).and_then(text) {
                 Ok(content) => Ok(SourceFile { shown_as: path.into(), content: content.into() }),
                 Err(error) => Err(report_error(format!("cannot read: {error}"))),
             },

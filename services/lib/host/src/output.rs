@@ -57,6 +57,18 @@ impl StandardOutput {
         self.0.report_note(what);
     }
 
+    /// Reports that the program was asked for behaviour that it does not emulate, and that the real
+    /// program would have responded differently. This makes the run inconclusive.
+    pub fn report_unsupported(&self, what: &str) {
+        self.message(MAIN_PROCESS, &serde_json::json!({ "squall_unsupported": what }).to_string());
+    }
+
+    /// Reports that the process used a source of nondeterminism, so the run may not replay.
+    pub fn report_nondeterminism(&self, what: &str) {
+        let json = serde_json::json!({ "squall_nondeterminism": what });
+        self.message(MAIN_PROCESS, &json.to_string());
+    }
+
     /// Records an entry in the trace that is used to find where two runs diverge. Does nothing on a
     /// real host.
     pub fn trace(&self, what: &dyn fmt::Display) {

@@ -32,4 +32,11 @@ impl OutputDriver for OutputLines {
     fn line(&self, line: &str) {
         self.0.lock().unwrap().push(line.to_owned());
     }
+
+    /// Captures reports of unsupported behaviour as lines.
+    fn message(&self, _command_id: u32, json: &str) {
+        if json.contains("squall_unsupported") {
+            self.line(json);
+        }
+    }
 }

@@ -8,9 +8,12 @@ use squall_host::{Diagnostic, Origin};
 use crate::plain::{YamlDialect, plain};
 use crate::tree::{YamlKey, YamlNode, YamlValue};
 
-/// Maximum number of nodes that aliases may expand to. Prevents exponential expansion from
+/// Maximum number of nodes that anchors and aliases may copy. Prevents exponential expansion from
 /// exhausting memory.
-const COPIED_NODES_MAX: usize = 100_000;
+const COPIED_NODES_MAX: usize = 200_000;
+
+/// Text counts towards that limit as one node per this many bytes.
+const NODE_BYTES: usize = 256;
 
 /// Maximum nesting depth after alias expansion, which the parser's own limit does not cover.
 const DEPTH_MAX: usize = 512;
@@ -150,6 +153,7 @@ impl<'t> Builder<'t> {
         let node = YamlNode { line, value };
         if anchor != 0 {
             let (nodes, depth) = size(&node);
+            self.count_copy(nodes, depth, line)?;
             let node = node.clone();
             let anchored = Anchored { node, nodes, depth };
             self.anchors.insert(anchor, anchored);
@@ -161,11 +165,16 @@ impl<'t> Builder<'t> {
         let Some(anchored) = self.anchors.get(&anchor) else {
             return self.error(line, "an alias refers to a node that contains it");
         };
-        self.copied_nodes += anchored.nodes;
-        if self.copied_nodes > COPIED_NODES_MAX || depth + anchored.depth > DEPTH_MAX {
+        self.count_copy(anchored.nodes, depth + anchored.depth, line)?;
+        Ok(self.anchors[&anchor].node.clone())
+    }
+
+    fn count_copy(&mut self, nodes: usize, depth: usize, line: u32) -> Result<()> {
+        self.copied_nodes += nodes;
+        if self.copied_nodes > COPIED_NODES_MAX || depth > DEPTH_MAX {
             return self.error(line, "alias expansion exceeds the size limit");
         }
-        Ok(anchored.node.clone())
+        Ok(())
     }
 
     fn scalar(
@@ -321,7 +330,11 @@ fn size(node: &YamlNode) -> (usize, usize) {
     };
     match &node.value {
         YamlValue::List(items) => items.iter().fold((1, 1), add),
-        YamlValue::Map(entries) => entries.iter().map(|(_, node)| node).fold((1, 1), add),
+        YamlValue::Map(entries) => {
+            let key_nodes: usize = entries.iter().map(|(key, _)| key.text.len() / NODE_BYTES).sum();
+            entries.iter().map(|(_, node)| node).fold((1 + key_nodes, 1), add)
+        }
+        YamlValue::Text(text) | YamlValue::Number(text) => (1 + text.len() / NODE_BYTES, 1),
         _ => (1, 1),
     }
 }

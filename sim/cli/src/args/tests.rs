@@ -36,7 +36,8 @@ fn usage_error(named: &str) -> Option<String> {
     let end = named.find([';', '|', '>']).unwrap_or(named.len());
     let words = split_args(&named[..end]);
     let name = words.first().filter(|word| word.starts_with(char::is_alphabetic))?;
-    let all = CliArgs::command();
+    let mut all = CliArgs::command();
+    all.build(); // adds the global options to the subcommands
     // `squall outages NAME` accepts the options of `squall run`.
     let known = if name == "outages" { "run" } else { name };
     let Some(command) = all.find_subcommand(known) else {

@@ -108,7 +108,7 @@ pub(crate) enum CompareFormat {
 }
 
 fn seeds(text: &str) -> Result<SeedRange, String> {
-    let seeds: SeedRange = text.parse().map_err(|bad| format!("{bad}"))?;
+    let seeds = crate::options::bounded_seeds(text)?;
     if seeds.count() < SEEDS_MIN as u128 {
         Err(format!(
             "with fewer than {SEEDS_MIN} seeds, no difference can be statistically significant; use for example 0..20"

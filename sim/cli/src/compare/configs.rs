@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use squall_container::{FileSource, REAL};
+use squall_container::{ContainerImplementation, FileSource, ProjectBoundary};
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_report::page::NamedRun;
-use squall_scenario::{ManifestSource, ProgramRegistry, Scenario, ScenarioPlan};
+use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, reject_input, simulator_error};
@@ -35,17 +35,15 @@ pub(super) fn open(
 ) -> Result<[ScenarioVersion; 2], Diagnostics> {
     let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
-    let scenario =
-        Scenario::open_as(&args.file, args.variant.as_deref(), &programs.invariants, &|project| {
-            programs.host_network_ports(project)
-        })?;
+    let scenario = programs.open_scenario(&args.file, args.variant.as_deref())?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
         let manifest = ManifestSource::In(directory, source);
         ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
     };
     // The current files may be invalid; planning only needs to reveal which files are read.
-    let now = FileSource::default();
+    let boundary = ProjectBoundary::new(directory, &programs.permissions.paths);
+    let now = FileSource::default().confined(boundary.clone());
     let planned = plan(&now);
     let place = match place(now.files_read().keys(), old, new) {
         Ok(place) => place,
@@ -53,7 +51,8 @@ pub(super) fn open(
     };
     let version = |path: &PathBuf| {
         let source = FileSource::with_substitute(&place, path)
-            .map_err(|error| at(&place, error.to_string()))?;
+            .map_err(|error| at(&place, error.to_string()))?
+            .confined(boundary.clone());
         let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
             origins.for_each(|origin| *origin = source_origin(&source, origin));
@@ -165,7 +164,8 @@ impl ScenarioVersion {
     /// mounted or copied.
     pub(super) fn real_programs(&self) -> Vec<&str> {
         let units = self.generator.base().outline.units.iter();
-        let real = units.filter(|unit| unit.programs.iter().any(|program| program == REAL));
+        let is_real = |program: &String| ContainerImplementation::from_name(program).is_real();
+        let real = units.filter(|unit| unit.programs.iter().any(is_real));
         real.map(|unit| unit.name.as_str()).collect()
     }
 

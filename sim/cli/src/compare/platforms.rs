@@ -4,7 +4,7 @@
 //! is within tolerance if the ranges overlap or their gap is within the scenario's `tolerance`.
 //! Every check that passes with all seeds must also pass on the real platform.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -15,7 +15,7 @@ use squall_runner::RunOptions;
 use squall_scenario::{PlannedSystem, ProgramRegistry};
 
 use super::args::CompareArgs;
-use super::{records, runs};
+use super::{records, runs, startup};
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
 use crate::options::RunSelection;
 use crate::{docker, explore, kubernetes, open};
@@ -33,6 +33,8 @@ pub(super) struct PlatformComparison {
     pub(super) metrics: Vec<MetricPair>,
     /// Checks that passed in every simulated run, but failed or were inconclusive in a real run.
     pub(super) failed_checks: Vec<String>,
+    /// Values for `system.startup` that match the real runs.
+    pub(super) suggested_startup_ms: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
@@ -136,6 +138,7 @@ impl PlatformComparison {
             machine: machine(),
             metrics: pairs.collect(),
             failed_checks: real_not.difference(&simulated_not).cloned().collect(),
+            suggested_startup_ms: startup::suggest(simulated, real, tolerance),
         }
     }
 

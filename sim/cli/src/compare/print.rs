@@ -10,6 +10,7 @@ use squall_report::text::TextTable;
 use super::args::{CompareArgs, CompareFormat};
 use super::configs::ScenarioVersion;
 use super::significance::VersionDifferences;
+use crate::text_stdout::TextStdout;
 
 /// Maximum number of metrics in a table. JSON output includes all of them.
 const SHOWN_MAX: usize = 12;
@@ -23,7 +24,7 @@ pub(super) fn print(
     let ignored = [old.ignored_settings(new), new.ignored_settings(old)].concat();
     let scenario = &old.generator.base().scenario.name;
     let seeds = args.seeds.count();
-    let mut out = anstream::stdout().lock();
+    let mut out = TextStdout::default();
     if args.format == CompareFormat::Json {
         let all = json!({
             "scenario": scenario,
@@ -34,8 +35,7 @@ pub(super) fn print(
             "differences": differences,
             "ignored": ignored,
         });
-        serde_json::to_writer_pretty(&mut out, &all)?;
-        return writeln!(out);
+        return writeln!(io::stdout(), "{all:#}");
     }
     if !differences.is_empty() {
         writeln!(out, "{scenario}: significant differences, averaged over {seeds} seeds\n")?;

@@ -9,6 +9,7 @@ use squall_report::page::{self, NamedRun};
 
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, CommandResult, check_stdout};
+use crate::text_stdout::TextStdout;
 use crate::{files, record};
 
 /// Prints the differences between two records, and writes the HTML report if requested.
@@ -24,7 +25,9 @@ pub(super) fn compare(args: &CompareArgs, other: &Path) -> CommandResult {
     let time_ms = args.tolerance.map_or(tolerance.time_ms, |time| time.as_secs_f64() * 1e3);
     let tolerance = MetricTolerance { time_ms, ..tolerance };
     let comparison = comparison(&runs, tolerance);
-    check_stdout(comparison.write(&mut anstream::stdout(), runs.each_ref().map(|run| &*run.name)))?;
+    check_stdout(
+        comparison.write(&mut TextStdout::default(), runs.each_ref().map(|run| &*run.name)),
+    )?;
     write_page(args, runs, tolerance)?;
     if comparison.is_empty() { Ok(CommandExit::Passed) } else { Ok(CommandExit::Failed) }
 }

@@ -33,7 +33,10 @@ pub(super) fn run_all(
             ended => {
                 let outcome = SweepOutcome::new("", "", seed, &ended, Duration::ZERO);
                 let (name, why) = (plans[plan].0, parallel::error_message(&outcome));
-                return Err(simulator_error(format!("seed {seed} with {name}: {why}")));
+                return Err(simulator_error(format!(
+                    "seed {seed} with {name}: {}",
+                    plans[plan].1.base().secrets.masked(why)
+                )));
             }
         }
     }

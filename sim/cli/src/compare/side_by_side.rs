@@ -7,15 +7,15 @@ use squall_report::text::TextTable;
 
 use super::args::CompareFormat;
 use super::platforms::{MetricRange, PlatformComparison};
+use crate::text_stdout::TextStdout;
 
 /// Placeholder for a metric that one platform lacks.
 const NOTHING: &str = "-";
 
 pub(super) fn print(comparison: &PlatformComparison, format: CompareFormat) -> io::Result<()> {
-    let mut out = anstream::stdout().lock();
+    let mut out = TextStdout::default();
     if format == CompareFormat::Json {
-        serde_json::to_writer_pretty(&mut out, comparison)?;
-        return writeln!(out);
+        return writeln!(io::stdout(), "{}", serde_json::to_string_pretty(comparison)?);
     }
     let real = match comparison.real_runs {
         1 => "once".to_owned(),
@@ -64,6 +64,13 @@ pub(super) fn print(comparison: &PlatformComparison, format: CompareFormat) -> i
     if !comparison.failed_checks.is_empty() {
         let broken = comparison.failed_checks.join(", ");
         writeln!(out, "Passed in the simulation but not {}: {broken}.", comparison.platform)?;
+    }
+    if !comparison.suggested_startup_ms.is_empty() {
+        let times = comparison.suggested_startup_ms.iter();
+        let times = Vec::from_iter(times.map(|(service, ms)| format!("{service}: {ms}ms")));
+        let (platform, times) = (&comparison.platform, times.join(", "));
+        writeln!(out, "\nTo use the startup times measured {platform}, add this to `system`:")?;
+        writeln!(out, "\n    startup: {{{times}}}")?;
     }
     out.flush()
 }

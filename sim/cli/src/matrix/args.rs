@@ -42,7 +42,7 @@ pub(crate) struct MatrixArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) client: Option<String>,
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed [default: each scenario's own]
-    #[arg(long, visible_alias = "seed", value_name = "A..B")]
+    #[arg(long, visible_alias = "seed", value_name = "A..B", value_parser = crate::options::bounded_seeds)]
     pub(crate) seeds: Option<SeedRange>,
     /// Also include a row for the base scenario when it has variants
     #[arg(long)]

@@ -73,7 +73,7 @@ pub(super) fn open(
     let (mut cases, mut is_good) = (Vec::new(), true);
     for path in files {
         // Read errors are reported below, when the base scenario is opened.
-        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        let text = squall_container::limits::read_named_file(&path).unwrap_or_default();
         let title = file::title(&path.display().to_string().into(), &text);
         let (scenario, variants) =
             title.map_or_else(|_| Default::default(), |title| (title.name, title.variants));

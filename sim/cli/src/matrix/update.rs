@@ -35,7 +35,7 @@ pub(super) fn update(
     programs: &ProgramRegistry,
 ) -> CommandResult {
     let shown = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| {
+    let text = squall_container::limits::read_named_file(path).map_err(|error| {
         let origin = Origin::new(shown.as_str(), 0);
         reject_input(Diagnostic::at(origin, format!("cannot read the file: {error}")))
     })?;
@@ -45,6 +45,12 @@ pub(super) fn update(
     // Replace from the end, so that earlier offsets stay valid.
     for mut marked in found.into_iter().rev() {
         marked.args.jobs = jobs;
+        for named in &marked.args.paths {
+            programs.permissions.source_for_file(path).check(named).map_err(|error| {
+                let origin = Origin::new(shown.as_str(), marked.line);
+                reject_input(Diagnostic::at(origin, format!("{}: {error}", named.display())))
+            })?;
+        }
         let (rows, table) = make(&marked.args, programs)?;
         if check_expected(&rows) != CommandExit::Passed {
             exit = CommandExit::Failed;

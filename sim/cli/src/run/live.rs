@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::text_stdout::TextStdout;
 use squall_host::Mutex;
 use squall_record::{ContainerInfo, Name, PhaseView};
 use squall_report::text::TextReport;
 use squall_runner::ProgressListener;
+use squall_scenario::Secrets;
 
-type Report = TextReport<anstream::Stdout>;
+type Report = TextReport<TextStdout>;
 
 /// The start of the report. It is deferred, so that a run that cannot start prints only its error.
 pub(super) struct Header {
@@ -21,7 +24,7 @@ pub(super) struct Header {
 
 /// The live report on stdout. After a write error, output stops and the error is reported at the
 /// end.
-pub(super) struct LiveReport(Mutex<State>);
+pub(super) struct LiveReport(Mutex<State>, Arc<Secrets>);
 
 struct State {
     report: Report,
@@ -30,8 +33,8 @@ struct State {
 }
 
 impl LiveReport {
-    pub(super) fn new(report: Report, header: Header) -> Self {
-        Self(Mutex::new(State { report, header: Some(header), result: Ok(()) }))
+    pub(super) fn new(report: Report, header: Header, secrets: Arc<Secrets>) -> Self {
+        Self(Mutex::new(State { report, header: Some(header), result: Ok(()) }), secrets)
     }
 
     /// Prints the last part of the report and returns the first write error, if any.
@@ -66,6 +69,14 @@ impl ProgressListener for LiveReport {
     }
 
     fn phase_ended(&self, view: PhaseView<'_>) {
-        self.print(|text| text.phase(&view));
+        // The run is still in progress, so its record has not been masked.
+        let (mut phase, mut requests) = (view.phase.clone(), view.requests.to_vec());
+        let (mut events, mut lines) = (view.events.to_vec(), view.lines.to_vec());
+        self.1.mask(&mut phase);
+        self.1.mask(&mut requests);
+        self.1.mask(&mut events);
+        self.1.mask(&mut lines);
+        let (phase, requests, events, lines) = (&phase, &*requests, &*events, &*lines);
+        self.print(|text| text.phase(&PhaseView { phase, requests, events, lines, ..view }));
     }
 }

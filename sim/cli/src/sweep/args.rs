@@ -23,7 +23,7 @@ Examples:
 Exit status, the first that applies:
   254 invalid arguments or input (nothing was run)
   1   a run failed
-  255 a run had a simulator error, hung, aborted or ran out of memory
+  255 a run had a simulator error, hung, aborted, ran out of memory or was not reproduced
   2   a run was inconclusive, a property was never satisfied, no fault had an effect,
       there were no runs, or the sweep was interrupted
   0   all runs passed";
@@ -66,6 +66,10 @@ pub(crate) struct SweepArgs {
     /// Stop at the first failure or simulator error
     #[arg(long)]
     pub(crate) until_failure: bool,
+    /// Repeat this share of the runs, and each scenario's first failure, to detect nondeterminism;
+    /// `0%` repeats none
+    #[arg(long, value_name = "PERCENT", default_value = "2%", value_parser = percent)]
+    pub(crate) replay_sample: f64,
     /// Show a metric's distribution over the runs. Accepts `INVARIANT.METRIC`,
     /// `longest_outage_ms.PHASE`, or either half of such a name. JSON output includes all metrics
     #[arg(long, value_name = "NAME")]
@@ -95,7 +99,8 @@ pub(crate) struct SweepArgs {
 /// Reads the output of `squall sweep --output FILE` or `--format json`, and prints one summary with
 /// the exit status of a single sweep. A duplicate run counts once; duplicates with different traces
 /// are a simulator error. Lines that do not start with `{` are ignored, so container logs work as
-/// input. A missing or incomplete shard makes the result inconclusive.
+/// input. A missing or incomplete shard makes the result inconclusive. Shards with different
+/// fingerprints cause a warning that names the differences.
 #[derive(Debug, clap::Args)]
 pub(crate) struct MergeArgs {
     /// JSON Lines files; `-` reads stdin
@@ -114,6 +119,10 @@ fn duration(text: &str) -> Result<Duration, String> {
         Ok(Duration::ZERO) => Err("the duration must be greater than zero".to_owned()),
         read => read,
     }
+}
+
+fn percent(text: &str) -> Result<f64, String> {
+    squall_scenario::units::percent(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
 }
 
 fn shard(text: &str) -> Result<SweepShard, squall_explore::sweep::GridError> {

@@ -6,10 +6,11 @@ use std::io::{self, Write};
 use squall_explore::sweep::{
     PropertyTally, SweepEnding, SweepSummary, SweepVerdict, VerdictCounts, label,
 };
-use squall_report::junit::{JunitCase, write_suites};
+use squall_report::junit::{JunitCase, properties_element, write_suites};
+use squall_report::replay::warning;
 use squall_report::untrusted::printable;
 
-use super::{print, properties};
+use super::{print, properties, replay};
 
 pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     let suites = summary.scenarios.iter().map(|(scenario, counts)| {
@@ -19,7 +20,10 @@ pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<
         let cases = own.map(|one| property_case(one, counts.runs, has_failed));
         (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
     });
-    write_suites(out, "sweep", &Vec::from_iter(suites), "", String::new())
+    let replaced = summary.containers.verdict_suffix();
+    let verdict = ("verdict".to_owned(), format!("{}{replaced}", print::verdict(summary).1));
+    let verdict = properties_element((!replaced.is_empty()).then_some(verdict));
+    write_suites(out, "sweep", &Vec::from_iter(suites), "", verdict)
 }
 
 /// Returns the case that corresponds to the exit status of a sweep of only this scenario.
@@ -35,8 +39,14 @@ fn scenario_case(
     let mut own = summary.properties.iter().filter(|one| one.scenario() == scenario);
     let (runs, undecided) = (counts.runs, counts.not_passed() - counts.failed);
     let error = |message: &str| (Some("error"), message.to_owned());
+    let diverged = summary.replays.diverged.iter();
+    let diverged = diverged.filter(|run| label(&run.file, run.variant.as_deref()) == scenario);
+    let diverged: Vec<String> =
+        diverged.map(|run| format!("not reproduced: {}", replay::describe(run))).collect();
     let (element, message) = if has_failed {
         (Some("failure"), format!("{} of {runs} runs failed", counts.failed))
+    } else if !diverged.is_empty() {
+        error("a repeated run was not reproduced")
     } else if undecided > 0 {
         error(&format!("{undecided} of {runs} runs were inconclusive or had a simulator error"))
     } else if runs == 0 {
@@ -56,9 +66,11 @@ fn scenario_case(
     });
     let evidence = failures.flat_map(|failure| {
         let what = printable(&format!("{}: {}", failure.name, failure.text));
-        [what, format!("replay: {}", print::replay("run", failure))]
+        let warning = warning(&failure.nondeterminism).map(|text| format!("warning: {text}"));
+        let command = format!("replay: {}", print::replay("run", failure));
+        [Some(what), warning, Some(command)].into_iter().flatten()
     });
-    JunitCase { name: "all runs", element, message, evidence: evidence.collect() }
+    JunitCase { name: "all runs", element, message, evidence: evidence.chain(diverged).collect() }
 }
 
 fn property_case(property: &PropertyTally, runs: u64, has_scenario_failed: bool) -> JunitCase<'_> {

@@ -1,19 +1,20 @@
 //! `squall merge`: combines the outputs of a sweep's shards.
 
-use std::collections::BTreeMap;
-use std::fs::File;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
 use serde_json::Value;
 use squall_explore::sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTally};
 use squall_host::{Diagnostic, Origin};
+use squall_report::untrusted::printable;
 
 use super::args::MergeArgs;
 use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
-use crate::explore;
 use crate::options::{Format, RunSelection};
+use crate::text_stdout::TextStdout;
+use crate::{explore, fingerprint, input};
 
 /// Runs `squall merge`.
 pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
@@ -34,12 +35,13 @@ pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
     let planned = planned.fold(0, u64::saturating_add).max(tally.counts().runs);
     let wall_ms = parts.values().map(|part| part.wall_ms).max().unwrap_or(0);
     let ended = ended.unwrap_or(SweepEnding::Complete);
-    let summary = tally.summary("0/1".to_owned(), planned, ended, wall_ms);
-    let out = &mut anstream::stdout().lock();
+    let mut summary = tally.summary("0/1".to_owned(), planned, ended, wall_ms);
+    merge_summaries(&parts, &mut summary);
+    let out = &mut TextStdout::default();
     check_stdout(match args.format {
         Format::Text => print::summary(out, &summary, None)
             .and_then(|()| print::distributions(out, &summary, &args.metric)),
-        Format::Json => out.write_all(print::summary_line(&summary).as_bytes()),
+        Format::Json => std::io::stdout().write_all(print::summary_line(&summary).as_bytes()),
     })?;
     let mut is_repeatable = true;
     for (run, a, b) in tally.trace_mismatches() {
@@ -57,6 +59,28 @@ pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
     }
 }
 
+/// Adds the shards' replays and fingerprints to `summary`. Warns about each shard whose fingerprint
+/// differs from that of the first.
+fn merge_summaries(parts: &BTreeMap<SweepShard, SweepSummary>, summary: &mut SweepSummary) {
+    let mut first = BTreeMap::new();
+    for (shard, part) in parts {
+        summary.replays.runs = summary.replays.runs.saturating_add(part.replays.runs);
+        summary.replays.diverged.extend(part.replays.diverged.iter().cloned());
+        for (label, own) in &part.fingerprints {
+            let (other, expected) = *first.entry(label).or_insert((shard, own));
+            summary.fingerprints.insert(label.clone(), expected.clone());
+            let differences = fingerprint::differences(expected, own);
+            if !differences.is_empty() {
+                print_stderr(format_args!(
+                    "warning: shard {shard} ran {} in another environment than shard {other}:\n    {}",
+                    printable(label),
+                    differences.join("\n    ")
+                ));
+            }
+        }
+    }
+}
+
 fn read(
     path: &Path,
     tally: &mut SweepTally,
@@ -67,9 +91,9 @@ fn read(
     let cannot = |error: io::Error| Diagnostic::at(at(0), format!("cannot read the file: {error}"));
     let input: Box<dyn BufRead> = match shown.as_str() {
         "-" => Box::new(io::stdin().lock()),
-        _ => Box::new(BufReader::new(File::open(path).map_err(cannot)?)),
+        _ => Box::new(BufReader::new(input::open(path).map_err(cannot)?)),
     };
-    for (line, number) in input.lines().zip(1..) {
+    for (line, number) in input::lines(input).zip(1..) {
         let line = line.map_err(cannot)?;
         // Container logs interleave stderr with the JSON lines.
         if !line.starts_with('{') {
@@ -109,7 +133,7 @@ fn missing(parts: &BTreeMap<SweepShard, SweepSummary>) -> Vec<String> {
     let Some(total) = parts.keys().map(|shard| shard.total()).max() else {
         return vec!["the sweep".to_owned()];
     };
-    let there: Vec<String> = parts.keys().map(SweepShard::to_string).collect();
+    let there: BTreeSet<String> = parts.keys().map(SweepShard::to_string).collect();
     let all = (0..total).map(|index| format!("{index}/{total}"));
     all.filter(|name| !there.contains(name)).map(|name| format!("shard {name}")).collect()
 }

@@ -68,10 +68,9 @@ pub(super) fn write(
         let seeds = of.iter().map(|place| SeedLink {
             seed: not_passed[*place].seed,
             run: places.get(place).copied(),
-            replay: explore::command(
-                "run",
-                Path::new(&example.file),
-                &selection(&not_passed[*place]),
+            replay: squall_report::replay::checked(
+                explore::command("run", Path::new(&example.file), &selection(&not_passed[*place])),
+                not_passed[*place].trace_hash.as_deref(),
             ),
         });
         FailureCause {
@@ -111,12 +110,17 @@ pub(super) fn write(
     });
     let is_interrupted = summary.ended == SweepEnding::Interrupted;
     let interrupted = is_interrupted.then(|| "the sweep was interrupted".to_owned());
+    let has_diverged = !summary.replays.diverged.is_empty();
+    let diverged = has_diverged.then(|| "a repeated run was not reproduced".to_owned());
     let overview = SweepOverview {
         build: explore::build_info(),
         seeds: format!("{} {}", if args.seeds.count() == 1 { "seed" } else { "seeds" }, args.seeds),
         scenarios: scenarios.collect(),
-        inconclusive: summary.coverage_gap().or(interrupted),
+        inconclusive: diverged.or(summary.coverage_gap()).or(interrupted),
+        warnings: super::replay::warnings(summary),
         causes: causes.collect(),
+        replaced: summary.containers.clone(),
+        has_failures: summary.counts.not_passed() > summary.counts.inconclusive,
     };
     files::write(file, |out| sweep::write(out, &overview, &runs))
 }

@@ -12,6 +12,7 @@ use squall_explore::sweep::{
     SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
 };
 use squall_report::page::sweep::run_count;
+use squall_report::replay::{checked, warning};
 use squall_report::text::TextTable;
 use squall_report::untrusted::{one_line, printable};
 
@@ -43,7 +44,8 @@ pub(super) fn exit(summary: &SweepSummary) -> CommandExit {
     let mut broken = SweepVerdict::ALL.iter().filter(|it| it.is_simulator_error());
     if summary.has_failed() {
         CommandExit::Failed
-    } else if broken.any(|verdict| counts.get(*verdict) > 0) {
+    } else if broken.any(|verdict| counts.get(*verdict) > 0) || !summary.replays.diverged.is_empty()
+    {
         CommandExit::SimulatorError
     } else if counts.inconclusive > 0
         || counts.runs == 0
@@ -84,7 +86,8 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
 pub(super) fn replay(what: &str, failure: &DistinctFailure) -> String {
     let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored)
         .with_test(&failure.test);
-    command(what, Path::new(&failure.file), &chance)
+    let command = command(what, Path::new(&failure.file), &chance);
+    checked(command, failure.trace_hash.as_deref().filter(|_| what == "run"))
 }
 
 /// Prints one line for a run that did not pass.
@@ -123,6 +126,7 @@ pub(super) fn summary(
     for (label, _) in summary.scenarios.iter().filter(|(_, counts)| counts.has_only_no_effect()) {
         writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
     }
+    super::replay::write(out, summary)?;
     last_line(out, summary, wall)?;
     out.flush()
 }
@@ -163,6 +167,9 @@ fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> 
     }
     if text.lines().nth(TEXT_LINES_MAX).is_some() {
         writeln!(out, "    {QUIET}...{QUIET:#}")?;
+    }
+    if let Some(warning) = warning(&failure.nondeterminism) {
+        writeln!(out, "    {OPEN}warning{OPEN:#}: {warning}")?;
     }
     writeln!(out, "    replay: {}", replay("run", failure))?;
     writeln!(out, "    shrink: {}", replay("shrink", failure))
@@ -249,17 +256,24 @@ fn table(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     table.write(out)
 }
 
+/// Returns the verdict of the whole sweep, with its style.
+pub(super) fn verdict(summary: &SweepSummary) -> (Style, &'static str) {
+    match exit(summary) {
+        CommandExit::Passed => (GOOD, "passed"),
+        CommandExit::Failed => (BAD, "failed"),
+        CommandExit::Inconclusive => (OPEN, "inconclusive"),
+        CommandExit::NotReproduced | CommandExit::BadInput | CommandExit::SimulatorError => {
+            (BAD, "simulator error")
+        }
+    }
+}
+
 fn last_line(
     out: &mut impl Write,
     summary: &SweepSummary,
     wall: Option<Duration>,
 ) -> io::Result<()> {
-    let (style, word) = match exit(summary) {
-        CommandExit::Passed => (GOOD, "passed"),
-        CommandExit::Failed => (BAD, "failed"),
-        CommandExit::Inconclusive => (OPEN, "inconclusive"),
-        CommandExit::BadInput | CommandExit::SimulatorError => (BAD, "simulator error"),
-    };
+    let (style, word) = verdict(summary);
     let (runs, planned) = (summary.counts.runs, summary.planned);
     write!(out, "\n{style}{word}{style:#}: {}", run_count(runs))?;
     if runs < planned {
@@ -282,10 +296,14 @@ fn last_line(
         }
         None => {}
     }
+    let (diverged, replayed) = (summary.replays.diverged.len(), summary.replays.runs);
+    if diverged > 0 {
+        write!(out, "; {BAD}{diverged} of {replayed} repeated runs were not reproduced{BAD:#}")?;
+    }
     if summary.counts.failed > 0 && !summary.has_failed() {
         write!(out, "; {} of them failed, as `allow_failure` allows", summary.counts.failed)?;
     }
-    writeln!(out)
+    writeln!(out, "{}", summary.containers.verdict_suffix())
 }
 
 /// Returns the display name of a finding.
@@ -294,7 +312,7 @@ fn name(kind: FindingKind, name: &str) -> String {
         FindingKind::Invariant => format!("invariant {name}"),
         FindingKind::Property => format!("property \"{}\"", one_line(name, properties::TEXT_MAX)),
         FindingKind::Expectation => format!("expectation of {name}"),
-        FindingKind::Simulator => name.to_owned(),
+        FindingKind::Unsupported | FindingKind::Simulator => name.to_owned(),
     }
 }
 
@@ -328,10 +346,12 @@ mod tests {
                     wall_ms: 0,
                     events: None,
                     trace_hash: None,
+                    nondeterminism: Vec::new(),
                     metrics: BTreeMap::new(),
                     properties: BTreeMap::new(),
                     findings: Vec::new(),
                     allow_failure: None,
+                    containers: Default::default(),
                 });
             }
         }

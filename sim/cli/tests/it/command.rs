@@ -262,6 +262,9 @@ fn error_in_mounted_file_has_its_line_number() {
     let path = directory.join("nginx.conf");
     let text = std::fs::read_to_string(&path).unwrap().replace("listen", "lisen");
     std::fs::write(path, text).unwrap();
+    // Without `emulate`, an installed nginx would check the file.
+    let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, emulate: [web]}\nphases: [{phase: a, for: 1s}]";
+    std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
     let output = squall(&directory, &["run", "scenario.yaml"]);
     assert_eq!((output.status.code(), out(&output)), (Some(254), String::new()));
     assert!(err(&output).contains("nginx.conf:5: "), "{}", err(&output));

@@ -41,12 +41,12 @@ fn directory(name: &str) -> PathBuf {
     write(
         "kill.yaml",
         "scenario: kill
-system: {compose: compose.yaml}
+system: {compose: compose.yaml, emulate: [web]}
 clients:
   - {name: load, get: 'http://localhost:8080/', rate: 20/s, timeout: 5s}
 phases:
   - {phase: both, for: 1s}
-  - {phase: one, for: 3s, steps: [{at: 20ms, kill: a}]}
+  - {phase: one, for: 3s, steps: [{at: 20ms, power_off: a}]}
 invariants: [no-failed-request]
 ",
     );

@@ -28,7 +28,7 @@ const EXPLORING: &str = "  - {phase: faults, for: 20s, explore: {services: [web]
 /// Returns the trace hash from a run's output.
 fn trace(output: &Output) -> String {
     let text = out(output);
-    let after = text.rsplit_once("trace ").unwrap().1;
+    let after = text.rsplit_once(", trace ").unwrap().1;
     after.split(')').next().unwrap().to_owned()
 }
 
@@ -278,7 +278,7 @@ invariants: [no-failed-request]
     }
     let output = err(&swept);
     let (_, shrunk) = output.rsplit_once("replay: squall run ").expect(&output);
-    let shrunk = shrunk.trim();
+    let (shrunk, _) = shrunk.split_once(" --expect-trace ").unwrap();
     let text = std::fs::read_to_string(directory.join(shrunk)).unwrap();
     let (_, switches) = text.split_once("preemptions: [").unwrap();
     let (switches, _) = switches.split_once(']').unwrap();

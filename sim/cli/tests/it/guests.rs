@@ -11,7 +11,7 @@ const COMPOSE: &str = r#"services:
       - sh
       - -c
       - |
-        grep MemTotal /proc/meminfo
+        echo "memory: $$(cat /sys/fs/cgroup/memory.max)"
         echo "user $$(id -u):$$(id -g) in $$(pwd), at home in $$HOME"
         touch /notes/new 2>/dev/null || echo "notes are only read"
         touch /scratch/new; echo "scratch: $$(ls /scratch | wc -l)"; touch /scratch/kept
@@ -132,7 +132,7 @@ fn guest_gets_container_workdir_memory_and_stop_signal() {
     }
     let (text, log) = (out(&output), err(&output));
     for (printed, times) in [
-        ("MemTotal: 65536 kB", 2),
+        ("memory: 67108864", 2),
         ("user 0:0 in /data, at home in /root", 2),
         ("notes are only read", 2),
         ("scratch: 1", 2),
@@ -241,7 +241,8 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     assert!(printed.contains("web: the real python"), "{printed}");
     assert!(printed.contains("every response to load is a 404"), "{printed}");
     assert!(
-        printed.contains("packages come from the local machine, not from python:3"),
+        printed.contains("base image: `python")
+            && printed.contains("packages come from the local machine, not from python:3"),
         "{printed}"
     );
 

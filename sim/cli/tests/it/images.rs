@@ -69,6 +69,11 @@ phases:
 
 /// Writes an image in `docker save` format, with busybox and an entrypoint.
 pub(crate) fn save(archive: &Path) {
+    save_with_data(archive, "content");
+}
+
+/// Like [`save`], with these contents of `/data/first`.
+pub(crate) fn save_with_data(archive: &Path, data: &str) {
     let mut layer = Builder::new(Vec::new());
     for directory in ["bin", "data", "etc", "srv", "tmp"] {
         let owner = if ["data", "srv"].contains(&directory) { 1000 } else { 0 };
@@ -77,7 +82,7 @@ pub(crate) fn save(archive: &Path) {
     let busybox = fs::read(BUSYBOX).unwrap();
     for (name, content) in [
         ("bin/busybox", &*busybox),
-        ("data/first", b"content"),
+        ("data/first", data.as_bytes()),
         ("entry.sh", ENTRY.as_bytes()),
         ("etc/passwd", b"root:x:0:0::/:/bin/sh\napp:x:1000:1000::/srv:/bin/sh\n"),
         ("etc/group", b"root:x:0:\napp:x:1000:\nextra:x:7:app\n"),
@@ -359,6 +364,38 @@ esac
 }
 
 #[test]
+fn failed_build_or_corrupt_archive_is_an_error_instead_of_a_stub() {
+    let directory = directory("broken");
+    let docker = directory.join("docker");
+    let script = "#!/bin/sh
+case \"$*\" in
+    *version) ;;
+    *inspect*) echo 'No such image' >&2; exit 1 ;;
+    *) echo 'RUN make: exit code 2' >&2; exit 1 ;;
+esac
+";
+    let scenario = "scenario: x\nsystem: {compose: compose.yml, images: [a.tar]}\nphases: [{phase: a, for: 1s}]";
+    for (file, content) in [
+        ("docker", script),
+        ("compose.yml", "services: {api: {build: ., ports: ['80:80']}}"),
+        ("Dockerfile", "FROM python\nRUN make\nCMD [\"serve\"]\n"),
+        ("a.tar", "not an archive"),
+        ("x.yaml", scenario),
+    ] {
+        fs::write(directory.join(file), content).unwrap();
+    }
+    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
+    for (file, reason) in [("compose.yml", "exit code 2"), ("x.yaml", "a.tar")] {
+        let mut command = command(&directory, &["run", file]);
+        command.env("SQUALL_IMAGES", directory.join("store")).env("SQUALL_ENGINES", &docker);
+        let output = command.output().unwrap();
+        let text = unwrapped(&err(&output));
+        assert_eq!(output.status.code(), Some(254), "{text}");
+        assert!(text.contains("cannot use the image") && text.contains(reason), "{text}");
+    }
+}
+
+#[test]
 fn docker_is_not_queried_for_an_image_that_has_an_emulator() {
     let directory = directory("known");
     let docker = directory.join("docker");
@@ -378,4 +415,43 @@ fn docker_is_not_queried_for_an_image_that_has_an_emulator() {
     let (text, _) = run(&directory, docker.to_str().unwrap(), &["run", "."]).unwrap();
     assert!(text.contains("web: built-in emulator up after"), "{text}");
     assert!(!directory.join("asked").exists());
+}
+
+#[test]
+fn non_root_user_can_write_to_an_empty_dir_and_to_a_claim_with_fs_group() {
+    if !has_package("busybox-static", BUSYBOX) {
+        return;
+    }
+    let manifest = "apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: box}
+spec:
+  securityContext: {fsGroup: 2000, runAsUser: 1234}
+  volumes: [{name: scratch, emptyDir: {}}, {name: data, persistentVolumeClaim: {claimName: data}}]
+  containers:
+    - name: main
+      image: acme/web:1
+      command: [sh, -c, 'touch /a/main /b/main && echo main wrote; exec sleep 999']
+      volumeMounts: [{name: scratch, mountPath: /a}, {name: data, mountPath: /b}]
+    - name: side
+      image: acme/web:1
+      command: [sh, -c, 'touch /c/side && echo side wrote; exec sleep 999']
+      volumeMounts: [{name: scratch, mountPath: /c}]
+";
+    let scenario = "scenario: volumes
+system: {kubernetes: pod.yaml, images: [web.tar]}
+phases: [{phase: run, for: 1s}]
+";
+    let directory = project("image-volumes");
+    fs::write(directory.join("pod.yaml"), manifest).unwrap();
+    fs::write(directory.join("scenario.yaml"), scenario).unwrap();
+    let Some((text, log)) = run(&directory, "", &["run", "scenario.yaml", "--logs"]) else {
+        return;
+    };
+    assert!(log.contains("main wrote") && log.contains("side wrote"), "{log}{text}");
 }

@@ -80,5 +80,6 @@ fn lines_fit_a_narrow_terminal_except_commands() {
     let text = String::from_utf8(bytes).unwrap();
     let (report, commands) = text.split_once("  replay: ").unwrap();
     assert!(max_width(report) <= 60, "{text}");
-    assert_eq!(commands.lines().next().unwrap(), format!("squall run {LOSES_MONEY} --seed 7"));
+    let command = format!("squall run {LOSES_MONEY} --seed 7 --expect-trace ");
+    assert!(commands.starts_with(&command), "{text}");
 }

@@ -57,6 +57,8 @@ fn lines(text: &str) -> (Vec<Value>, Value) {
         assert!(value["wall_ms"].as_u64().is_some(), "{value}");
         value["wall_ms"] = 0.into();
     }
+    // Each shard selects its own sample.
+    summary["replays"]["runs"] = 0.into();
     (lines, summary)
 }
 

@@ -47,9 +47,17 @@ fn test_service_without_an_image_runs_or_is_inconclusive() {
     };
     let script = project("script", &services("[sh, -c, 'sleep 3; exit 1']"), None);
     check(&script, &["run", "."], 1, "no-unexpected-exit");
+    let compact = project("compact", &services("[sh, -c, 'sleep 3;false']"), None);
+    check(&compact, &["run", "."], 1, "no-unexpected-exit");
     let other = project("other", &services("no-such-runner"), None);
     check(&other, &["run", "."], 2, "the stub replaced tests");
     check(&other, &["run", ".", "--default-program", "stub"], 0, "");
+}
+
+#[test]
+fn predicted_startup_failure_of_an_absent_image_is_inconclusive() {
+    let project = project("lint", "web: {image: nginx, user: '101', ports: ['80:80']}", None);
+    check(&project, &["run", "."], 2, "nginx cannot write to /var/cache/nginx");
 }
 
 #[test]

@@ -6,7 +6,7 @@ const SCENARIO: &str = "
 scenario: dies
 system: {compose: docker-compose.yml}
 clients: [{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 1s}]
-phases: [{phase: killed, for: 2s, steps: [{at: 1s, kill: web}], expect: {success: 100%}}]
+phases: [{phase: killed, for: 2s, steps: [{at: 0s, kill: web}], expect: {success: 100%}}]
 ";
 
 const COMPOSE: &str = "
@@ -36,6 +36,10 @@ fn failed_run_prints_a_command_that_explains_the_failed_request() {
     let text = out(&why);
     assert!(text.starts_with(&format!("Request {number} failed")), "{text}");
     assert!(text.contains("load called web, which was killed at "), "{text}");
+
+    // Once the port is no longer published, a request fails without sending a packet.
+    let text = out(&squall(&directory, &["why", "f.yaml", "--request", "15"]));
+    assert!(text.contains("; the latest fault was web: killed at "), "{text}");
 
     // Without `--request`, the same request is selected.
     let args = ["why", "f.yaml", "--format", "json", "--svg", "why.svg"];

@@ -10,14 +10,15 @@
 //!
 //! Out of scope: timing, links, permissions. All paths are [`normalize`]d.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
+use squall_disk::{CrashModel, MetadataJournal};
 use squall_host::disk::ExternalStore;
 
-use super::file::{DiskFile, random_prefix_len};
-use crate::errno;
+use super::file::DiskFile;
+use crate::{errno, interpose};
 use squall_fault::SeededRandom;
 
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub(crate) struct DiskFiles {
     names: BTreeMap<String, u64>,
     durable: BTreeMap<String, u64>,
     /// Namespace changes that are not yet durable.
-    journal: VecDeque<Change>,
+    journal: MetadataJournal<Change>,
     files: BTreeMap<u64, DiskFile>,
     directories: BTreeSet<String>,
     next: u64,
@@ -46,7 +47,7 @@ impl DiskFiles {
         Self {
             names: BTreeMap::new(),
             durable: BTreeMap::new(),
-            journal: VecDeque::new(),
+            journal: MetadataJournal::new(CrashModel::Portable),
             files: BTreeMap::new(),
             directories: BTreeSet::from(["/".to_owned()]),
             next: 0,
@@ -147,8 +148,9 @@ impl DiskFiles {
             }
         }
         let directories = [path, parent(path)];
-        let mut changes = self.journal.iter();
-        let until = changes
+        let until = self
+            .journal
+            .entries()
             .rposition(|change| change.iter().any(|(path, _)| directories.contains(&parent(path))));
         self.commit(until.map_or(0, |last| last + 1));
         Ok(())
@@ -183,7 +185,7 @@ impl DiskFiles {
         if length > before {
             return fail(libc::EINVAL);
         }
-        file.truncate(length as usize);
+        file.truncate(length);
         self.used -= before - length;
         Ok(())
     }
@@ -204,7 +206,7 @@ impl DiskFiles {
             self.free(replaced);
         }
         let change = vec![(from, None), (to, Some(file))];
-        self.journal.push_back(change);
+        self.journal.push(interpose::now_ns(), change);
         Ok(())
     }
 
@@ -215,7 +217,7 @@ impl DiskFiles {
         let file = self.find(&path)?;
         self.names.remove(&path);
         self.free(file);
-        self.journal.push_back(vec![(path, None)]);
+        self.journal.push(interpose::now_ns(), vec![(path, None)]);
         Ok(())
     }
 
@@ -250,8 +252,8 @@ impl DiskFiles {
         if let Some(annex) = &self.annex {
             annex.lose_power();
         }
-        self.commit(random_prefix_len(random, self.journal.len()));
-        self.journal.clear();
+        self.commit(self.journal.surviving_count(interpose::now_ns(), random));
+        self.journal.retain(|_| false);
         self.names.clone_from(&self.durable);
         let directories = self.names.keys().flat_map(|path| ancestors(path));
         self.directories.extend(directories.map(str::to_owned));
@@ -267,13 +269,13 @@ impl DiskFiles {
         self.next += 1;
         self.files.insert(file, DiskFile::default());
         self.names.insert(path.clone(), file);
-        self.journal.push_back(vec![(path, Some(file))]);
+        self.journal.push(interpose::now_ns(), vec![(path, Some(file))]);
         file
     }
 
     fn commit(&mut self, count: usize) {
         let mut is_nameless = false;
-        for (path, file) in self.journal.drain(..count).flatten() {
+        for (path, file) in self.journal.take_oldest(count).flatten() {
             is_nameless |= file.is_none();
             match file {
                 Some(file) => self.durable.insert(path, file),
@@ -287,7 +289,7 @@ impl DiskFiles {
 
     /// Drops files that no path refers to, either now or after a power loss.
     fn drop_unlinked(&mut self) {
-        let noted = self.journal.iter().flatten();
+        let noted = self.journal.entries().flatten();
         let noted = noted.filter_map(|(_, file)| file.as_ref());
         let named = self.names.values().chain(self.durable.values());
         let kept: BTreeSet<u64> = named.chain(noted).copied().collect();

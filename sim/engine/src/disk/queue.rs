@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
+use squall_disk::{PAGE_BYTES, random_prefix_len};
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule, DiskSpeed};
 use squall_host::disk::{DiskReply, DiskRequest, ExternalAccess};
 use tokio::sync::oneshot;
 
 use super::directory::normalize;
 use super::fault;
-use super::file::{PAGE, random_prefix_len};
 use super::{SharedFiles, paths};
 use crate::time::{S, ns};
 use crate::{errno, interpose};
@@ -276,10 +276,11 @@ impl DiskQueue {
         };
         self.free_at_ns = end_ns;
         if let DiskRequest::Append(path, data) = &mut job.request {
-            let length = self.files.lock().length(path) as usize;
-            let pages = (length + data.len()).div_ceil(PAGE) - length / PAGE;
-            let end = (length / PAGE + random_prefix_len(&mut self.random, pages)) * PAGE;
-            data.truncate(end.saturating_sub(length));
+            let length = self.files.lock().length(path);
+            let first = length / PAGE_BYTES;
+            let pages = (length + data.len() as u64).div_ceil(PAGE_BYTES) - first;
+            let end = (first + random_prefix_len(&mut self.random, pages)) * PAGE_BYTES;
+            data.truncate(end.saturating_sub(length) as usize);
         }
         self.finish(job);
     }

@@ -206,12 +206,18 @@ impl Engine {
         // Joined hosts may have operations in progress on bind mounts of this disk. End those
         // first.
         self.joined(id).for_each(|host| host.disk.cancel_pending());
+        self.enter(id); // an external store reads the host's clock
         let host = &mut self.hosts[id];
         host.is_powered = false;
         host.disk.lose_power();
         self.end_process(id, &ProcessExit::Killed)?;
         self.end_joined(id)?;
-        self.joined(id).for_each(|host| host.disk.lose_power());
+        for other in (0..self.hosts.len() as u32).map(HostId) {
+            if self.hosts[other].joined == Some(id) {
+                self.enter(other);
+                self.hosts[other].disk.lose_power();
+            }
+        }
         let host = &mut self.hosts[id];
         host.kernel.lock().wipe();
         host.wakers.clear();

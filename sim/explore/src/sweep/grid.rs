@@ -79,6 +79,9 @@ fn seed(text: &str) -> Result<u64, GridError> {
     }
 }
 
+/// Maximum number of shards, which is that of a Kubernetes Indexed Job's parallel pods.
+const SHARDS_MAX: u32 = 100_000;
+
 /// Shard `index` (0-based) of a sweep that is divided into `total` shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepShard {
@@ -111,6 +114,9 @@ impl SweepShard {
         let Some((index, (_, total))) = index.zip(parts) else {
             bad!("`{text}` is not a shard; write I/N with I from 0 to N-1, such as 0/4, or auto/4")
         };
+        if total > SHARDS_MAX {
+            bad!("{total} shards exceed the limit of {SHARDS_MAX}");
+        }
         if index >= total {
             bad!("there is no shard {index} of {total}; they are counted from 0");
         }

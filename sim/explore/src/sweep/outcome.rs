@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_record::Summary;
+use squall_record::{FailedCheck, ReplacedContainers, Summary};
 use squall_runner::RunError;
 
 use super::allowance::FailureAllowance;
@@ -14,6 +14,7 @@ use crate::isolated::{ChildFailure, ChildOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "almost all runs complete")]
 pub enum ChildRunResult {
     Completed(Summary),
     SimulatorError {
@@ -123,6 +124,8 @@ pub enum FindingKind {
     Invariant,
     Property,
     Expectation,
+    /// Behaviour that the simulation does not support.
+    Unsupported,
     Simulator,
 }
 
@@ -153,6 +156,9 @@ pub struct SweepOutcome {
     /// Hash of the event trace, the same as from `squall run` with this seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<String>,
+    /// The sources of nondeterminism that the run used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nondeterminism: Vec<String>,
     /// The run's metrics by name, if it completed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metrics: BTreeMap<String, f64>,
@@ -165,6 +171,9 @@ pub struct SweepOutcome {
     /// The scenario's `allow_failure` setting, if it covers this failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_failure: Option<FailureAllowance>,
+    /// The stubs and skipped containers of the run.
+    #[serde(flatten)]
+    pub containers: ReplacedContainers,
 }
 
 impl SweepOutcome {
@@ -205,10 +214,12 @@ impl SweepOutcome {
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             events: summary.map(|summary| summary.events),
             trace_hash: summary.map(|summary| summary.trace_hash.clone()),
+            nondeterminism: summary.map(|it| it.nondeterminism.clone()).unwrap_or_default(),
             metrics: summary.map(run_metrics).unwrap_or_default(),
             properties: summary.map(run_properties).unwrap_or_default(),
             findings,
             allow_failure: None,
+            containers: ReplacedContainers::default(),
         }
     }
 }
@@ -242,6 +253,10 @@ fn sweep_verdict(summary: &Summary) -> SweepVerdict {
 
 /// Returns the checks that determined the verdict.
 fn findings(summary: &Summary) -> Vec<SweepFinding> {
+    if !summary.unsupported.is_empty() {
+        let (kind, name) = (FindingKind::Unsupported, FailedCheck::UNSUPPORTED.to_owned());
+        return vec![SweepFinding { kind, name, text: summary.unsupported.join("\n") }];
+    }
     let against = match summary.verdict {
         squall_record::Verdict::Passed => return Vec::new(),
         squall_record::Verdict::Failed => Some(false),

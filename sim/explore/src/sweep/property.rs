@@ -126,7 +126,7 @@ impl PropertyTally {
 pub(super) fn run_properties(summary: &Summary) -> BTreeMap<String, SweepProperty> {
     let checked = summary.invariants.iter().filter_map(|one| {
         let property = one.property.as_ref()?;
-        let result = match one.passed {
+        let result = match one.passed.filter(|_| summary.unsupported.is_empty()) {
             Some(true) => SweepPropertyStatus::Passed,
             Some(false) => SweepPropertyStatus::Failed,
             None => SweepPropertyStatus::Inconclusive,

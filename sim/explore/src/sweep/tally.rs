@@ -5,12 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use squall_record::ReplacedContainers;
 
 use super::allowance::AllowedRuns;
 use super::distribution::MetricDistribution;
 use super::grid::SweepShard;
 use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
 use super::property::PropertyTally;
+use super::replay::SampledReplays;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -39,6 +41,9 @@ pub struct VerdictCounts {
     pub aborted: u64,
     /// Runs that exceeded the memory limit.
     pub memory: u64,
+    /// Runs that used a known source of nondeterminism, whatever their verdict.
+    #[serde(default)]
+    pub nondeterministic: u64,
 }
 
 impl VerdictCounts {
@@ -70,9 +75,10 @@ impl VerdictCounts {
         }
     }
 
-    fn add(&mut self, verdict: SweepVerdict) {
+    fn add(&mut self, outcome: &SweepOutcome) {
         self.runs += 1;
-        *self.slot(verdict) += 1;
+        *self.slot(outcome.verdict) += 1;
+        self.nondeterministic += u64::from(!outcome.nondeterminism.is_empty());
     }
 }
 
@@ -89,6 +95,12 @@ pub struct DistinctFailure {
     pub name: String,
     pub runs: u64,
     pub first_seed: u64,
+    /// The trace hash of the run with `first_seed`, if it completed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_hash: Option<String>,
+    /// The sources of nondeterminism that the run with `first_seed` used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nondeterminism: Vec<String>,
     /// Whether faults were generated from the seed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub explored: bool,
@@ -108,6 +120,9 @@ pub struct SweepSummary {
     pub wall_ms: u64,
     #[serde(flatten)]
     pub counts: VerdictCounts,
+    /// The stubs and skipped containers of all runs.
+    #[serde(flatten)]
+    pub containers: ReplacedContainers,
     /// Verdict counts per scenario [`label`].
     pub scenarios: BTreeMap<String, VerdictCounts>,
     /// The distinct failures, with simulator errors last.
@@ -121,6 +136,11 @@ pub struct SweepSummary {
     /// Metric distributions, by scenario [`label`] and metric name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub distributions: BTreeMap<String, BTreeMap<String, MetricDistribution>>,
+    #[serde(default)]
+    pub replays: SampledReplays,
+    /// The environment fingerprint of each scenario, by [`label`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fingerprints: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 impl SweepSummary {
@@ -182,6 +202,7 @@ pub struct SweepRunKey {
 #[derive(Clone, Debug, Default)]
 pub struct SweepTally {
     counts: VerdictCounts,
+    containers: ReplacedContainers,
     scenarios: BTreeMap<String, VerdictCounts>,
     failures: BTreeMap<Key, DistinctFailure>,
     /// By scenario label and property name.
@@ -204,9 +225,10 @@ impl SweepTally {
     }
 
     pub fn add(&mut self, outcome: &SweepOutcome) {
-        self.counts.add(outcome.verdict);
+        self.counts.add(outcome);
+        self.containers.extend(&outcome.containers);
         let label = label(&outcome.file, outcome.variant.as_deref());
-        self.scenarios.entry(label.clone()).or_default().add(outcome.verdict);
+        self.scenarios.entry(label.clone()).or_default().add(outcome);
         if let Some(allowance) = outcome.allow_failure.clone() {
             let none = AllowedRuns { runs: 0, allowance };
             self.allow_failure.entry(label.clone()).or_insert(none).runs += 1;
@@ -240,6 +262,8 @@ impl SweepTally {
                 name: finding.name.clone(),
                 runs: 0,
                 first_seed: outcome.seed,
+                trace_hash: outcome.trace_hash.clone(),
+                nondeterminism: outcome.nondeterminism.clone(),
                 explored: outcome.explored,
                 test: outcome.test.clone(),
                 text: finding.text.clone(),
@@ -247,6 +271,8 @@ impl SweepTally {
             failure.runs += 1;
             if outcome.seed < failure.first_seed {
                 failure.first_seed = outcome.seed;
+                failure.trace_hash.clone_from(&outcome.trace_hash);
+                failure.nondeterminism.clone_from(&outcome.nondeterminism);
                 failure.text.clone_from(&finding.text);
             }
         }
@@ -312,11 +338,14 @@ impl SweepTally {
             ended,
             wall_ms,
             counts: self.counts,
+            containers: self.containers.clone(),
             scenarios: self.scenarios.clone(),
             failures: self.failures.values().cloned().collect(),
             properties,
             allow_failure: self.allow_failure.clone(),
             distributions: self.distributions(),
+            replays: SampledReplays::default(),
+            fingerprints: BTreeMap::new(),
         }
     }
 }

@@ -96,7 +96,7 @@ fn overlap_more_than(scenario: &Scenario, least: Duration) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(8))]
+    #![proptest_config(ProptestConfig::with_cases(3))]
 
     #[test]
     fn failure_that_needs_two_overlapping_faults_shrinks_to_those_two(

@@ -69,5 +69,5 @@ chown -R mysql:mysql "$data" /run/mysqld
 program=$1
 shift
 # Remove the local machine's configuration, which the image does not have.
-rm -f /etc/mysql/mariadb.conf.d/50-server.cnf
+rm -f /etc/mysql/mariadb.conf.d/50-server.cnf 2>/dev/null || true # it may be a mount point
 exec setpriv --reuid mysql --regid mysql --clear-groups "$program" --datadir="$data" --socket="$socket" --skip-name-resolve "$@"

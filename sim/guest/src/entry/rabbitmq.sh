@@ -16,8 +16,9 @@ mkdir -p "$home" /var/log/rabbitmq /etc/rabbitmq
     [ -z "$RABBITMQ_DEFAULT_USER" ] || echo "default_user = $RABBITMQ_DEFAULT_USER"
     [ -z "$RABBITMQ_DEFAULT_PASS" ] || echo "default_pass = $RABBITMQ_DEFAULT_PASS"
     [ -z "$RABBITMQ_DEFAULT_VHOST" ] || echo "default_vhost = $RABBITMQ_DEFAULT_VHOST"
-} > /etc/rabbitmq/squall.conf
-[ -f /etc/rabbitmq/rabbitmq.conf ] || mv /etc/rabbitmq/squall.conf /etc/rabbitmq/rabbitmq.conf
+} > /tmp/squall.conf
+[ -f /etc/rabbitmq/rabbitmq.conf ] || mv /tmp/squall.conf /etc/rabbitmq/rabbitmq.conf ||
+    export RABBITMQ_CONFIG_FILE=/tmp/squall.conf # the directory is read-only
 cookie=$home/.erlang.cookie
 [ -f "$cookie" ] || printf %s "${RABBITMQ_ERLANG_COOKIE:-SQUALL}" > "$cookie"
 chmod 400 "$cookie"

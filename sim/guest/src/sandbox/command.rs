@@ -1,4 +1,5 @@
-//! Workload commands. Unlike exec sessions, they stream their output and have no console.
+//! Commands in a sandbox: `exec` steps, workloads, health checks, probes and hooks. Unlike a shell
+//! session, they stream their output and have no console.
 
 use std::io;
 use std::task::Context;
@@ -7,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::{GuestOutput, ProcessId, Sandbox};
 use crate::config::Config;
-use crate::handle::CommandRequest;
+use crate::handle::{CommandRequest, GuestRequest, has_programs};
 use crate::rootfs;
 use crate::spawn::{SpawnError, SpawnPlan};
 
@@ -20,8 +21,20 @@ pub(super) struct RunningCommand {
 }
 
 impl Sandbox {
-    /// Spawns a command. `container` is the configuration of the main process.
-    pub(crate) fn start_command(&mut self, container: &Config, (command, sender): CommandRequest) {
+    /// Handles a request. `container` is the configuration of the main process.
+    pub(crate) fn handle_request(&mut self, container: &Config, request: GuestRequest) {
+        self.clock.sync_with_host(); // the sandbox may have been idle
+        match request {
+            GuestRequest::Run(command) => self.start_command(container, command),
+            GuestRequest::Signal(signal) => self.send_signal(0, signal),
+            GuestRequest::FindPrograms(names, sender) => {
+                let result = has_programs(self.processes[0].pid, container, &names);
+                let _ = sender.send(result); // the caller may be gone
+            }
+        }
+    }
+
+    fn start_command(&mut self, container: &Config, (command, sender): CommandRequest) {
         let program = command.args.first().cloned().unwrap_or_default();
         let sdk_command_id = container.sdk_command_id.and(Some(command.id));
         let config = Config { program, args: command.args, sdk_command_id, ..container.clone() };
@@ -30,9 +43,8 @@ impl Sandbox {
             let (stdout, stderr) = (stdout?, stderr?);
             Ok(([stdout.0, stderr.0], rootfs::command_plan(&config, [stdout.1, stderr.1])))
         };
-        self.clock.sync_with_host(); // the sandbox may have been idle
         let started = prepare().map_err(SpawnError::Process).and_then(|(outputs, plan)| {
-            Ok((outputs, self.spawn_process(&plan, config.user, command.id)?))
+            Ok((outputs, self.spawn_process(plan, config.user, command.id)?))
         });
         match started {
             Ok((outputs, process)) => {
@@ -48,7 +60,9 @@ impl Sandbox {
             let RunningCommand { process, exit_sender, .. } = &mut self.commands[index];
             if exit_sender.take_if(|sender| sender.poll_closed(cx).is_ready()).is_some() {
                 let (first, id) = (*process, self.processes[*process].command_id);
-                for process in first..self.processes.len() {
+                // The main process has id 0 too. Like Docker, kill only a check's first process.
+                let end = if id == 0 { first + 1 } else { self.processes.len() };
+                for process in first..end {
                     if self.processes[process].command_id == id {
                         self.kill(process);
                     }

@@ -1,5 +1,4 @@
-//! Exec sessions: interactive shells and commands that run in a guest's sandbox, as with `docker
-//! exec`.
+//! Exec sessions: interactive shells that run in a guest's sandbox, as with `docker exec -it`.
 //!
 //! While an interactive shell is blocked only on terminal input, the simulator blocks too and
 //! virtual time is frozen. While it also waits for something else, as `nc` does, virtual time
@@ -60,7 +59,7 @@ impl Sandbox {
         }
         let ends = visitor.console.shell_fds().map_err(SpawnError::Process);
         let plan = ends.map(|ends| rootfs::exec_plan(&visitor.config, ends));
-        match plan.and_then(|plan| self.spawn_process(&plan, visitor.config.user, 0)) {
+        match plan.and_then(|plan| self.spawn_process(plan, visitor.config.user, 0)) {
             Ok(process) => self.exec_sessions.push((process, visitor)),
             Err(error) => drop(visitor.exit_sender.send(Err(Error::Start(error)))), // the caller may be gone
         }
@@ -69,13 +68,16 @@ impl Sandbox {
     /// Spawns a process in this sandbox's namespaces, and runs it to its first ptrace stop.
     pub(super) fn spawn_process(
         &mut self,
-        plan: &SpawnPlan,
+        mut plan: SpawnPlan,
         user: GuestUser,
         command_id: u32,
     ) -> Result<ProcessId, SpawnError> {
         let exiting = || SpawnError::Process(rustix::io::Errno::SRCH.into());
         let init = self.processes[0].pidfd.as_ref().ok_or_else(exiting)?;
-        let pid = rootfs::start(plan, ProcessNamespaces::Join(init))?;
+        if self.tracks_changes {
+            plan.add_filter(crate::syscalls::changes::tracking_filter());
+        }
+        let pid = rootfs::start(&plan, ProcessNamespaces::Join(init))?;
         let process = self.add_process(pid, None);
         (self.processes[process].user, self.processes[process].command_id) = (user, command_id);
         let thread = self.add_thread(pid, process);

@@ -20,7 +20,7 @@ pub(crate) struct FileMetadata {
     pub(crate) touched: BTreeMap<(u64, u64), u64>,
     /// Creation time of each volume, keyed by device number.
     pub(crate) volume_creation_times: BTreeMap<u64, CreationTime>,
-    /// Directories that are bind-mounted into the image.
+    /// The container's bind-mounted directories.
     pub(crate) mounted: Vec<PathBuf>,
     pub(crate) is_bind_mount_by_device: BTreeMap<u64, bool>,
 }

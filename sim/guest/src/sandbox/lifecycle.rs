@@ -43,9 +43,11 @@ impl Sandbox {
             has_signalfd: like.is_some_and(|like| like.has_signalfd),
             program: like.map(|like| like.program.clone()).unwrap_or_default(),
             user: like.map_or(GuestUser::ROOT, |like| like.user),
+            sync_fd_stops: like.map_or(0, |like| like.sync_fd_stops),
             command_id: like.map_or(0, |like| like.command_id),
+            startup: like.map(|parent| parent.startup.fork()).unwrap_or_default(),
             status: 0,
-            memory: (0, 0),
+            memory: super::ProcessMemory::default(),
         };
         self.processes.push(process);
         self.processes.len() - 1
@@ -70,6 +72,8 @@ impl Sandbox {
             written: None,
             is_in_loop: false,
             loop_length: 0,
+            counting_loop: None,
+            startup_debt_ns: 0,
             next_search: super::NextSearch::default(),
         });
         self.live_threads.push(thread);
@@ -93,7 +97,10 @@ impl Sandbox {
         let child = self.add_thread(child, process);
         if process == parent {
             self.plan_searches(thread, child);
+        } else {
+            self.account_fork(parent);
         }
+        self.forget_reaped_zombies();
         if flags & libc::CLONE_CHILD_CLEARTID != 0 {
             self.threads[child].clear_tid = registers.r10;
         }
@@ -120,10 +127,11 @@ impl Sandbox {
         self.threads[thread].next_search = super::NextSearch::None;
         self.preemption.forget(process);
         self.set_up_program(tid);
+        self.charge_exec(thread);
         self.release_vfork(process);
     }
 
-    /// Seeds `AT_RANDOM` and patches the vDSO of a program that has not yet run its first
+    /// Sets up the auxiliary vector, the vDSO and the CPU of a program that has not yet run its first
     /// instruction.
     fn set_up_program(&mut self, tid: i32) {
         const IGNORE: u64 = 1; // AT_IGNORE
@@ -138,7 +146,7 @@ impl Sandbox {
             }
             at += 8;
         }
-        let mut vdso = None;
+        let (mut vdso, mut interpreter) = (None, 0);
         loop {
             let [key, value] = tracee::read_words::<2>(tid, at);
             match key {
@@ -148,23 +156,30 @@ impl Sandbox {
                     let random = [self.random.next(), self.random.next()];
                     tracee::write_words(tid, value, &random);
                 }
-                _ => {}
+                libc::AT_BASE => interpreter = value,
+                _ => tracee::write_words(
+                    tid,
+                    at + 8,
+                    squall_machine::procfs::auxv_value(key).as_slice(),
+                ),
             }
             at += 16;
         }
-        let Some((at, base)) = vdso else { return };
-        // Run to the syscall-exit stop of `execve` first.
-        let is_ours = tracee::run_to_syscall_stop(tid).and_then(|()| clock::install(tid, base));
-        if is_ours.is_err() {
-            tracee::write_words(tid, at, &[IGNORE]); // hide the vDSO, so that every clock read is a syscall
+        if let Some((at, base)) = vdso {
+            // Run to the syscall-exit stop of `execve` first.
+            let is_ours = tracee::run_to_syscall_stop(tid).and_then(|()| clock::install(tid, base));
+            if is_ours.is_err() {
+                tracee::write_words(tid, at, &[IGNORE]); // hide the vDSO, so that every clock read is a syscall
+            }
         }
+        super::cpu::trap_cpuid(tid, interpreter);
     }
 
     /// Returns true if this signal terminates the thread's process.
     pub(super) fn is_fatal_signal(&self, thread: ThreadId, signal: i32) -> bool {
         let process = self.process(thread);
         let action = process.actions.get(signal as usize).map_or(0, |action| action.0);
-        let reaches = process.inner_pid != 1 || FAULT_SIGNALS.contains(&signal);
+        let reaches = process.inner_pid != 1 || self.has_init || FAULT_SIGNALS.contains(&signal);
         signal != 0
             && !NON_FATAL_SIGNALS.contains(&signal)
             && action == libc::SIG_DFL as u64
@@ -250,6 +265,7 @@ impl Sandbox {
 
     fn handle_process_exit(&mut self, process: ProcessId) {
         self.processes[process].pidfd = None;
+        self.zombies.push(self.processes[process].pid);
         self.processes[process].status = self.last_status;
         self.timers.alarms.retain(|(owner, _), _| *owner != process);
         self.release_vfork(process);
@@ -340,5 +356,6 @@ impl Sandbox {
 impl Drop for Sandbox {
     fn drop(&mut self) {
         self.kill_all(128 + libc::SIGKILL);
+        self.files.volume_mounts.lock().iter().for_each(crate::volume::VolumeMount::release);
     }
 }

@@ -269,7 +269,7 @@ impl Sandbox {
             }
             (ThreadStop::Syscall, _) => {
                 let registers = tracee::registers(self.threads[thread].tid).ok()?;
-                if self.is_intercepted_now(&registers) {
+                if self.is_intercepted_now(thread, &registers) {
                     self.suspend_search(thread);
                     return None;
                 }

@@ -113,7 +113,10 @@ impl Sandbox {
             {
                 self.enqueue(thread);
             }
-            if self.threads[thread].status != ThreadStatus::Blocked || has_job {
+            if self.threads[thread].status != ThreadStatus::Blocked
+                || has_job
+                || self.threads[thread].wait.is_uninterruptible
+            {
                 self.threads[thread].has_unchecked_signal = true;
                 continue;
             }

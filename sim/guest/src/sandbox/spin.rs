@@ -1,23 +1,30 @@
 //! Detects threads that spin without syscalls while waiting for another thread: `while (!flag);`.
 //!
 //! No other thread runs meanwhile, so each iteration returns to the same registers and memory. The
-//! time of detection does not affect determinism, because the thread is always parked at the same
-//! point of the loop: the one with the lowest register values. It stays there until other threads
+//! time of detection does not affect determinism, because the thread is first moved to the same
+//! point of the loop: the one with the lowest register values. It stays parked until other threads
 //! have run or a signal arrives.
 //!
-//! A loop that changes state, such as `while (!flag) n++;`, is not detected and aborts the run. See
-//! `watchdog`.
+//! `counting` handles loops such as `while (!flag) n++;`. A loop that changes state in another way
+//! is not detected and aborts the run. See `watchdog`.
+
+mod counting;
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use super::{Sandbox, ThreadId, ThreadStatus};
 use crate::proc;
 use crate::tracee::{self, Registers, ThreadStop};
+pub(super) use counting::{LoopTrace, MIN_ITERATIONS};
 
 /// How many times other runnable threads are scheduled before a spinning thread is checked again.
 const RECHECK_AFTER_RUNS: u64 = 1_000;
+
+/// How many times threads that spin together are rechecked before they count as deadlocked.
+const RETRIES: u32 = 16;
 
 /// Encoding of the `syscall` instruction.
 const SYSCALL: [u8; 2] = [0x0f, 0x05];
@@ -57,12 +64,18 @@ fn step_until(
 }
 
 /// Single-steps a spinning thread to a reproducible point in its loop: the one with the smallest
-/// register values. Returns the loop's length in instructions.
-fn step_to_loop_anchor(tid: i32, longest: usize) -> Result<usize, StepAbort> {
+/// register values. Returns the loop's length in instructions. Appends the instructions that it
+/// executes while looking for the loop to `trace`.
+fn step_to_loop_anchor(
+    tid: i32,
+    longest: usize,
+    trace: &mut LoopTrace,
+) -> Result<usize, StepAbort> {
     step_until(tid, 1, |_| true)?; // an interrupted thread has different flags
     let first = tracee::words(&registers(tid)?);
     let mut least = first;
     let length = step_until(tid, longest, |at| {
+        trace.record(tid, at);
         least = least.min(tracee::words(at));
         tracee::words(at) == first
     })?;
@@ -83,31 +96,57 @@ fn is_iteration_idempotent(pid: i32, tid: i32, length: usize) -> Result<bool, St
 /// Hashes the thread's floating-point registers and all writable memory of its process. Returns
 /// `None` if there is too much memory.
 fn hash_state(pid: i32, tid: i32) -> Option<u64> {
-    const PAGE: usize = 4096;
-    const PAGES_MAX: usize = 1 << 24;
-    let pages = File::open(format!("/proc/{pid}/pagemap")).ok()?;
     let mut hasher = DefaultHasher::new();
     tracee::fp_registers(tid).hash(&mut hasher);
+    for range in resident_writable_ranges(pid)? {
+        (range.start, tracee::read(pid, range.start, range.count())).hash(&mut hasher);
+    }
+    Some(hasher.finish())
+}
+
+/// Returns the writable memory of a process that is present or swapped, in ranges of at most 1 MiB.
+/// Returns `None` if a mapping is too large.
+fn resident_writable_ranges(pid: i32) -> Option<Vec<Range<u64>>> {
+    const PAGE: u64 = 4096;
+    const PAGES_MAX: u64 = 1 << 24;
+    let pagemap = File::open(format!("/proc/{pid}/pagemap")).ok()?;
+    let mut ranges = Vec::new();
     let mappings = proc::mappings(pid).into_iter();
     for mapping in mappings.filter(|mapping| mapping.permissions.starts_with("rw")) {
-        let mut at = mapping.start as usize;
-        let count = (mapping.end as usize - at) / PAGE;
+        let mut start = mapping.start;
+        let count = (mapping.end - start) / PAGE;
         if count > PAGES_MAX {
             return None;
         }
-        let mut about = vec![0; count * 8];
-        pages.read_exact_at(&mut about, (at / PAGE * 8) as u64).ok()?;
+        let mut entries = vec![0; count as usize * 8];
+        pagemap.read_exact_at(&mut entries, start / PAGE * 8).ok()?;
         // The top two bits mark a page as present or swapped (proc_pid_pagemap(5)).
-        let is_there = |about: &[u8; 8]| about[7] >> 6 != 0;
-        for pages in about.as_chunks().0.chunk_by(|one, next| is_there(one) == is_there(next)) {
-            let length = pages.len() * PAGE;
-            if is_there(&pages[0]) {
-                (at, tracee::read(pid, at as u64, length)).hash(&mut hasher);
+        let is_resident = |entry: &[u8; 8]| entry[7] >> 6 != 0;
+        let runs =
+            entries.as_chunks().0.chunk_by(|one, next| is_resident(one) == is_resident(next));
+        for pages in runs.flat_map(|run| run.chunks(256)) {
+            let end = start + pages.len() as u64 * PAGE;
+            if is_resident(&pages[0]) {
+                ranges.push(start..end);
             }
-            at += length;
+            start = end;
         }
     }
-    Some(hasher.finish())
+    Some(ranges)
+}
+
+/// Moves an interrupted thread to a reproducible state, if it is in a spin loop. Returns the loop's
+/// length, and its trace if it counts its iterations.
+fn find_loop(pid: i32, tid: i32, longest: usize) -> Result<(usize, Option<LoopTrace>), StepAbort> {
+    let mut trace = LoopTrace::default();
+    match step_to_loop_anchor(tid, longest, &mut trace) {
+        Ok(length) if is_iteration_idempotent(pid, tid, length)? => return Ok((length, None)),
+        Ok(_) => {}
+        Err(StepAbort::NoLoop) => trace.truncate_to_period()?,
+        Err(stopped) => return Err(stopped),
+    }
+    let trace = counting::fast_forward(pid, tid, &trace)?;
+    Ok((trace.len(), Some(trace)))
 }
 
 impl Sandbox {
@@ -124,25 +163,38 @@ impl Sandbox {
             return Some(stop);
         }
         let is_in_call = tracee::registers(tid).is_ok_and(|at| at.orig_rax as i64 >= 0);
-        let found = if is_in_call {
-            Err(StepAbort::NoLoop)
-        } else {
-            step_to_loop_anchor(tid, longest)
-                .and_then(|length| Ok(is_iteration_idempotent(pid, tid, length)?.then_some(length)))
-        };
-        match found {
-            Ok(Some(length)) => self.park_spinning(thread, length),
-            Ok(None) | Err(StepAbort::NoLoop) => tracee::resume(tid, self.resume_mode(thread), 0),
+        let found = if is_in_call { Err(StepAbort::NoLoop) } else { find_loop(pid, tid, longest) };
+        let parked = found.and_then(|(length, trace)| {
+            self.threads[thread].counting_loop = trace;
+            self.spin_retries = RETRIES;
+            self.park_spinning(thread, length)
+        });
+        match parked {
+            Ok(()) => {}
+            Err(StepAbort::NoLoop) => self.resume_transparently(thread),
             Err(StepAbort::Stopped(stop)) => return Some(stop),
         }
         None
     }
 
-    fn park_spinning(&mut self, thread: ThreadId, length: usize) {
+    /// Parks a thread at a point of its loop that the seed selects. At a fixed point, it might
+    /// always hold a lock that another thread needs to end the loop.
+    fn park_spinning(&mut self, thread: ThreadId, length: usize) -> Result<(), StepAbort> {
+        let offset = self.random.between(0, length as u64 - 1) as usize;
+        let mut steps = 0;
+        if offset > 0 {
+            step_until(self.threads[thread].tid, offset, |_| {
+                steps += 1;
+                steps == offset
+            })?;
+        }
+        self.clock.read_back();
         self.suspend_search(thread); // other threads need write access to memory
         let thread = &mut self.threads[thread];
+        thread.counting_loop.iter_mut().for_each(|trace| trace.rotate(offset));
         thread.status = ThreadStatus::Spinning(self.runs);
         (thread.is_in_loop, thread.loop_length) = (true, length);
+        Ok(())
     }
 
     /// Returns true if a parked thread is still spinning, or `Err` with an unrelated ptrace stop.
@@ -150,14 +202,23 @@ impl Sandbox {
         let (tid, pid) = (self.threads[thread].tid, self.process(thread).pid);
         let length = self.threads[thread].loop_length;
         self.clock.publish();
-        match is_iteration_idempotent(pid, tid, length) {
-            Ok(true) => {
-                self.park_spinning(thread, length);
-                Ok(true)
-            }
-            Ok(false) | Err(StepAbort::NoLoop) => Ok(false),
-            Err(StepAbort::Stopped(stop)) => Err(stop),
+        let repeats = match &self.threads[thread].counting_loop {
+            Some(trace) => trace.run_iterations(tid),
+            None => is_iteration_idempotent(pid, tid, length)
+                .and_then(|is_same| is_same.then_some(()).ok_or(StepAbort::NoLoop)),
+        };
+        match repeats.and_then(|()| self.park_spinning(thread, length)) {
+            Ok(()) => {}
+            Err(StepAbort::NoLoop) => return Ok(false),
+            Err(StepAbort::Stopped(stop)) => return Err(stop),
         }
+        // The thread may just have released a spinlock that another spinning thread waits for.
+        let is_other_spinner = |it: &ThreadId| *it != thread && self.threads[*it].is_in_loop;
+        if self.spin_retries > 0 && self.live_threads.iter().any(is_other_spinner) {
+            self.spin_retries -= 1;
+            self.runs += 1;
+        }
+        Ok(true)
     }
 
     /// Reschedules spinning threads and retries file locks, if other threads have run since their

@@ -4,7 +4,8 @@ use super::{
     EXEC_NS, FORK_NS, GuestThread, STOP_NS, Sandbox, SyscallResult, THREAD_NS, ThreadId,
     ThreadStatus,
 };
-use crate::syscalls;
+use crate::sys::ptrace::event_message;
+use crate::syscalls::{self, changes::TRACKING_STOP};
 use crate::tracee::{self, Registers, RunUntil, Syscall, ThreadStop};
 
 impl Sandbox {
@@ -29,7 +30,10 @@ impl Sandbox {
         let decided = self.threads[thread].decided.take();
         let decided = decided.or_else(|| Some(syscalls::dispatch(self, thread, &call?)));
         let mut is_between_calls = true;
-        if let Some(step) = decided {
+        if let Some(mut step) = decided {
+            if let Some(call) = call {
+                step = self.prepare_file_syscall(thread, call, step);
+            }
             match step {
                 SyscallResult::PassThrough => is_between_calls = false,
                 SyscallResult::PassThroughThen(after) => {
@@ -139,20 +143,33 @@ impl Sandbox {
     /// Handles a ptrace stop. Returns true if control goes back to the scheduler, or false if the
     /// thread was resumed.
     pub(super) fn handle_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
-        self.clock.read_back();
-        if stop == ThreadStop::Other {
-            // The watchdog may have caused this stop at a wall-clock time, so it must have no
-            // effect.
-            tracee::resume(self.threads[thread].tid, self.resume_mode(thread), 0);
+        if matches!(stop, ThreadStop::Syscall | ThreadStop::Signal(_)) && self.memory.is_near_limit
+        {
+            self.sample_memory(Some(thread));
+            if self.threads[thread].status == ThreadStatus::Dead {
+                return true;
+            }
+        }
+        let is_memory_stop = stop == ThreadStop::Syscall
+            && !self.needs_syscall_stops(thread)
+            && !self.may_have_sync_fd(thread);
+        if stop == ThreadStop::Other || is_memory_stop || self.handle_file_stop(thread, stop) {
+            // These stops must have no effect, because some depend on wall-clock time.
+            self.resume_transparently(thread);
             return false;
         }
+        let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
+        let entry = if stop == ThreadStop::Seccomp { tracee::registers(tid).ok() } else { None };
+        if let Some(is_over) = entry.and_then(|at| self.handle_memory_syscall(thread, &at)) {
+            return is_over;
+        }
+        self.clock.read_back();
         if let Some(is_over) = self.handle_search_stop(thread, stop) {
             return is_over;
         }
         self.clock.advance(STOP_NS);
-        let (tid, process) = (self.threads[thread].tid, self.threads[thread].process);
         match stop {
-            ThreadStop::Seccomp if self.record_syscall_entry(thread, |_, _| true) => return true,
+            ThreadStop::Seccomp if self.record_syscall_entry(thread, entry) => return true,
             ThreadStop::Seccomp | ThreadStop::Other => {}
             ThreadStop::Syscall => match self.threads[thread].exit_hook.take() {
                 Some(after) => {
@@ -162,8 +179,14 @@ impl Sandbox {
                     }
                     self.maybe_start_search(thread, true);
                 }
-                None if self.record_syscall_entry(thread, Self::is_intercepted_now) => return true,
-                None => {}
+                None => {
+                    let entry = tracee::registers(tid)
+                        .ok()
+                        .filter(|at| self.is_intercepted_now(thread, at));
+                    if self.record_syscall_entry(thread, entry) {
+                        return true;
+                    }
+                }
             },
             ThreadStop::Clone { child, is_vfork } => {
                 let child = self.handle_clone(thread, child);
@@ -186,7 +209,7 @@ impl Sandbox {
                 self.notify_parent(process);
                 return true;
             }
-            ThreadStop::Signal(libc::SIGSEGV) if self.emulate_rdtsc(tid) => {}
+            ThreadStop::Signal(libc::SIGSEGV) if self.emulate_instruction(thread) => {}
             ThreadStop::Signal(signal) => {
                 if let Some((number, architecture)) = tracee::seccomp_trap(tid, signal) {
                     let objection = syscalls::describe_unsupported_abi(number, architecture);
@@ -212,6 +235,31 @@ impl Sandbox {
         false
     }
 
+    /// Handles a stop that serves only to observe file changes or to find synchronous writes, and
+    /// that must not affect the run. Returns false for any other stop.
+    fn handle_file_stop(&mut self, thread: ThreadId, stop: ThreadStop) -> bool {
+        let tid = self.threads[thread].tid;
+        match stop {
+            ThreadStop::Seccomp if self.tracks_changes => {
+                let is_tracking = event_message(tid).is_ok_and(|data| data == TRACKING_STOP);
+                if is_tracking && let Ok(registers) = tracee::registers(tid) {
+                    self.clock.read_back();
+                    self.track_change(thread, &Syscall::from_registers(&registers));
+                }
+                is_tracking
+            }
+            ThreadStop::Syscall
+                if self.may_have_sync_fd(thread)
+                    && self.threads[thread].exit_hook.is_none()
+                    && !self.stops_at_every_syscall(thread) =>
+            {
+                self.count_sync_fd_stop(thread);
+                !tracee::registers(tid).is_ok_and(|at| self.is_intercepted_now(thread, &at))
+            }
+            _ => false,
+        }
+    }
+
     /// Resumes a thread with a signal. Returns true if the signal terminates its process.
     fn deliver(&mut self, thread: ThreadId, signal: i32) -> bool {
         self.unprotect_memory(thread); // the kernel writes the signal frame to its stack
@@ -235,33 +283,26 @@ impl Sandbox {
         is_end
     }
 
-    /// Records the syscall at whose entry the thread is stopped, if `is_wanted` accepts it. Returns
-    /// true if so.
-    fn record_syscall_entry(
-        &mut self,
-        thread: ThreadId,
-        is_wanted: fn(&Self, &Registers) -> bool,
-    ) -> bool {
-        let registers = tracee::registers(self.threads[thread].tid);
-        let Some(registers) = registers.ok().filter(|at| is_wanted(self, at)) else {
-            return false;
-        };
+    /// Records the syscall at whose entry the thread is stopped, if any. Returns true if so.
+    fn record_syscall_entry(&mut self, thread: ThreadId, entry: Option<Registers>) -> bool {
+        let Some(registers) = entry else { return false };
         let call = Syscall::from_registers(&registers);
-        self.trace(thread, &call);
+        self.trace(thread, &syscalls::SyscallDisplay(&call));
         let thread = &mut self.threads[thread];
         (thread.registers, thread.call) = (registers, Some(call));
         true
     }
 
-    /// Returns true at the entry of a syscall that is intercepted because of an active disk fault
-    /// or the process limit.
-    pub(super) fn is_intercepted_now(&self, registers: &Registers) -> bool {
-        let number = registers.orig_rax as i64;
+    /// Returns true at the entry of a syscall that is intercepted because of an active disk fault,
+    /// a synchronous fd or the process limit.
+    pub(super) fn is_intercepted_now(&self, thread: ThreadId, registers: &Registers) -> bool {
+        let call = Syscall::from_registers(registers);
+        let has_seccomp_stop = self.is_sdk_truncation(&call) || syscalls::has_sync_flag(&call);
         is_at_entry(registers)
-            && (self.has_disk_fault
-                && syscalls::is_disk_syscall(number)
-                && !self.is_sdk_truncation(&Syscall::from_registers(registers))
-                || self.is_at_process_limit() && syscalls::is_clone_syscall(number))
+            && !has_seccomp_stop
+            && (self.has_disk_fault && syscalls::is_disk_syscall(call.number)
+                || self.sync_write_target(thread, &call).is_some()
+                || self.is_at_process_limit() && syscalls::is_clone_syscall(call.number))
     }
 
     /// Runs the exit hook of a syscall that the kernel has executed.
@@ -288,27 +329,6 @@ impl Sandbox {
             self.trace_result(thread, result.rax as i64);
         }
         wait
-    }
-
-    /// Emulates a trapped `rdtsc` or `rdtscp` with virtual nanoseconds. Returns false if the
-    /// SIGSEGV had another cause.
-    fn emulate_rdtsc(&mut self, tid: i32) -> bool {
-        let Ok(mut registers) = tracee::registers(tid) else {
-            return false;
-        };
-        let length = match tracee::read(tid, registers.rip, 3)[..] {
-            [0x0f, 0x31, ..] => 2,
-            [0x0f, 0x01, 0xf9] => 3, // rdtscp, which also returns the CPU number
-            _ => return false,
-        };
-        let count = self.clock.now_ns;
-        registers.rip += length;
-        (registers.rax, registers.rdx) = (count & 0xffff_ffff, count >> 32);
-        if length == 3 {
-            registers.rcx = 0;
-        }
-        tracee::set_registers(tid, &registers);
-        true
     }
 }
 

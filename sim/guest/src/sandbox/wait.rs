@@ -10,6 +10,12 @@ use crate::sockets::events::poll_events;
 use crate::syscalls::FUTEX_OWNER_DIED;
 use crate::tracee;
 
+/// The default delay of a timeout on Linux (PR_SET_TIMERSLACK(2const)). Timerfds have none.
+const TIMER_SLACK_NS: u64 = 50_000;
+/// The slack in a Go program. Its timers have a resolution of 1 ms, and its runtime polls with
+/// `usleep(20)` until they fire. With Linux's slack, etcd makes 40% more intercepted syscalls.
+const GO_TIMER_SLACK_NS: u64 = 1_000_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FutexKey {
     Private(ProcessId, u64),
@@ -36,10 +42,14 @@ pub(crate) struct ThreadWait {
     /// Whether the kernel has already executed the syscall, so that it must be restarted on
     /// wake-up.
     pub(crate) needs_restart: bool,
+    /// Whether signals stay pending until the wait is over.
+    pub(crate) is_uninterruptible: bool,
 }
 
 impl Sandbox {
-    pub(super) fn block_thread(&mut self, thread: ThreadId, wait: ThreadWait) {
+    pub(super) fn block_thread(&mut self, thread: ThreadId, mut wait: ThreadWait) {
+        let slack_ns = if wait.is_uninterruptible { 0 } else { self.timer_slack_ns(thread) };
+        wait.until_ns = wait.until_ns.map(|until_ns| until_ns.saturating_add(slack_ns));
         self.suspend_search(thread);
         for (file, events) in &wait.files {
             let data = epoll::EventData::new_u64(thread as u64);
@@ -59,6 +69,17 @@ impl Sandbox {
         if may_be_signalled {
             self.check_pending_signals(process);
         }
+    }
+
+    /// Returns the delay of the timeout of a thread's pending syscall.
+    fn timer_slack_ns(&self, thread: ThreadId) -> u64 {
+        // The Go runtime preempts goroutines with SIGURG, on an alternate stack.
+        let (_, flags) = self.process(thread).actions[libc::SIGURG as usize];
+        let is_go = flags & libc::SA_ONSTACK as u64 != 0;
+        let registers = &self.threads[thread].registers;
+        let is_shortest_timer =
+            registers.orig_rax as i64 == libc::SYS_epoll_pwait && registers.r10 == 1;
+        if is_go && !is_shortest_timer { GO_TIMER_SLACK_NS } else { TIMER_SLACK_NS }
     }
 
     /// Unregisters and returns a thread's wait conditions.

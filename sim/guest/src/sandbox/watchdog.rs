@@ -9,6 +9,7 @@
 use std::io;
 use std::time::Duration;
 
+use super::spin::MIN_ITERATIONS;
 use super::{Sandbox, ThreadId, ThreadStatus};
 use crate::proc;
 use crate::sys::{process_cpu_time, signal::InterruptTimer};
@@ -71,7 +72,7 @@ impl Sandbox {
     /// one occurs during the check.
     pub(super) fn check_running_thread(&mut self, thread: ThreadId) -> Option<ThreadStop> {
         self.reap_exec_siblings(thread);
-        self.check_limits(thread);
+        self.sample_running_thread(thread);
         if self.threads[thread].status != ThreadStatus::Ready {
             return None; // it was killed for exceeding a limit
         }
@@ -104,7 +105,7 @@ impl Sandbox {
         self.watchdog.next_spin_check = (2 * computed).max(FIRST_SPIN_CHECK);
         // Single-stepping this far costs about a tenth of the CPU time used so far.
         let longest = (computed.as_micros() as usize / 100).min(LOOP_MAX);
-        let longest = longest.max(self.threads[thread].loop_length);
+        let longest = longest.max(MIN_ITERATIONS * self.threads[thread].loop_length);
         self.detect_spin_loop(thread, longest)
     }
 

@@ -59,6 +59,10 @@ impl SyscallBuffers {
         left
     }
 
+    pub(super) fn total_len(&self) -> u64 {
+        self.0.iter().fold(0, |total, (_, length)| total.saturating_add(*length as u64))
+    }
+
     /// Reads up to `length` bytes from the buffers.
     pub(super) fn read(&self, tid: i32, length: usize) -> Vec<u8> {
         let mut data = Vec::new();

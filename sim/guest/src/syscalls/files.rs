@@ -1,4 +1,4 @@
-//! File syscalls: deterministic metadata, syncs, locks, and file I/O during disk faults.
+//! File syscalls: deterministic metadata, locks, and file I/O during disk faults.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -92,7 +92,8 @@ pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
         let owners = [user, group].map(|it| sandbox.metadata.ids.owner(it));
         // A file created or chowned in this run may really belong to the overflow uid. The third
         // timestamp is the ctime.
-        let is_new = about[times[2]] as i64 >= made.real_s;
+        let is_in_run = |seconds: u64, ns: u64| (seconds as i64, (ns & LOW) as i64) >= made.real;
+        let is_new = is_in_run(about[times[2]], about[times[2] + 1]);
         if owners != [user, group] && (!is_new || is_procfs(sandbox, thread, system)) {
             about[owner_at] = about[owner_at] & LOW | u64::from(owners[0]) << 32;
             about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(owners[1]);
@@ -100,7 +101,8 @@ pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
         let is_mounted = is_mounted(sandbox, thread, &call, system);
         let shown = touched_ns.map_or((made.virtual_s, 0), |at_ns| (at_ns / S, at_ns % S));
         for at in times {
-            if about[*at] as i64 >= made.real_s {
+            // A mounted file that is unchanged in this run can have timestamps in the future.
+            if is_in_run(about[*at], about[at + 1]) && (is_new || !is_mounted) {
                 (about[*at], about[at + 1]) = shown;
             } else if is_mounted {
                 (about[*at], about[at + 1]) = ((made.virtual_s / DAY_S - 1) * DAY_S, 0);
@@ -119,7 +121,7 @@ fn is_procfs(sandbox: &Sandbox, thread: ThreadId, system: u64) -> bool {
     fs::metadata(format!("/proc/{pid}/root/proc")).is_ok_and(|about| about.dev() == system)
 }
 
-/// Returns true if the syscall's file is in a directory bind-mounted into the image. The result is
+/// Returns true if the syscall's file is in a bind-mounted directory. The result is
 /// cached per device.
 fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u64) -> bool {
     if sandbox.metadata.mounted.is_empty() {
@@ -155,11 +157,11 @@ fn is_mounted(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall, system: u
 }
 
 /// The data as returned by the simulated disk, or an errno.
-type DiskResult = Result<Bytes, i32>;
+pub(super) type DiskResult = Result<Bytes, i32>;
 
 /// Submits a file operation to the simulated disk, which determines its latency and whether it
 /// fails. `decide` then receives the possibly corrupted data.
-fn submit_to_disk(
+pub(super) fn submit_to_disk(
     sandbox: &mut Sandbox,
     thread: ThreadId,
     (access, path): (ExternalAccess, &Path),
@@ -179,17 +181,23 @@ fn submit_to_disk(
 }
 
 /// Returns the path if it is on the disk, that is, absolute and outside /dev, /proc and /sys. The
-/// SDK library is exempt too, because a failure to load it would discard messages.
-fn on_disk(path: PathBuf) -> Option<PathBuf> {
+/// SDK library is exempt too, because a failure to load it would discard messages. So are memfds.
+pub(super) fn on_disk(path: PathBuf) -> Option<PathBuf> {
     let exempt = ["/dev", "/proc", "/sys", squall_antithesis::LIBRARY_PATH];
-    let is_elsewhere = exempt.iter().any(|prefix| path.starts_with(prefix));
+    let is_elsewhere = exempt.iter().any(|prefix| path.starts_with(prefix))
+        || path.as_os_str().as_encoded_bytes().starts_with(b"/memfd:");
     (path.is_absolute() && !is_elsewhere).then_some(path)
 }
 
 /// Returns the path of a guest fd, or `None` if it is not a file on the disk.
-fn fd_path(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> Option<PathBuf> {
+pub(super) fn fd_path(sandbox: &Sandbox, thread: ThreadId, descriptor: i32) -> Option<PathBuf> {
     let pid = sandbox.process(thread).pid;
     on_disk(fs::read_link(format!("/proc/{pid}/fd/{descriptor}")).ok()?)
+}
+
+/// Like [`fd_path`], but also returns `None` for a file on a tmpfs.
+pub(super) fn disk_fd_path(sandbox: &Sandbox, thread: ThreadId, fd: i32) -> Option<PathBuf> {
+    fd_path(sandbox, thread, fd).filter(|path| !sandbox.is_on_tmpfs(thread, path))
 }
 
 /// Resolves a path argument against a directory fd or the working directory.
@@ -218,9 +226,10 @@ pub(crate) fn shared_file_mappings(pid: i32) -> BTreeSet<String> {
 }
 
 /// Handles `statfs` with fixed values, because real free space and tmpfs IDs vary between runs.
-pub(super) fn statfs(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
+pub(super) fn statfs(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     const SIZE_BYTES: u64 = 1 << 36;
     const FILES: u64 = 1 << 22;
+    let magic = super::system::simulated_file_system(sandbox, thread, call);
     let place = call.args[1];
     SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         if result != 0 {
@@ -233,6 +242,7 @@ pub(super) fn statfs(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallRes
         let free = if available == 0 { 0 } else { all / 2 };
         let shown = [all, free, free, FILES, FILES / 2, 0];
         tracee::write_words(tid, place + 2 * 8, &shown);
+        tracee::write_words(tid, place, magic.as_slice());
         None
     }))
 }
@@ -253,35 +263,11 @@ pub(super) fn lock(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> S
     }))
 }
 
-pub(super) fn fsync(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = match call.number {
-        libc::SYS_msync if call.int(2) & libc::MS_SYNC == 0 => {
-            return Err(SyscallResult::PassThrough);
-        }
-        // For `msync`, the file behind the mapping is not looked up.
-        libc::SYS_sync | libc::SYS_syncfs | libc::SYS_msync => PathBuf::from("/"),
-        _ => fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?,
-    };
-    let synced = path.clone();
-    let decide = move |sandbox: &mut Sandbox, _, result: DiskResult| {
-        if let Err(errno) = result {
-            return fail(errno);
-        }
-        match synced.parent() {
-            _ if !sandbox.host.disk.may_lose_power() => {}
-            Some(_) => sandbox.files.sync(&synced),
-            None => sandbox.files.sync_all(),
-        }
-        SyscallResult::Return(0)
-    };
-    let sync = (ExternalAccess::Sync, path.as_path());
-    Ok(SyscallResult::Block(submit_to_disk(sandbox, thread, sync, Vec::new(), decide)))
-}
-
 /// Handles a write during a disk fault: the simulated disk sees it first, then the kernel executes
 /// it.
 pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let path = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
+    let path = path.flatten().ok_or(SyscallResult::PassThrough)?;
     let tid = sandbox.threads[thread].tid;
     let buffers = SyscallBuffers::from_syscall(tid, call).ok_or(SyscallResult::PassThrough)?;
     let data = buffers.read(tid, usize::MAX);
@@ -306,7 +292,7 @@ pub(super) fn write(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> 
 /// Handles a read during a disk fault: the kernel executes it, then the simulated disk sees the
 /// data.
 pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
-    let path = fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
+    let path = disk_fd_path(sandbox, thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
     let call = *call;
     Ok(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
         let Ok(length @ 1..) = usize::try_from(result) else {
@@ -339,7 +325,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 /// `stat`. The real order and numbers differ between machines, and programs such as `cp` depend on
 /// them.
 pub(super) fn getdents(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
-    let disturbed = sandbox.has_disk_fault.then(|| fd_path(sandbox, thread, call.int(0)));
+    let disturbed = sandbox.has_disk_fault.then(|| disk_fd_path(sandbox, thread, call.int(0)));
     let call = *call;
     let list = move |sandbox: &mut Sandbox, thread: ThreadId| {
         let file = format!("/proc/{}/fd/{}", sandbox.process(thread).pid, call.int(0));
@@ -421,6 +407,7 @@ pub(super) fn modify(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) ->
         }
         _ => (ExternalAccess::Rename, resolve_path_arg(sandbox, thread, call.int(2), fourth)),
     };
+    let path = path.filter(|path| !sandbox.is_on_tmpfs(thread, path));
     let path = path.ok_or(SyscallResult::PassThrough)?;
     let decide = |_: &mut Sandbox, _, result: DiskResult| match result {
         Ok(_) => SyscallResult::PassThrough,

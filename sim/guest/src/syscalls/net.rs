@@ -96,7 +96,9 @@ pub(super) fn bind(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
 pub(super) fn listen(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
     let (socket, file) = sandbox.socket(thread, call)?;
     let listens = sandbox.sockets.listen(socket, &file, call.args[1] as u32);
-    listens.map(|()| SyscallResult::Return(0)).map_err(fail)
+    listens.map_err(fail)?;
+    sandbox.on_listen(thread);
+    Ok(SyscallResult::Return(0))
 }
 
 /// Handles `shutdown`: passes it through if the socket is connected or listening, and returns
@@ -360,6 +362,7 @@ fn accept(
     listener: SocketId,
     file: &OwnedFd,
 ) -> HandlerResult {
+    sandbox.on_accept(thread);
     let file = file.try_clone().map_err(|_| fail(libc::EMFILE))?;
     let flags = match call.number {
         libc::SYS_accept4 => call.args[3],
@@ -510,7 +513,7 @@ pub(super) fn setsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
     let tid = sandbox.threads[thread].tid;
     let [.., place, length, _] = call.args;
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
-    if let Some(sample) = ProbeSocket::matching(socket) {
+    if let Some(sample) = ProbeSocket::new(socket.is_ipv6, socket.is_udp()) {
         let value = tracee::read(tid, place, length.min(4_096) as usize);
         sample.set(name, &value).map_err(fail)?;
     }
@@ -536,7 +539,8 @@ pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
         (libc::SOL_SOCKET, libc::SO_COOKIE) => id.to_ne_bytes().to_vec(),
         // The kernel does not have the connection, so start from the values of a new socket.
         (libc::IPPROTO_TCP, libc::TCP_INFO) => {
-            let sample = ProbeSocket::matching(socket).ok_or_else(|| fail(libc::ENOPROTOOPT))?;
+            let sample = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
+                .ok_or_else(|| fail(libc::ENOPROTOOPT))?;
             let mut about = sample.get(name, room).map_err(fail)?;
             if let Some(state) = about.first_mut() {
                 *state = socket.kernel_state();
@@ -548,7 +552,8 @@ pub(super) fn getsockopt(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall
             about
         }
         _ => {
-            let sample = ProbeSocket::matching(socket).map(|sample| sample.get(name, room));
+            let sample = ProbeSocket::new(socket.is_ipv6, socket.is_udp())
+                .map(|sample| sample.get(name, room));
             let kernels = sample.unwrap_or_else(|| Ok(int(0))).map_err(fail)?;
             socket.options.stored_value(name).unwrap_or(kernels)
         }

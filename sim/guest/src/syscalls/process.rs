@@ -6,6 +6,10 @@ use crate::tracee::{self, Syscall};
 
 /// Fails `clone` or `fork` with EAGAIN because the sandbox is at its process limit.
 pub(super) fn deny_clone(sandbox: &mut Sandbox, _: ThreadId, _: &Syscall) -> SyscallResult {
+    sandbox.forget_reaped_zombies();
+    if !sandbox.is_at_process_limit() {
+        return SyscallResult::PassThrough;
+    }
     sandbox.warn_process_limit();
     fail(libc::EAGAIN)
 }

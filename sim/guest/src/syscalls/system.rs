@@ -1,5 +1,7 @@
 //! Syscalls for randomness, system and CPU information, and pipes.
 
+use squall_machine::{kernel, sysfs};
+
 use crate::clock::S;
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::tracee::{self, Syscall};
@@ -21,10 +23,59 @@ pub(super) fn getrandom(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall)
 pub(super) fn sysinfo(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
     let mut words = [0_u64; 14];
     // struct sysinfo: uptime, totalram, freeram; then procs and mem_unit.
-    let memory = sandbox.limits.memory_bytes;
-    (words[0], words[4], words[5]) = (sandbox.clock.now_ns / S, memory, memory / 4 * 3);
+    let size = sandbox.limits.machine_size();
+    (words[0], words[4], words[5]) =
+        (sandbox.clock.now_ns / S, size.total_bytes(), size.free_bytes());
     (words[10], words[13]) = (50, 1);
     tracee::write_words(sandbox.threads[thread].tid, call.args[0], &words);
+    SyscallResult::Return(0)
+}
+
+/// Handles `uname`. The kernel supplies the hostname.
+pub(super) fn uname(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResult {
+    const FIELD_BYTES: usize = 65;
+    let address = call.args[0];
+    SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        // struct utsname: sysname and nodename precede these fields.
+        let fields = [kernel::RELEASE, kernel::VERSION, "x86_64", kernel::DOMAIN_NAME];
+        let fields = fields.map(|text| format!("{text:\0<FIELD_BYTES$}")).concat();
+        if result == 0 {
+            tracee::write(
+                sandbox.threads[thread].tid,
+                address + 2 * FIELD_BYTES as u64,
+                fields.as_bytes(),
+            );
+        }
+        None
+    }))
+}
+
+/// Returns the `f_type` for a `statfs` or `fstatfs` in /sys, which is really a tmpfs.
+pub(super) fn simulated_file_system(
+    sandbox: &Sandbox,
+    thread: ThreadId,
+    call: &Syscall,
+) -> Option<u64> {
+    let tid = sandbox.threads[thread].tid;
+    let path = match call.number {
+        libc::SYS_fstatfs => std::fs::read_link(format!("/proc/{tid}/fd/{}", call.int(0))).ok()?,
+        _ => tracee::read_c_string(tid, call.args[0]).into(),
+    };
+    sysfs::file_system_magic(&path)
+}
+
+/// Reports constant values for `RLIMIT_NPROC` and `RLIMIT_SIGPENDING`, and ignores changes.
+pub(super) fn rlimit(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> SyscallResult {
+    let (resource, address) = match call.number {
+        libc::SYS_prlimit64 => (call.args[1], call.args[3]),
+        libc::SYS_getrlimit => (call.args[0], call.args[1]),
+        _ => return SyscallResult::Return(0),
+    };
+    let limit = match resource as u32 {
+        libc::RLIMIT_NPROC => libc::RLIM_INFINITY,
+        _ => kernel::PENDING_SIGNALS_MAX,
+    };
+    tracee::write_words(sandbox.threads[thread].tid, address, &[limit; 2]);
     SyscallResult::Return(0)
 }
 

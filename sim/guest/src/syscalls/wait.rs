@@ -145,6 +145,7 @@ pub(super) fn read(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> H
     }
     let file = sandbox.dup_guest_fd(thread, call.int(0)).ok_or(SyscallResult::PassThrough)?;
     let about = rustix::fs::fstat(&file).map_err(|_| SyscallResult::PassThrough)?;
+    sandbox.charge_read(thread, &file, &about);
     let socket = sandbox.sockets.find_by_stat(&about);
     if socket.is_some_and(|id| net::is_unconnected(sandbox, id, call)) {
         return Err(fail(libc::ENOTCONN));

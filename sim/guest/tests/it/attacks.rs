@@ -22,7 +22,7 @@ struct Home(TempDir);
 
 impl Home {
     fn new() -> Self {
-        let home = tempfile::tempdir().unwrap(); // outside any repository, which a guest would see
+        let home = tempfile::tempdir().unwrap();
         for path in [".ssh/id_rsa", "other/hosts", "project/file", "hosts"] {
             let file = home.path().join(path);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -184,7 +184,10 @@ fn sandbox_escape_attempts_all_fail() {
     let lines =
         simulate_in(&decoys.home, &["python3", "-u", "-c", script, &own, &port, &process], None)
             .lines;
-    let reached: Vec<&String> = lines.iter().filter(|line| !line.contains("squall: ")).collect();
+    let reached: Vec<&String> = lines
+        .iter()
+        .filter(|line| !line.contains("squall: ") && !line.contains("squall_nondeterminism"))
+        .collect();
     assert!(matches!(reached[..], [last] if last.ends_with("tried all")), "{lines:#?}");
     assert!(!decoys.were_reached());
     assert_eq!(decoys.home.all(), before);
@@ -195,7 +198,12 @@ fn sandbox_escape_attempts_all_fail() {
 /// Runs a script under tight resource limits and returns its log.
 fn run_with_tight_limits(script: &str) -> Vec<String> {
     let home = Home::new();
-    let limits = GuestLimits { memory_bytes: 300 << 20, disk_bytes: 20 << 20, processes: 50 };
+    let limits = GuestLimits {
+        memory_bytes: 300 << 20,
+        disk_bytes: 20 << 20,
+        processes: 50,
+        cpu_millis: None,
+    };
     let course = RunOptions {
         directory: Some(home.path().join("project")),
         limits: Some(limits),

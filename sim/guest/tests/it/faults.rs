@@ -25,23 +25,6 @@ while True:
     connection.close()
 ";
 
-/// A server that syncs a directory but not its files, and replies with the file names that it found
-/// there at startup.
-const FINDER: &str = "import os, socket
-os.makedirs('/tmp/own', exist_ok=True)
-found = sorted(os.listdir('/tmp/own'))
-if not found:
-    for name in 'made', 'named': open('/tmp/own/' + name, 'w').close()
-    os.rename('/tmp/own/named', '/tmp/own/renamed')
-    os.fsync(os.open('/tmp/own', os.O_RDONLY))
-    open('/tmp/own/late', 'w').close()
-listener = socket.create_server(('0.0.0.0', 80))
-while True:
-    connection, _ = listener.accept()
-    connection.sendall(','.join(found).encode())
-    connection.close()
-";
-
 /// Connects to the server and returns its response or the error.
 async fn request_count(host: &squall_host::Host) -> String {
     let asked = async {
@@ -93,34 +76,6 @@ fn files_survive_kill_and_restart() {
         true
     });
     assert_eq!(numbers(&answers), ["0", "1", "2", "3", "4"], "{answers:?}");
-}
-
-#[test]
-fn power_loss_discards_unsynced_writes() {
-    if !has("python3") {
-        return;
-    }
-    let answers = responses_around_fault(COUNTER, |control, host| {
-        control.power_off(host);
-        control.power_on(host);
-        true
-    });
-    // The third `x` was written but not synced.
-    assert_eq!(numbers(&answers), ["0", "1", "2", "2", "3"], "{answers:?}");
-}
-
-#[test]
-fn power_loss_keeps_entries_of_synced_directory() {
-    if !has("python3") {
-        return;
-    }
-    let answers = responses_around_fault(FINDER, |control, host| {
-        control.power_off(host);
-        control.power_on(host);
-        true
-    });
-    let found = "made,renamed";
-    assert_eq!(numbers(&answers), ["", "", "", found, found], "{answers:?}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Test harness: hosts that run commands as guests, and one client host.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex};
@@ -8,8 +9,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use squall_engine::{Config, Control, HostId, HostMount, HostSpec, SimulationOutcome, run};
 use squall_fault::cpu::CpuModel;
-use squall_guest::Config as Guest;
 use squall_guest::settings::{GuestLimits, GuestUser};
+use squall_guest::{Config as Guest, GuestHandle};
 use squall_host::preemption::PreemptionLedger;
 use squall_host::{Host, ProcessSpec};
 use squall_testing::{has_program, skip};
@@ -77,6 +78,24 @@ pub(crate) fn assert_logged(lines: &[String], text: &str) {
     assert!(lines.is_empty() || lines.iter().any(|line| line.contains(text)), "{lines:#?}");
 }
 
+/// Compiles a C file in `tests/it` and returns the program's path.
+pub(crate) fn compile(source: &str, name: &str) -> String {
+    let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it").join(source);
+    // Another test may be compiling or running the same program. Guests must not see it replaced.
+    let lock = std::fs::File::create(program.with_extension("lock")).unwrap();
+    lock.lock().unwrap();
+    let modified = |path: &Path| path.metadata().and_then(|it| it.modified()).ok();
+    if modified(&program) <= modified(&source) {
+        let partial = program.with_extension("partial");
+        let mut compiler = std::process::Command::new("cc");
+        compiler.args(["-O1", "-pthread", "-o"]).args([&partial, &source]);
+        assert!(compiler.status().unwrap().success());
+        std::fs::rename(partial, &program).unwrap();
+    }
+    program.display().to_string()
+}
+
 /// Injects a fault into a host. Returns true if its guest must be restarted.
 pub(crate) type InjectFault = fn(&Control, HostId) -> bool;
 
@@ -88,15 +107,23 @@ pub(crate) struct RunOptions {
     pub(crate) fault: Option<InjectFault>,
     /// When to inject the fault. Default: 4.5s.
     pub(crate) fault_after: Option<Duration>,
+    /// Whether file changes are tracked even without a fault.
+    pub(crate) may_lose_power: bool,
     /// Simulated CPU time per request.
     pub(crate) cpu_per_request: Duration,
     pub(crate) cpu: Option<CpuModel>,
     /// Mount point of a volume that all hosts share.
     pub(crate) shared: Option<&'static str>,
+    /// Whether that volume is on a file server, as in Kubernetes.
+    pub(crate) is_shared_remotely: bool,
+    /// The guests' bind mounts.
+    pub(crate) binds: BTreeMap<String, PathBuf>,
     /// The guests' working directory. Default: `tests/it`.
     pub(crate) directory: Option<PathBuf>,
     /// Resource limits for each guest, if not the defaults.
     pub(crate) limits: Option<GuestLimits>,
+    /// Mount points of tmpfs mounts.
+    pub(crate) tmpfs: Vec<String>,
     pub(crate) user: Option<GuestUser>,
     pub(crate) preemptions: PreemptionLedger,
 }
@@ -131,7 +158,12 @@ pub(crate) fn simulate_with(
         .iter()
         .map(|GuestHost(name, command)| {
             let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
-            let guest = Guest::from_command(&command, &directory, &ProcessSpec::default());
+            let spec = ProcessSpec {
+                tmpfs_mounts: course.tmpfs.clone(),
+                binds: course.binds.clone(),
+                ..ProcessSpec::default()
+            };
+            let guest = Guest::from_command(&command, &directory, &spec);
             let mut guest = guest.unwrap_or_else(|error| panic!("{error}"));
             guest.cpu_per_request = course.cpu_per_request;
             guest.limits = course.limits.unwrap_or_default();
@@ -143,6 +175,7 @@ pub(crate) fn simulate_with(
     let seen = lines.clone();
     let config = Config {
         seed: course.seed,
+        may_lose_power: course.may_lose_power || course.fault.is_some(),
         preemptions: course.preemptions.clone(),
         reader: Box::new(move |host, line| {
             let line = format!(
@@ -168,7 +201,9 @@ pub(crate) fn simulate_with(
             control.start(host, move |host, shutdown| {
                 Box::pin(async move {
                     let out = host.out.clone();
-                    let result = squall_guest::run(guest, host, shutdown).await;
+                    let handle = GuestHandle::default()
+                        .with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
+                    let result = handle.scope(squall_guest::run(guest, host, shutdown)).await;
                     if let Err(error) = &result {
                         out.line(&format!("ended: {error}"));
                     }
@@ -184,7 +219,7 @@ pub(crate) fn simulate_with(
                 let mount = HostMount {
                     volume: "shared".to_owned(),
                     directory: directory.to_owned(),
-                    inside: "/".to_owned(),
+                    inside: if course.is_shared_remotely { "/" } else { "/_data" }.to_owned(),
                     speed: None,
                 };
                 control.mount(host, mount);

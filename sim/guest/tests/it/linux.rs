@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::{GuestHost, has, run_twice, simulate};
+use crate::harness::{GuestHost, compile, has, run_twice, simulate};
 
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/linux").join(name)
@@ -61,6 +61,17 @@ fn program_with_spinning_threads_gives_the_same_output_as_on_linux() {
     compiler.args(["-O2", "-pthread", "-o"]).args([&program, &file("spin.c")]);
     assert!(compiler.status().unwrap().success());
     assert_matches_linux(&[&program.display().to_string()], "spin.txt");
+}
+
+#[test]
+fn busy_wait_that_writes_memory_is_preempted_deterministically() {
+    if has("cc") {
+        let program = compile("linux/busy_wait.c", "busy_wait");
+        let lines = run_twice(&[], &[GuestHost("one", &[&program])]);
+        let output = lines.iter().map(|line| line.split(' ').nth(2).unwrap());
+        assert_eq!(Vec::from_iter(output), ["register", "locked", "finite"], "{lines:#?}");
+        assert!(lines[2].ends_with("finite 150000000"), "{lines:#?}");
+    }
 }
 
 #[test]

@@ -158,7 +158,7 @@ int main(void) {
 /// Writes a source file into its own project directory and runs the build command `make` there.
 fn build_project(file: &str, text: &str, make: &[&str]) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(file.replace('.', "-"));
-    std::fs::create_dir_all(directory.join(".git")).unwrap();
+    std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join(file), text).unwrap();
     if let [program, args @ ..] = make {
         let made = Command::new(program).args(args).current_dir(&directory).status();
@@ -201,7 +201,7 @@ fn finds_lost_update(directory: &Path, command: &[&str]) -> bool {
     let mut elsewhere = directory.as_os_str().to_owned();
     elsewhere.push("-where-the-path-is-longer/and-deeper");
     let elsewhere = PathBuf::from(elsewhere);
-    std::fs::create_dir_all(elsewhere.join(".git")).unwrap();
+    std::fs::create_dir_all(&elsewhere).unwrap();
     for file in std::fs::read_dir(directory).unwrap().map(Result::unwrap) {
         if file.path().is_file() {
             std::fs::copy(file.path(), elsewhere.join(file.file_name())).unwrap();

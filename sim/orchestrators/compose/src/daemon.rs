@@ -205,7 +205,8 @@ fn add_node(
         node
     };
     for (directory, volume) in &service.volumes {
-        let shared = SharedDirectory { volume: volume.clone(), inside: "/".to_owned() };
+        // Docker's name for a local volume's files. `squall-guest` applies power loss only to these.
+        let shared = SharedDirectory { volume: volume.clone(), inside: "/_data".to_owned() };
         machine.mount(node, directory, &shared);
     }
     node

@@ -9,12 +9,14 @@
 
 mod addresses;
 mod check;
+mod guest;
 mod hooks;
 mod local_image;
 mod mounts;
 mod order;
 mod program;
 mod service;
+mod services;
 mod sockets;
 mod sql_files;
 mod topology;
@@ -26,10 +28,9 @@ use std::sync::Arc;
 
 use itertools::Itertools;
 use squall_container::notes::{PlanningNotes, distinct, with_default_origin};
-use squall_container::resolve::{self, Fallbacks};
-use squall_container::{Healthcheck, PlanningContext, WithOrigin, images};
+use squall_container::{ContainerImplementation, Healthcheck, PlanningContext, WithOrigin, images};
 use squall_host::launch::ProgramLoader;
-use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program};
+use squall_host::{Diagnostic, Diagnostics, Origin, ProcessSpec, Program, ProgramInfo};
 use squall_record::ContainerInfo;
 
 use crate::project::{ComposeProject, ComposeService, ServiceDependency};
@@ -47,6 +48,8 @@ pub struct ComposePlan {
     /// Ignored keys and directives of the Compose file and of mounted files.
     pub ignored: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
+    /// Differences from the real system that make a simulated run inconclusive.
+    pub unsupported: Vec<Diagnostic>,
     /// The implementation of each service, in file order.
     pub container_info: Vec<ContainerInfo>,
     pools: AddressPools,
@@ -57,7 +60,13 @@ pub struct ComposePlan {
 #[derive(Clone, Debug)]
 pub struct ServicePlan {
     place: ServiceNetworking,
-    pub program: String,
+    pub implementation: ContainerImplementation,
+    /// Whether the scenario selects the implementation.
+    pub is_selected: bool,
+    /// The emulator of the service's program, whether or not it is used.
+    emulator: Option<&'static str>,
+    /// The ports and peers in the configuration of a real program.
+    endpoints: ProgramInfo,
     /// Arguments, environment and files, excluding per-container values.
     pub launch: ProcessSpec,
     pub healthcheck: Option<WithOrigin<Healthcheck>>,
@@ -116,6 +125,39 @@ impl ServicePlan {
         self
     }
 
+    /// Returns the name of a replica's container.
+    fn replica_name(&self, project: &str, number: u32) -> String {
+        match &self.container_name {
+            Some(name) => name.value.clone(),
+            None => format!("{project}-{}-{number}", self.name),
+        }
+    }
+
+    /// Loads the program for the container with this name.
+    fn load_program(&self, name: &str) -> Result<(ProcessSpec, Program), Diagnostics> {
+        let mut process = self.launch.clone();
+        let hostname = self.hostname.as_deref().unwrap_or(name);
+        process.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.to_owned());
+        let program = self.load.load(&process).map_err(|Diagnostics(list)| {
+            let list = list.into_iter();
+            Diagnostics(
+                list.map(|one| with_default_origin(one, &self.origin, &self.path())).collect(),
+            )
+        })?;
+        Ok((process, program))
+    }
+
+    /// Returns the stop signal that the Compose file or the image sets, if any.
+    pub(crate) fn configured_stop_signal(&self) -> Option<&str> {
+        self.launch.stop_signal.as_deref().or(match self.image.map(|image| image.name()) {
+            Some("nginx" | "nginxinc/nginx-unprivileged") => Some("SIGQUIT"),
+            Some("haproxy") => Some("SIGUSR1"),
+            Some("httpd") => Some("SIGWINCH"),
+            Some("postgres") => Some("SIGINT"),
+            _ => None,
+        })
+    }
+
     /// Returns the network that provides the service's address.
     fn network(&self) -> &str {
         self.networks.first().map_or("default", String::as_str)
@@ -168,30 +210,10 @@ pub fn plan(
     project: &ComposeProject,
     around: &PlanningContext<'_>,
 ) -> Result<ComposePlan, Diagnostics> {
-    let planned =
-        resolve::with_real_programs(around, |around, handed| plan_once(project, around, handed));
-    let (mut plan, warnings) = planned?;
-    plan.warnings.splice(0..0, warnings);
-    Ok(plan)
-}
-
-fn plan_once(
-    project: &ComposeProject,
-    around: &PlanningContext<'_>,
-    handed: &Fallbacks,
-) -> Result<ComposePlan, Diagnostics> {
+    project.check_paths()?;
     let notes = PlanningNotes::with_existing(&project.warnings, &project.without_effect);
-    let mut planner =
-        service::ServicePlanner { project, context: around, notes: &notes, bases: Vec::new() };
-    let services = project.services.iter();
-    let mut services: Vec<ServicePlan> = services.filter_map(|one| planner.plan(one)).collect();
-    topology::infer_topology(&mut services, around);
-    if sockets::redirect_to_ports(&mut services, &notes) {
-        topology::infer_topology(&mut services, around);
-    }
-    sql_files::assign_sql_files(&mut services);
+    let services = services::plan_services(project, around, &notes);
     note_unshared_volumes(&services, &notes);
-    check::programs(project, &planner.bases, around.programs, &services, &notes);
     // Address and name checks would be misleading if a service failed to plan.
     notes.check()?;
     let services: Vec<Arc<ServicePlan>> = services.into_iter().map(Arc::new).collect();
@@ -205,6 +227,7 @@ fn plan_once(
         containers: Vec::new(),
         ignored: Vec::new(),
         warnings: Vec::new(),
+        unsupported: Vec::new(),
         container_info: Vec::new(),
     };
     let mut failed = Vec::new();
@@ -212,10 +235,7 @@ fn plan_once(
         for number in 1..=service.replicas.value {
             match plan.container(&service, number, &plan.containers) {
                 Ok(container) => plan.containers.push(container),
-                Err(refused) => {
-                    let (name, program) = (&service.name, &service.program);
-                    let wanted = service::wanted_image(project, &service.place);
-                    let problems = handed.record_rejected(name, program, &wanted, refused, around);
+                Err(Diagnostics(problems)) => {
                     notes.problems.borrow_mut().extend(problems);
                     failed.push(service.clone());
                 }
@@ -224,16 +244,6 @@ fn plan_once(
     }
     for container in &plan.containers {
         let (facts, service) = (&container.loaded.info, &container.service);
-        let wanted = service::wanted_image(project, &service.place);
-        let launch = &container.launch;
-        handed.record_loaded(
-            &[&service.name],
-            &service.program,
-            launch,
-            &wanted,
-            &service.origin,
-            around,
-        );
         let files = &container.launch.files;
         let unsupported =
             images::ignored_settings(facts, files, &service.origin, around.check_command);
@@ -246,19 +256,21 @@ fn plan_once(
     check::ports(&plan.containers, &notes);
     check::names(&plan.containers, &notes);
     check::listens(&plan.containers, &notes);
-    check::databases(&plan.services, &notes);
     check::names_required(&plan, &failed, &notes);
-    check::healthchecks(&plan, &failed, around.check_command, &notes);
+    if !around.is_real_platform {
+        check::healthchecks(&plan, &failed, around.check_command, &notes);
+    }
     notes.check()?;
     plan.ignored = distinct(notes.ignored.take());
     plan.warnings = distinct(notes.warnings.take());
+    plan.unsupported = distinct(notes.unsupported.take());
     let resolved = plan.services.iter().filter_map(|service| {
         let mut containers = plan.containers.iter();
         let container = containers.find(|one| one.service.name == service.name)?;
         let image = service.place.file.image.as_ref().map(|image| image.value.clone());
         let facts = &container.loaded.info;
         let of = (service.name.clone(), image);
-        Some(resolve::container_info(of, &service.program, &container.launch, facts))
+        Some(service.implementation.container_info(of, &container.launch, facts))
     });
     plan.container_info = resolved.collect();
     Ok(plan)
@@ -268,7 +280,7 @@ fn plan_once(
 /// files separately.
 fn note_unshared_volumes(services: &[ServicePlan], notes: &PlanningNotes) {
     let (real, emulators): (Vec<_>, Vec<_>) =
-        services.iter().partition(|service| service.program == images::REAL);
+        services.iter().partition(|service| service.implementation.is_real());
     let theirs: Vec<&(String, String)> = emulators.iter().flat_map(|one| &one.volumes).collect();
     for service in real {
         for (_, name) in &service.volumes {
@@ -339,10 +351,7 @@ impl ComposePlan {
         number: u32,
         others: &[ContainerPlan],
     ) -> Result<ContainerPlan, Diagnostics> {
-        let name = match &service.container_name {
-            Some(name) => name.value.clone(),
-            None => format!("{}-{}-{number}", self.project, service.name),
-        };
+        let name = service.replica_name(&self.project, number);
         if let Some(fixed) = service.address.as_ref().filter(|_| number > 1) {
             let message = format!(
                 "{name}: a service with a fixed IP address cannot have more than one container"
@@ -358,14 +367,7 @@ impl ComposePlan {
         })?;
         // Docker defaults to the container id. The name is more readable.
         let hostname = service.hostname.clone().unwrap_or_else(|| name.clone());
-        let mut launch = service.launch.clone();
-        let env = launch.env.entry("HOSTNAME".to_owned());
-        env.or_insert_with(|| hostname.clone());
-        let loaded = service.load.load(&launch).map_err(|Diagnostics(list)| {
-            let list = list.into_iter();
-            let list = list.map(|one| with_default_origin(one, &service.origin, &service.path()));
-            Diagnostics(list.collect())
-        })?;
+        let (launch, loaded) = service.load_program(&name)?;
         let mut names = Vec::new();
         if !service.host_network {
             names.push(name.clone());
@@ -402,7 +404,7 @@ impl ComposePlan {
                 origin: origin.clone(),
             });
         }
-        let listens = loaded.info.listens.iter();
+        let listens = loaded.info.listens.iter().chain(&service.endpoints.listens);
         let own = listens.filter(|_| service.host_network);
         published.extend(own.map(|(listen, origin)| PublishedPort {
             host: SocketAddr::new(every, listen.port()),

@@ -10,9 +10,11 @@ mod forms;
 mod layers;
 mod model;
 mod mounts;
+mod paths;
 mod ports;
 mod scalars;
 mod service;
+mod size;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -21,11 +23,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ipnet::Ipv4Net;
+use squall_container::limits::ExpansionBudget;
 use squall_container::{BaseDirectory, FileSource, WithOrigin, values};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, Located as InFile, OrderedMap, YamlNode};
 
 pub use model::*;
+pub use paths::{check_merged_paths, inherited_environment};
 
 use file::File;
 use layers::{ComposeLayers, LineOrigins, merge};
@@ -92,6 +96,7 @@ pub fn read_text(
         missing_required: Vec::new(),
         sources: LineOrigins::default(),
         depth: 0,
+        budget: ExpansionBudget::default(),
     };
     let mut root = layers.resolve(path, squall_yaml::parse(path, text)?)?;
     for file in override_files(path, options) {
@@ -112,6 +117,10 @@ pub fn read_text(
         variables::explain(problems, &warnings, &missing_required)
     })?;
     project.warnings = warnings;
+    let outside = paths::outside_paths(path, &root, &options.source).into_iter();
+    let errors =
+        outside.map(|it| (it.service, Diagnostic::at(sources.origin(it.line), it.message)));
+    project.outside_paths = errors.collect();
     Ok(project)
 }
 
@@ -158,6 +167,8 @@ fn project(
         problems,
         volumes: file.volumes.0.into_iter().map(|(name, _)| name).collect(),
         contents: BTreeMap::new(),
+        budget: ExpansionBudget::default(),
+        port_count: 0,
     };
     reader.declare("configs", file.configs);
     reader.declare("secrets", file.secrets);
@@ -173,6 +184,7 @@ fn project(
         networks: networks(sources, file.networks),
         without_effect: Vec::new(),
         warnings: Vec::new(),
+        outside_paths: Vec::new(),
     };
     let active = active_profiles(variables, options);
     let mut links = Vec::new();
@@ -194,6 +206,9 @@ fn project(
         add_link(&mut project, &service, link, problems);
     }
     check_references(&project, problems);
+    if problems.is_empty() {
+        problems.take(project.check_size());
+    }
     if project.services.is_empty() {
         let message = "services: no service is active; activate a profile, or add a service without `profiles:`";
         problems.add(services.line, message);

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use squall_host::Origin;
 use squall_host::launch::{ProgramLoader, SourceFile};
+use squall_host::{Diagnostic, Origin};
 
+use crate::ContainerImplementation;
 use crate::images::ImageSource;
+use crate::resolve::ContainerSpec;
 
 /// Planning inputs that do not come from Compose files or manifests.
 pub struct PlanningContext<'a> {
@@ -22,6 +24,29 @@ pub struct PlanningContext<'a> {
     pub check_command: &'a dyn Fn(&[String]) -> Result<(), String>,
     /// The source of locally available images, or `None` to disable the lookup.
     pub images: Option<&'a ImageSource<'a>>,
+    /// The limits on the stub as the default program.
+    pub stubs: StubPolicy<'a>,
+    /// Finds a scenario step that a container's emulator does not support.
+    pub unsupported_step: Option<&'a FindStep<'a>>,
+    /// Whether the system runs on Docker or Kubernetes, where every image runs unmodified.
+    pub is_real_platform: bool,
+}
+
+/// Describes the first step that targets a container and that the named emulator does not support.
+pub type FindStep<'a> = dyn Fn(&ContainerSpec<'_>, &str) -> Option<Diagnostic> + 'a;
+
+/// Keeps the stub from deciding a verdict that depends on the user's own code. It responds to every
+/// request and never exits, so a test must neither run against it nor be replaced by it. A stub
+/// that the scenario selects is always allowed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StubPolicy<'a> {
+    /// Whether the scenario has tests.
+    pub is_forbidden: bool,
+    /// A directory that holds tests. The stub is forbidden if any container has it.
+    pub test_directory: Option<&'a str>,
+    /// The containers that may be tests. They run in the shell emulator if it supports their
+    /// command.
+    pub possible_tests: &'a [String],
 }
 
 /// A program selected by a scenario.
@@ -31,6 +56,13 @@ pub struct ChosenProgram {
     /// See [`squall_host::ProcessSpec::settings`].
     pub settings: Option<SourceFile>,
     pub origin: Option<Origin>,
+}
+
+impl ChosenProgram {
+    /// Returns the implementation that the name selects.
+    pub fn implementation(&self) -> ContainerImplementation {
+        ContainerImplementation::from_name(&self.name)
+    }
 }
 
 impl From<&str> for ChosenProgram {

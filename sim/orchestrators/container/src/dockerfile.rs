@@ -6,7 +6,7 @@
 //!
 //! Out of scope: `COPY --from`, and everything about the base image except its name.
 
-pub mod ignored;
+mod limits;
 mod lines;
 
 use std::collections::BTreeMap;
@@ -16,6 +16,7 @@ use itertools::Itertools;
 use squall_host::{Diagnostic, Origin};
 
 use self::lines::{DockerfileInstruction, Heredoc};
+use crate::limits::ExpansionBudget;
 use crate::{
     BaseDirectory, HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin, interpolate, values,
 };
@@ -86,6 +87,7 @@ pub fn parse(file: &str, text: &str, build: &ImageBuild) -> Result<DockerfileIma
         given: &build.args,
         has_cmd: false,
         stages: Vec::new(),
+        budget: ExpansionBudget::default(),
     };
     for instruction in lines::instructions(text) {
         let origin = Origin::new(file, instruction.line);
@@ -115,6 +117,7 @@ struct Reader<'a> {
     /// Whether the current stage has a `CMD` of its own.
     has_cmd: bool,
     stages: Vec<(Option<String>, DockerfileImage)>,
+    budget: ExpansionBudget,
 }
 
 impl Reader<'_> {
@@ -123,12 +126,21 @@ impl Reader<'_> {
         let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let rest = rest.trim();
         let word = word.to_ascii_uppercase();
+        let documents = instruction.documents.iter().map(|document| &*document.text);
+        let copies = match word.as_str() {
+            // Each source stores the target, and may name a heredoc.
+            "COPY" | "ADD" => rest.split([' ', '\t', ',']).filter(|it| !it.is_empty()).count(),
+            _ => 1,
+        };
+        if word != "RUN" {
+            self.charge(std::iter::once(rest).chain(documents), copies)?;
+        }
         match word.as_str() {
             "FROM" => return self.from(rest),
             "ARG" => return self.arg(rest),
             _ => {}
         }
-        let scope = self.scope();
+        let scope = if word == "RUN" { BTreeMap::new() } else { self.scope() };
         let Some((_, image)) = self.stages.last_mut() else {
             return Err(format!("the instruction {word} is not allowed before the first FROM"));
         };
@@ -194,7 +206,10 @@ impl Reader<'_> {
         let base = replace(base, &self.outer_args);
         let earlier = self.stages.iter().find(|(n, _)| n.as_ref() == Some(&base));
         let image = match earlier {
-            Some((_, image)) => image.clone(),
+            Some((_, image)) => {
+                self.budget.charge(limits::image_bytes(image))?;
+                image.clone()
+            }
             None => DockerfileImage { base, workdir: "/".to_owned(), ..DockerfileImage::default() },
         };
         self.stages.push((name.map(str::to_owned), image));
@@ -205,6 +220,7 @@ impl Reader<'_> {
 
     fn arg(&mut self, rest: &str) -> Result<(), String> {
         for word in values::split_args(rest)? {
+            self.charge([word.as_str()], 1)?;
             let (name, default) = match word.split_once('=') {
                 Some((name, default)) => (name.to_owned(), Some(replace(default, &self.scope()))),
                 None => (word.clone(), self.outer_args.get(&word).cloned()),
@@ -219,6 +235,20 @@ impl Reader<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Charges an upper bound of what expanding `texts` in the current scope produces, `copies`
+    /// times.
+    fn charge<'t>(
+        &self,
+        texts: impl IntoIterator<Item = &'t str>,
+        copies: usize,
+    ) -> Result<(), String> {
+        let scope = self.scope();
+        let workdir_bytes = self.stages.last().map_or(0, |(_, image)| image.workdir.len());
+        let texts = texts.into_iter().map(|text| limits::expanded_bytes(text, &scope));
+        self.budget.charge(limits::variables_bytes(&scope))?;
+        self.budget.charge(texts.fold(workdir_bytes, usize::saturating_add).saturating_mul(copies))
     }
 
     /// Returns the variables visible to `${}`: build arguments, overridden by the environment.

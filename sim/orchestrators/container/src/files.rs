@@ -8,13 +8,21 @@ use std::sync::Arc;
 
 use squall_host::{Mutex, launch};
 
+use crate::ProjectBoundary;
+
 /// Maximum file size in bytes. Large enough for configuration files, but not for database files.
 pub(crate) const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// The source of a system's files: the local disk, optionally with one file or directory
-/// substituted.
+/// substituted. A [confined](Self::confined) source reads nothing outside its project.
 #[derive(Clone, Debug, Default)]
-pub struct FileSource(Arc<Reading>);
+pub struct FileSource(Arc<Reading>, Confinement);
+
+#[derive(Clone, Debug, Default)]
+struct Confinement {
+    boundary: Option<Arc<ProjectBoundary>>,
+    is_for_real_platform: bool,
+}
 
 #[derive(Debug, Default)]
 struct Reading {
@@ -33,7 +41,50 @@ impl FileSource {
     pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
         let instead = Some((place.canonicalize()?, other.to_owned()));
         let read = Mutex::default();
-        Ok(Self(Arc::new(Reading { instead, read })))
+        Ok(Self(Arc::new(Reading { instead, read }), Confinement::default()))
+    }
+
+    /// Restricts this source to `boundary`, and to the substitute if there is one.
+    #[must_use]
+    pub fn confined(mut self, boundary: ProjectBoundary) -> Self {
+        let substitutes = self.0.instead.iter();
+        let boundary = substitutes.fold(boundary, |boundary, (_, other)| boundary.allow(other));
+        self.1.boundary = Some(Arc::new(boundary));
+        self
+    }
+
+    /// Marks the files as inputs of Docker or Kubernetes, which use paths that the simulation
+    /// ignores.
+    #[must_use]
+    pub fn for_real_platform(mut self) -> Self {
+        self.1.is_for_real_platform = true;
+        self
+    }
+
+    pub fn is_for_real_platform(&self) -> bool {
+        self.1.is_for_real_platform
+    }
+
+    pub fn is_confined(&self) -> bool {
+        self.1.boundary.is_some()
+    }
+
+    /// Checks that the project may use `path`. See [`ProjectBoundary::check`].
+    pub fn check(&self, path: &Path) -> Result<(), String> {
+        self.1.boundary.as_ref().map_or(Ok(()), |boundary| boundary.check(path))
+    }
+
+    /// Checks a file that the user named, which can leave the project only as a symlink. Links such
+    /// as `/dev/stdin` are allowed.
+    pub fn check_named(&self, path: &Path) -> Result<(), String> {
+        let is_system = path.starts_with("/dev") || path.starts_with("/proc");
+        if path.is_symlink() && !is_system { self.check(path) } else { Ok(()) }
+    }
+
+    /// Like [`Self::find`], but fails if the result is outside the project.
+    fn find_inside(&self, path: &str) -> Result<PathBuf, String> {
+        let found = self.find(path);
+        self.check(&found).map(|()| found)
     }
 
     /// Returns the text of every file read so far, keyed by its path before substitution.
@@ -62,16 +113,16 @@ impl FileSource {
     }
 
     pub fn exists(&self, path: &str) -> bool {
-        self.find(path).exists()
+        self.find_inside(path).is_ok_and(|path| path.exists())
     }
 
     pub fn is_dir(&self, path: &str) -> bool {
-        self.find(path).is_dir()
+        self.find_inside(path).is_ok_and(|path| path.is_dir())
     }
 
     /// Reads a file as text. The error message does not include the path.
     pub fn read_text(&self, path: &str) -> Result<String, String> {
-        let text = read_text(&self.find(path))?;
+        let text = read_text(&self.find_inside(path)?)?;
         self.0.read.lock().insert(path.to_owned(), text.clone());
         Ok(text)
     }
@@ -92,7 +143,7 @@ impl FileSource {
 
     /// Returns the sorted entry names of a directory.
     pub fn list(&self, path: &str) -> Vec<String> {
-        let entries = std::fs::read_dir(self.find(path)).into_iter().flatten();
+        let entries = self.find_inside(path).into_iter().flat_map(std::fs::read_dir).flatten();
         let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
         let mut names: Vec<String> = names.collect();
         names.sort();

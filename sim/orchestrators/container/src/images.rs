@@ -2,18 +2,13 @@
 //!
 //! Out of scope: choosing a container's implementation; see [`crate::resolve`].
 
-pub mod alpine;
 pub mod bitnami;
 pub mod entry;
 pub mod haproxy;
 mod interpreters;
 mod known;
 mod local;
-mod missing_tools;
-pub mod permissions;
-pub mod postgres;
 pub mod shell;
-pub mod users;
 
 use std::collections::BTreeMap;
 
@@ -21,14 +16,12 @@ use squall_host::environment::expand_variables;
 use squall_host::launch::MountedFile;
 use squall_host::{Files, Origin, ProgramInfo};
 
-use crate::ChosenProgram;
-use crate::scripts;
 use crate::values::split_plain_args;
+use crate::{ChosenProgram, ContainerImplementation, scripts};
 pub(crate) use interpreters::{interpreter_names, is_interactive_image, runs_interpreter};
-pub use known::{KnownImage, known, known_executable};
+pub use known::{ImageKind, KnownImage, known, known_executable};
 pub(crate) use known::{known_program, match_mirror, suggest_name};
-pub use local::{ComposeBuild, ImageSource, LocalImage, WantedImage};
-pub use missing_tools::{endless_nslookup, find_missing_tool, missing_tool};
+pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, WantedImage};
 pub use squall_host::launch::plain_image as plain;
 
 /// The name of both the nginx emulator and the nginx executable.
@@ -84,11 +77,15 @@ pub(crate) fn real_command(
         return Some([&[(*executable).to_owned()][..], &argv[2..]].concat());
     }
     let own = image.and_then(default_command).unwrap_or_default();
+    // Options, the default subcommand and configuration files go to the program that the
+    // entrypoint starts.
+    let is_argument = |word: &String| {
+        let is_data = || text(word).is_some_and(|text| !text.starts_with("#!"));
+        word.starts_with('-') || (!own.is_empty() && (own.get(1) == Some(word) || is_data()))
+    };
     let mut command = match argv.first() {
-        Some(word) if !word.starts_with('-') => argv.to_vec(),
-        // Options go to the program that the entrypoint starts. Without arguments, the image's
-        // default command is used.
-        Some(_) => [own.get(..1)?, argv].concat(),
+        Some(word) if is_argument(word) => [own.get(..1)?, argv].concat(),
+        Some(_) => argv.to_vec(),
         None => own.clone(),
     };
     let program = file_name(command.first()?);
@@ -118,6 +115,13 @@ fn strings(words: &[&str]) -> Vec<String> {
 /// Returns true if `word` is a wrapper that only executes the following arguments.
 pub(crate) fn is_wrapper(word: &str) -> bool {
     WRAPPERS.contains(&file_name(word))
+}
+
+/// Returns true if the official image `image` is known to start as root or as a named user, and to
+/// execute its arguments as a command.
+pub(crate) fn executes_arguments(image: &str) -> bool {
+    let names = ["alpine", "busybox", "debian", "haproxy", "nginx", "postgres", "python", "ubuntu"];
+    names.contains(&plain(image))
 }
 
 /// Returns true if the command line invokes a shell.
@@ -174,19 +178,20 @@ pub fn ignored_settings<'a>(
 /// official `nginx.conf` includes.
 pub fn file_provider<'a>(
     image: Option<&'static KnownImage>,
-    program: &str,
+    implementation: &ContainerImplementation,
     mut mounted: impl Iterator<Item = &'a str>,
 ) -> Option<&'static KnownImage> {
     // If the image runs no service of its own, the program was installed on top of it.
-    if let Some(known) = image.filter(|it| it.program != SHELL_PROGRAM || program == SHELL_PROGRAM)
-    {
+    let is_shell = *implementation == ContainerImplementation::Shell;
+    if let Some(known) = image.filter(|it| it.kind != ImageKind::Base || is_shell) {
         return Some(known);
     }
     let is_part = |path: &str| {
         let path = format!("{path}/");
         NGINX_CONFIG_DIRS.iter().any(|directory| path.starts_with(directory))
     };
-    known_program(program).filter(|it| it.program == NGINX && mounted.any(is_part))
+    let is_nginx = *implementation == ContainerImplementation::Emulator(NGINX);
+    known_program(NGINX).filter(|_| is_nginx && mounted.any(is_part))
 }
 
 /// Returns true if nginx templates are rendered into this directory.
@@ -240,15 +245,18 @@ pub(crate) fn selected_program<'p>(
 pub(crate) fn strip_wrappers(argv: &[String]) -> Vec<String> {
     let inner = match argv {
         [word, inner @ ..] if is_wrapper(word) => Some(inner.to_vec()),
-        [_, flag, line] if is_script(argv) && flag == "-c" => split_plain_args(line),
+        [_, flag, line] if is_script(argv) && (flag == "-c" || flag == "-ec") => {
+            split_plain_args(line)
+        }
         _ => None,
     };
     inner.map_or_else(|| argv.to_vec(), |inner| strip_wrappers(&inner))
 }
 
-/// Returns the arguments for `program` if `argv` invokes the executable that it emulates. An empty
-/// `argv` yields the image's default arguments.
-pub fn arguments(program: &str, argv: &[String]) -> Option<Vec<String>> {
+/// Returns the arguments for an implementation if `argv` invokes the executable that it emulates.
+/// An empty `argv` yields the image's default arguments.
+pub fn arguments(implementation: &ContainerImplementation, argv: &[String]) -> Option<Vec<String>> {
+    let program = implementation.program();
     let known = known_program(program);
     let Some((first, rest)) = argv.split_first() else {
         return Some(known.map_or_else(Vec::new, |known| strings(known.default_args)));
@@ -258,7 +266,7 @@ pub fn arguments(program: &str, argv: &[String]) -> Option<Vec<String>> {
         let own = rest.split_first().filter(|(word, _)| *word == program);
         return own.map(|(_, rest)| rest.to_vec());
     }
-    if program == SHELL_PROGRAM {
+    if *implementation == ContainerImplementation::Shell {
         return Some(argv.to_vec());
     }
     if first.starts_with('-') && known.is_some_and(|known| known.takes_options) {
@@ -314,6 +322,8 @@ mod tests {
             ("memcached", "-m 128", "memcached -m 128 -u nobody"),
             ("memcached", "memcached -u me", "memcached -u me"),
             ("nginx", "", "nginx -g 'daemon off;'"),
+            ("minio/minio", "server /disk", "minio server /disk"),
+            ("redis:7", "/said", "redis-server /said"),
             ("mysql", "--user=x", "mariadbd --user=x"),
         ] {
             let command = real_command(known(image), &words(argv), &text);
@@ -367,7 +377,8 @@ mod tests {
             ("nginx", "sh -c 'envsubst < a > b && nginx'", None),
         ] {
             let argv = strip_wrappers(&words(argv));
-            assert_eq!(arguments(program, &argv), expected.map(words), "{argv:?}");
+            let program = ContainerImplementation::from_name(program);
+            assert_eq!(arguments(&program, &argv), expected.map(words), "{argv:?}");
         }
     }
 }

@@ -4,10 +4,14 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`resolve`] | selects the implementation of each container |
+//! | [`endpoints`] | the ports and upstream servers in a real program's configuration |
 //! | [`images`] | well-known images, their commands and files |
 //! | [`dockerfile`] | the run-time properties of an image that is built |
 //! | [`scripts`] | inlines a container's shell scripts |
+//! | [`ProjectBoundary`] | the local paths that a project may use |
+//! | [`commands`] | the programs that a command runs, and the files that it changes |
 //! | [`dns`] | the containers' DNS server, using real UDP messages |
+//! | [`limits`] | limits on the size of a system and of its expanded files |
 //! | [`machine`] | the host interface that a control plane requires and a platform implements |
 //!
 //! Out of scope: the control planes (`squall-compose`, `squall-kubernetes`), services, the network
@@ -16,27 +20,40 @@
 //! # Simplified
 //!
 //! - Images are always present: pulls never fail and take no time.
+//! - Without an image, common startup failures are only predicted, and connections between
+//!   containers are inferred from the host names that they mention.
 //! - Memory limits apply only to real programs.
 
+mod boundary;
+pub mod commands;
 mod context;
 pub mod dns;
 pub mod dockerfile;
+pub mod endpoints;
 mod files;
+pub mod guest_env;
 pub mod images;
 mod interpolate;
+pub mod limits;
+mod lints;
 pub mod machine;
 mod model;
 pub mod notes;
 pub mod program_names;
 pub mod resolve;
 pub mod scripts;
+mod signal;
 pub mod values;
 
-pub use context::{ChosenProgram, PlanningContext};
+pub use boundary::{ProjectBoundary, expand_home};
+pub use context::{ChosenProgram, FindStep, PlanningContext, StubPolicy};
 pub use files::{BaseDirectory, FileSource};
 pub use images::{
-    ComposeBuild, EMULATOR, ImageSource, LocalImage, REAL, SKIPPED, STUB, WantedImage,
+    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, REAL, SKIPPED, STUB,
+    WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use machine::Machine;
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};
+pub use resolve::ContainerImplementation;
+pub use signal::ProcessSignal;

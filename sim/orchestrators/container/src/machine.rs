@@ -10,6 +10,8 @@ use squall_host::command::CommandOutput;
 use squall_host::{ProcessSpec, Program};
 use squall_record::{Event, State};
 
+use crate::ProcessSignal;
+
 /// Identifies a host (a container with its own network namespace).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u32);
@@ -93,6 +95,8 @@ pub enum MachineSignal {
     /// SIGSTOP: suspends the process. The host's kernel still responds to packets.
     Stop,
     Continue,
+    /// A signal for the main process only, as from `docker kill --signal`.
+    Main(ProcessSignal),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,6 +129,10 @@ pub trait Machine: Send + Sync + 'static {
     /// Starts a process on a host that has none. The files in `launch` also appear on the host's
     /// disk.
     fn start(&self, node: NodeId, program: &Program, launch: &ProcessSpec);
+    /// Like [`Machine::start`], for a container of a pod other than its first main container.
+    fn start_auxiliary(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
+        self.start(node, program, spec);
+    }
     /// Signals the host's process. Does nothing if there is none.
     fn signal(&self, node: NodeId, signal: MachineSignal);
     /// Resolves to the exit status of the host's current or most recent process. After a power

@@ -11,15 +11,17 @@ pub struct PlanningNotes {
     pub warnings: RefCell<Vec<Diagnostic>>,
     /// Settings that are accepted but ignored in simulation.
     pub ignored: RefCell<Vec<(String, Origin)>>,
+    /// Differences from the real system that make a simulated run inconclusive.
+    pub unsupported: RefCell<Vec<Diagnostic>>,
 }
 
 impl PlanningNotes {
     /// Creates a collector that starts with earlier warnings and ignored settings.
     pub fn with_existing(warnings: &[Diagnostic], without_effect: &[(String, Origin)]) -> Self {
         Self {
-            problems: RefCell::default(),
             warnings: warnings.to_vec().into(),
             ignored: without_effect.to_vec().into(),
+            ..Self::default()
         }
     }
 

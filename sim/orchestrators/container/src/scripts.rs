@@ -6,17 +6,54 @@
 
 mod partly;
 mod pieces;
-mod read_only;
-mod refused;
 
+use crate::images::file_name;
+use crate::images::shell::COMMAND_PREFIXES;
 use crate::values::split_plain_args;
 pub use partly::partly;
 use pieces::{Piece, pieces};
-pub use read_only::check_read_only_writes;
-pub use refused::{ScriptFile, refused};
 
 /// Maximum nesting depth of script calls.
 const DEPTH_MAX: usize = 4;
+
+/// Maximum total size of the scripts that are inlined into one command.
+const INLINED_MAX_BYTES: usize = 1 << 20;
+
+/// Shell builtins and keywords that are not also executables.
+const BUILTINS: &str = "break case cd continue done esac eval exit export fi for local read return \
+    set shift source trap ulimit umask unset wait";
+
+/// A script file in a container.
+#[derive(Clone)]
+pub struct ScriptFile {
+    pub text: String,
+    pub is_executable: bool,
+}
+
+/// Returns the names of the executables that a command line appears to run.
+pub(crate) fn external_commands(command: &[String]) -> Vec<&str> {
+    let line = match command {
+        [shell, flags, line, ..] if is_shell(shell) && flags.ends_with('c') => line.as_str(),
+        _ => "",
+    };
+    let lines = line.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let is_prefix = |word: &&str| COMMAND_PREFIXES.contains(word) || word.contains('=');
+    let words = lines.flat_map(|line| line.split([';', '|', '&', '(']));
+    let words = words.filter_map(|part| part.split_whitespace().find(|word| !is_prefix(word)));
+    let is_name = |name: &&str| {
+        name.starts_with(|c: char| c.is_ascii_lowercase())
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+            && !BUILTINS.split(' ').any(|builtin| builtin == *name)
+    };
+    command
+        .first()
+        .map(String::as_str)
+        .into_iter()
+        .chain(words)
+        .map(file_name)
+        .filter(is_name)
+        .collect()
+}
 
 /// Returns `command` with shell script files inlined, or `None` if it calls none. `text` reads a
 /// file in the container.
@@ -24,6 +61,12 @@ pub fn inline_scripts(
     command: &[String],
     text: impl Fn(&str) -> Option<String>,
 ) -> Option<Vec<String>> {
+    // Beyond the budget, calls remain as written, like those beyond `DEPTH_MAX`.
+    let budget = crate::limits::ExpansionBudget::new(INLINED_MAX_BYTES);
+    let text = |path: &str| {
+        let text = if budget.is_exceeded() { None } else { text(path) };
+        text.filter(|text| budget.charge_file(text).is_ok())
+    };
     inline_command(command, &text, DEPTH_MAX)
 }
 
@@ -47,8 +90,12 @@ fn inline_command(
         [shell, rest @ ..] if is_shell(shell) => rest.to_vec(),
         words => words.to_vec(),
     };
+    // Without a shell, options are the program's own, and a file without a shebang is its input.
+    let is_shell_command = command.first().is_some_and(is_shell);
     let (flags, script) = match &words[..] {
-        [flags, script @ ..] if flags.starts_with('-') => (flags.as_str(), script),
+        [flags, script @ ..] if is_shell_command && flags.starts_with('-') => {
+            (flags.as_str(), script)
+        }
         script => ("", script),
     };
     let content = text(script.first()?)?;
@@ -57,7 +104,8 @@ fn inline_command(
     let shell = match command {
         [shell, flags, ..] if is_shell(shell) && !flags.contains('c') => shell,
         _ if first.starts_with("#!") => shells.next()?,
-        _ => "sh",
+        _ if is_shell_command || depth < DEPTH_MAX || script[0].ends_with(".sh") => "sh",
+        _ => return None,
     };
     let flags = if flags.contains('e') { "-ec" } else { "-c" };
     let whole = inline_calls(&content, text, depth);
@@ -102,7 +150,7 @@ pub fn display_command(command: &[String]) -> String {
     }
 }
 
-fn is_shell(word: impl AsRef<str>) -> bool {
+pub(crate) fn is_shell(word: impl AsRef<str>) -> bool {
     let name = word.as_ref().rsplit('/').next();
     matches!(name, Some("sh" | "bash" | "ash" | "dash"))
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use squall_host::duration;
 
+use crate::limits::ExpansionBudget;
+
 /// Parses a Go duration such as `1m30s`, `1.5s` or `500ms`.
 pub fn duration(text: &str) -> Result<Duration, String> {
     duration::parse(text).map_err(|_| {
@@ -78,19 +80,44 @@ pub(crate) fn split_plain_args(line: &str) -> Option<Vec<String>> {
     split_args(line).ok().filter(|_| is_plain)
 }
 
+/// Rewrites the options of `sh -exc LINE` or `sh -c -e LINE` as `-c` or `-ec`. Tracing is dropped,
+/// and other options become `set` commands.
+pub fn normalize_shell(command: &[String]) -> Vec<String> {
+    let Some((shell, rest)) =
+        command.split_first().filter(|(shell, _)| crate::scripts::is_shell(shell))
+    else {
+        return command.to_vec();
+    };
+    let (mut flags, mut prefix, mut rest) = (String::new(), String::new(), rest.iter().peekable());
+    while let Some(option) = rest.next_if(|word| word.starts_with('-')) {
+        flags.push_str(option.strip_prefix('-').filter(|it| *it != "-").unwrap_or_default());
+        if option.ends_with('o') {
+            prefix.extend(rest.next().map(|name| format!("set -o {name}; ")));
+        }
+    }
+    let is_known = flags.contains('c') && flags.chars().all(|flag| "ceouvx".contains(flag));
+    let Some(line) = rest.next().filter(|_| is_known) else { return command.to_vec() };
+    let nounset = if flags.contains('u') { "set -u; " } else { "" };
+    let flags = if flags.contains('e') { "-ec" } else { "-c" };
+    let start = [shell.clone(), flags.to_owned(), format!("{nounset}{prefix}{line}")];
+    start.into_iter().chain(rest.cloned()).collect()
+}
+
 /// An invalid line in an env file: its 1-based number and the error message.
 pub(crate) type BadLine = (u32, String);
 
 /// Parses a `.env` file or an `env_file:`. A key without `=` takes its value from `outer`.
 ///
 /// Single-quoted text is literal, double-quoted text supports escapes such as `\n`, and `#` after a
-/// space starts a comment. Values may refer to earlier variables or to those in `outer`.
+/// space starts a comment. Quoted values may span lines. Values may refer to earlier variables or
+/// to those in `outer`.
 pub fn env_file(
     text: &str,
     outer: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, BadLine> {
-    let mut values = BTreeMap::new();
-    for (number, line) in (1..).zip(text.lines()) {
+    let (mut values, mut visible) = (BTreeMap::new(), outer.clone());
+    let budget = ExpansionBudget::default();
+    for (number, line) in env_entries(text) {
         let line = line.trim();
         let line = line.strip_prefix("export ").unwrap_or(line).trim_start();
         if line.is_empty() || line.starts_with('#') {
@@ -98,6 +125,7 @@ pub fn env_file(
         }
         let Some((key, value)) = line.split_once('=') else {
             if let Some(value) = outer.get(line) {
+                budget.charge(value.len()).map_err(|message| (number, message))?;
                 values.insert(line.to_owned(), value.clone());
             }
             continue;
@@ -106,19 +134,53 @@ pub fn env_file(
         if key.is_empty() || key.contains(char::is_whitespace) {
             return Err((number, format!("`{key}` is not a valid variable name")));
         }
-        let mut visible = values.clone();
-        visible.extend(outer.iter().map(|(k, v)| (k.clone(), v.clone())));
         let value = env_value(value.trim(), &visible).map_err(|message| (number, message))?;
+        budget.charge(value.len()).map_err(|message| (number, message))?;
+        if !outer.contains_key(key) {
+            visible.insert(key.to_owned(), value.clone());
+        }
         values.insert(key.to_owned(), value);
     }
     Ok(values)
+}
+
+/// Splits an env file into entries, each with the number of its first line. An entry is one line,
+/// unless it has a quoted value that ends on a later line.
+pub fn env_entries(text: &str) -> impl Iterator<Item = (u32, &str)> {
+    let (mut rest, mut next_number) = (text, 1_u32);
+    std::iter::from_fn(move || {
+        let quoted_end = closing_quote(rest).unwrap_or(0);
+        let end = rest[quoted_end..].find('\n').map_or(rest.len(), |index| quoted_end + index + 1);
+        let (entry, number) = (&rest[..end], next_number);
+        rest = &rest[end..];
+        next_number = entry.lines().fold(number, |number, _| number.saturating_add(1));
+        (end > 0).then(|| (number, entry.trim_end_matches(['\r', '\n'])))
+    })
+}
+
+/// Returns the offset of the closing quote, if the first line of `text` assigns a quoted value.
+fn closing_quote(text: &str) -> Option<usize> {
+    let (key, value) = text.split('\n').next()?.split_once('=')?;
+    let start = key.len() + 1 + value.len() - value.trim_start().len();
+    let quote = value.trim_start().bytes().next().filter(|byte| b"'\"".contains(byte))?;
+    if key.trim_start().starts_with('#') {
+        return None;
+    }
+    let mut bytes = text.bytes().enumerate().skip(start + 1);
+    loop {
+        match bytes.next()? {
+            (offset, byte) if byte == quote => return Some(offset),
+            (_, b'\\') if quote == b'"' => drop(bytes.next()),
+            _ => {}
+        }
+    }
 }
 
 fn env_value(value: &str, visible: &BTreeMap<String, String>) -> Result<String, String> {
     if let Some(inner) = value.strip_prefix('\'') {
         return match inner.find('\'') {
             Some(end) => Ok(inner[..end].to_owned()),
-            None => Err("unclosed quote ' on this line".to_owned()),
+            None => Err("unclosed quote '".to_owned()),
         };
     }
     let interpolated = |text: &str| match crate::interpolate(text, visible) {
@@ -143,7 +205,7 @@ fn env_value(value: &str, visible: &BTreeMap<String, String>) -> Result<String, 
                 None => break,
             }
         }
-        return Err("unclosed quote \" on this line".to_owned());
+        return Err("unclosed quote \"".to_owned());
     }
     let bare = match value.find(" #") {
         Some(comment) => value[..comment].trim_end(),
@@ -221,6 +283,14 @@ mod tests {
         assert_eq!(values, expected);
         assert_eq!(env_file("A=1\nB='x\n", &outer).unwrap_err().0, 2);
         assert_eq!(env_file("a b=1\n", &outer).unwrap_err().0, 1);
+    }
+
+    #[test]
+    fn quoted_env_values_span_lines() {
+        let text = "# A='\nA=\"1\\\"\n# 2\" # c\nB='3\n\nC=4'\n";
+        let values = env_file(text, &BTreeMap::new()).unwrap();
+        assert_eq!(Vec::from_iter(values.values()), ["1\"\n# 2", "3\n\nC=4"]);
+        assert_eq!(env_file(&format!("{text}D=\"\n\n"), &BTreeMap::new()).unwrap_err().0, 7);
     }
 
     proptest! {

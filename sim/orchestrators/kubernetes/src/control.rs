@@ -61,6 +61,8 @@ struct ControlPlane {
     parameters: ClusterParameters,
     state: Mutex<KubeState>,
     delays: Mutex<RandomStreams>,
+    /// The source of the probes' time shifts, or `None` once the workloads are up.
+    probe_shifts: Mutex<Option<RandomStreams>>,
     /// Notified on every object change. `Notify` wakes waiters in FIFO order, whereas a watch
     /// channel's order is random.
     changed: Notify,
@@ -108,6 +110,7 @@ impl Kube {
                 parameters,
                 state: Mutex::new(state),
                 delays: Mutex::new(RandomStreams::new(seed, "delays")),
+                probe_shifts: Mutex::new(Some(RandomStreams::new(seed, "probes"))),
                 changed: Notify::new(),
             }),
         }

@@ -3,11 +3,13 @@
 mod addresses;
 mod container;
 mod env;
+mod guest;
 mod loading;
 mod local_image;
 mod placement;
 mod probes;
 mod references;
+mod resolution;
 mod selection;
 mod services;
 mod sources;
@@ -22,8 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_container::notes::{PlanningNotes, distinct};
-use squall_container::resolve::{self, Fallbacks};
-use squall_container::{PlanningContext, images, program_names};
+use squall_container::{PlanningContext, program_names};
 use squall_host::{Diagnostic, Diagnostics};
 
 use super::api::Typed;
@@ -42,6 +43,8 @@ pub(super) struct ConversionContext<'a> {
     /// The scenario's `kubectl set image` steps, as (workload, image).
     images: &'a [(String, String)],
     objects: &'a [ManifestObject],
+    /// The implementation of each container.
+    resolutions: resolution::Resolutions,
 }
 
 /// Builds the plan. `images` lists the workload and image of every later `kubectl set image`.
@@ -55,24 +58,10 @@ pub fn plan(
     surroundings: &PlanningContext<'_>,
     images: &[(String, String)],
 ) -> Result<KubePlan, Diagnostics> {
-    let planned = resolve::with_real_programs(surroundings, |surroundings, handed| {
-        plan_once(manifests, surroundings, images, handed)
-    });
-    let (mut plan, warnings) = planned?;
-    plan.warnings.splice(0..0, warnings);
-    Ok(plan)
-}
-
-fn plan_once(
-    manifests: &ParsedManifests,
-    surroundings: &PlanningContext<'_>,
-    images: &[(String, String)],
-    handed: &Fallbacks,
-) -> Result<KubePlan, Diagnostics> {
     let notes = PlanningNotes::with_existing(&manifests.warnings, &manifests.without_effect);
     let objects = &manifests.objects;
     let services = services::all(objects, &notes);
-    let around = ConversionContext {
+    let mut around = ConversionContext {
         surroundings,
         sources: ConfigSources::new(objects),
         claims: objects
@@ -89,7 +78,9 @@ fn plan_once(
         services: &services,
         images,
         objects,
+        resolutions: BTreeMap::new(),
     };
+    around.resolutions = resolution::resolve_containers(&around);
     let rules = ApiRules::default();
     let mut plan = KubePlan::default();
     for object in objects {
@@ -109,9 +100,10 @@ fn plan_once(
     }
     // Loading programs is pointless while their input is invalid.
     notes.check()?;
-    plan.container_info = loading::check(&plan, surroundings, handed, &notes);
+    plan.container_info = loading::check(&plan, surroundings, &notes);
     notes.check()?;
     plan.warnings = distinct(notes.warnings.take());
+    plan.unsupported = distinct(notes.unsupported.take());
     plan.ignored = distinct(notes.ignored.take());
     Ok(plan)
 }
@@ -127,9 +119,9 @@ fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagno
     let names = plan.workloads.iter().map(|of| of.name.as_str());
     let names: Vec<&str> = names.chain(containers.iter().map(|of| of.name.as_str())).collect();
     // `real: [patroni]` refers to containers by the name of their emulator.
-    let real = containers.iter().filter(|of| of.program == images::REAL);
-    let real = real.filter_map(|of| images::known_executable(&of.args));
+    let emulators = containers.iter().filter(|of| of.implementation.is_real());
+    let emulators = emulators.filter_map(|of| of.emulator);
     let images = containers.iter().map(|of| of.image.as_str());
-    let images: Vec<&str> = images.chain(real.map(|known| known.program)).collect();
+    let images: Vec<&str> = images.chain(emulators).collect();
     program_names::unknown(around.programs, "container", &names, &images)
 }

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_container::FileSource;
+use squall_container::limits::ExpansionBudget;
 use squall_container::notes::PlanningNotes;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlNode, YamlValue, nearest};
@@ -98,6 +99,7 @@ pub(super) struct ManifestReader {
     pub(super) notes: PlanningNotes,
     /// A kustomization's `namespace:`, which overrides each object's own.
     namespace: Option<String>,
+    budget: ExpansionBudget,
 }
 
 impl ManifestReader {
@@ -129,10 +131,29 @@ impl ManifestReader {
     }
 
     pub(super) fn file(&mut self, file: &str) {
-        match self.source.read_text(file) {
-            Ok(text) => self.text(file, &text),
-            Err(message) => self.notes.report_error(&Origin::new(file, 0), message, ""),
+        if let Some(text) = self.read_text(file) {
+            self.text(file, &text);
         }
+    }
+
+    /// Reads a file within the budget. Reports any error.
+    pub(super) fn read_text(&self, file: &str) -> Option<String> {
+        if self.budget.is_exceeded() {
+            return None;
+        }
+        let report = |message| self.notes.report_error(&Origin::new(file, 0), message, "");
+        let text = self.source.read_text(file).map_err(report).ok()?;
+        self.charge(file, |budget| budget.charge_file(&text)).then_some(text)
+    }
+
+    /// Returns false if the budget is exceeded. The first such call reports an error for `file`.
+    pub(super) fn charge(
+        &self,
+        file: &str,
+        charge: impl FnOnce(&ExpansionBudget) -> Result<(), String>,
+    ) -> bool {
+        let report = |message| self.notes.report_error(&Origin::new(file, 0), message, "");
+        !self.budget.is_exceeded() && charge(&self.budget).map_err(report).is_ok()
     }
 
     fn text(&mut self, file: &str, text: &str) {
@@ -140,7 +161,9 @@ impl ManifestReader {
             Ok(documents) => {
                 let file: Arc<str> = file.into();
                 for document in documents {
-                    self.document(&file, document);
+                    if self.charge(&file, |budget| budget.charge_tree(&document)) {
+                        self.document(&file, document);
+                    }
                 }
             }
             Err(problem) => self.notes.problems.borrow_mut().push(problem),
@@ -222,6 +245,7 @@ impl ManifestReader {
         let name = name.and_then(YamlNode::text).unwrap_or_default();
         let subject = format!("{} {name}", kind.name).trim_end().to_owned();
         let place = FieldPath::root(file, &subject, &node, &self.notes);
+        crate::host_paths::check(&self.source, file, &node, &self.notes);
         let mut read = node.clone();
         fields::filter_fields(&place, &mut read, kind.table);
         let problems = &self.notes.problems;

@@ -2,6 +2,19 @@
 //! (kubernetes/kubernetes, `third_party/forked/golang/expansion/expand.go`). `$$` becomes `$`, and
 //! undefined variables are left unchanged.
 
+use squall_container::limits::ExpansionBudget;
+
+/// Returns the budget for the variables that one command and its environment refer to. It is twice
+/// what `execve` accepts.
+pub(super) fn budget() -> ExpansionBudget {
+    ExpansionBudget::new(4 << 20)
+}
+
+/// Copies a variable's value. Returns `None` if that exceeds the budget.
+pub(super) fn charged(value: &str, budget: &ExpansionBudget) -> Option<String> {
+    budget.charge(value.len()).is_ok().then(|| value.to_owned())
+}
+
 /// Expands each `$(VAR)` using the lookup function `value`.
 pub(super) fn expand(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
     let mut expanded = String::with_capacity(text.len());

@@ -88,6 +88,10 @@ impl<'a> FieldPath<'a> {
         self.file
     }
 
+    pub(super) fn notes(&self) -> &'a PlanningNotes {
+        self.notes
+    }
+
     pub(super) fn report_error(&self, message: impl AsRef<str>) {
         self.report_error_with(message, "");
     }

@@ -7,13 +7,13 @@
 
 mod generate;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use squall_container::BaseDirectory;
-use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_host::{Diagnostics, Origin};
 use squall_yaml::{FileProblems, Located, YamlValue, unsupported};
 
 use super::documents::ManifestReader;
@@ -90,14 +90,20 @@ pub(super) fn find_file(path: &str) -> Option<String> {
 
 /// Reads all objects that a kustomization lists or generates.
 pub(super) fn read(file: &str, reading: &mut ManifestReader) {
-    descend(file, None, DEPTH_MAX, reading);
+    descend(file, None, &[], reading);
 }
 
-fn descend(file: &str, namespace: Option<String>, depth: usize, reading: &mut ManifestReader) {
+/// Reads a kustomization. `parents` are the canonical paths of those that include it.
+fn descend(
+    file: &str,
+    namespace: Option<String>,
+    parents: &[PathBuf],
+    reading: &mut ManifestReader,
+) {
+    let Some(text) = reading.read_text(file) else { return };
     let mut problems = FileProblems::new(file);
-    let text = reading.source.read_text(file);
-    let text = text.map_err(|message| Diagnostic::at(Origin::new(file, 0), message));
-    let root = problems.take(text.and_then(|text| squall_yaml::parse(file, &text)));
+    let root = problems.take(squall_yaml::parse(file, &text));
+    let root = root.filter(|root| reading.charge(file, |budget| budget.charge_tree(root)));
     if root.as_ref().is_some_and(|root| root.value == YamlValue::Null) {
         problems.add(0, "the file is empty");
     }
@@ -110,7 +116,7 @@ fn descend(file: &str, namespace: Option<String>, depth: usize, reading: &mut Ma
         file: file.into(),
         directory: BaseDirectory::from_file(file),
         namespace: namespace.or(own.namespace),
-        depth,
+        chain: [parents, &[canonical(file)]].concat(),
         reading,
     };
     own.resources.iter().for_each(|path| kustomization.resource(path));
@@ -122,12 +128,17 @@ fn descend(file: &str, namespace: Option<String>, depth: usize, reading: &mut Ma
     }
 }
 
+fn canonical(file: &str) -> PathBuf {
+    Path::new(file).canonicalize().unwrap_or_else(|_| file.into())
+}
+
 struct Kustomization<'r> {
     file: Arc<str>,
     directory: BaseDirectory,
     /// The namespace for every object. An outer kustomization takes precedence.
     namespace: Option<String>,
-    depth: usize,
+    /// The canonical paths of the enclosing kustomizations and of this one.
+    chain: Vec<PathBuf>,
     reading: &'r mut ManifestReader,
 }
 
@@ -139,6 +150,9 @@ impl Kustomization<'_> {
 
     fn resource(&mut self, item: &Located<String>) {
         let path = &item.value;
+        if !self.reading.charge(&self.file, |budget| budget.charge_file(path)) {
+            return;
+        }
         if path.contains("://") || path.starts_with("github.com/") {
             let help = "download it and list the local file";
             let message = format!("resources: `{path}` is not a local path");
@@ -151,11 +165,15 @@ impl Kustomization<'_> {
                 let message = format!("resources: the directory {shown} has no kustomization");
                 return self.problem(item.line, message, help);
             };
-            if self.depth == 0 {
+            if self.chain.contains(&canonical(&inner)) {
+                let message = format!("resources: `{path}` is circular: {inner} includes itself");
+                return self.problem(item.line, message, "remove this entry");
+            }
+            if self.chain.len() > DEPTH_MAX {
                 let message = format!("resources: {inner}: kustomizations are nested too deeply");
                 return self.problem(item.line, message, "");
             }
-            return descend(&inner, self.namespace.clone(), self.depth - 1, self.reading);
+            return descend(&inner, self.namespace.clone(), &self.chain, self.reading);
         }
         if !Path::new(&shown).exists() {
             let message = format!("resources: {shown}: no such file");

@@ -28,6 +28,7 @@ mod documents;
 mod expand;
 mod field_path;
 mod fields;
+mod host_paths;
 mod ingress;
 mod kustomize;
 mod names;

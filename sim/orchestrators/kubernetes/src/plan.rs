@@ -10,6 +10,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_container::ContainerImplementation;
 use squall_container::machine::SharedDirectory;
 use squall_host::launch::{ImageFiles, MountedFile, ProgramLoader, ServiceTopology, SourceFile};
 use squall_host::{Diagnostic, Origin};
@@ -42,6 +43,8 @@ pub struct KubePlan {
     /// Fields that are accepted but ignored in simulation.
     pub ignored: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
+    /// Differences from the real system that make a simulated run inconclusive.
+    pub unsupported: Vec<Diagnostic>,
     /// The implementation of each container, in manifest order.
     pub container_info: Vec<ContainerInfo>,
 }
@@ -196,8 +199,9 @@ pub struct PodContainer {
     pub name: String,
     pub origin: Origin,
     pub image: String,
-    /// The program that implements the image.
-    pub program: String,
+    pub implementation: ContainerImplementation,
+    /// The emulator of the container's program, whether or not it is used.
+    pub emulator: Option<&'static str>,
     /// The program's arguments, before `$(VAR)` expansion.
     pub args: Vec<String>,
     /// The command line from the manifest, with scripts inlined.
@@ -236,10 +240,20 @@ pub struct PodContainer {
     pub load: ProgramLoader,
     /// See [`ProcessSpec::settings`](squall_host::ProcessSpec::settings).
     pub settings: Option<SourceFile>,
+    pub access: PodContainerAccess,
     /// Image settings, if the container runs from its real image.
     pub deployed: Option<DeployedContainer>,
     /// See [`ProcessSpec::topology`](squall_host::ProcessSpec::topology).
     pub topology: Arc<ServiceTopology>,
+}
+
+/// A container's user and read-only paths. Enforced only for real programs.
+#[derive(Clone, Debug, Default)]
+pub struct PodContainerAccess {
+    pub(super) user: Option<String>,
+    pub(super) has_read_only_root: bool,
+    pub(super) read_only_mounts: Vec<String>,
+    pub(super) writable_volumes: Vec<String>,
 }
 
 /// The startup settings that a container takes from its real image rather than from the manifest.
@@ -247,6 +261,7 @@ pub struct PodContainer {
 pub struct DeployedContainer {
     pub files: Arc<ImageFiles>,
     pub working_dir: String,
+    pub(super) user: Option<String>,
     pub(super) stop_signal: Option<String>,
     /// Directories that persist across container restarts within the pod.
     pub(super) volumes: Vec<String>,

@@ -5,12 +5,13 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use squall_container::limits::ExpansionBudget;
 use squall_container::notes::with_default_origin;
-use squall_container::{images, scripts};
+use squall_container::{guest_env, images, scripts};
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program};
 
-use super::expand::expand;
+use super::expand::{self, expand};
 use super::plan::{EnvValue, FileValue, PodContainer, PodIdentity, ProbeCheck};
 
 impl PodContainer {
@@ -19,13 +20,17 @@ impl PodContainer {
     /// # Errors
     /// Fails if the program rejects its arguments, environment or files.
     pub fn start(&self, pod: &PodIdentity) -> Result<(ProcessSpec, Program), Diagnostics> {
-        let env = self.environment(pod);
+        let budget = expand::budget();
+        let env = self.environment(pod, &budget);
         let args = self.args.iter().map(|arg| {
             // The container runtime sets HOSTNAME, not the kubelet, so `$(HOSTNAME)` is not
             // expanded.
-            expand(arg, |name| env.get(name).cloned())
+            expand(arg, |name| expand::charged(env.get(name)?, &budget))
         });
         let mut args = args.collect();
+        budget.charge(0).map_err(|message| {
+            Diagnostic::at(self.origin.clone(), format!("container {}: {message}", self.name))
+        })?;
         let files = self.files.iter().map(|(path, value)| {
             let file = match value {
                 FileValue::Text(file) => file.clone(),
@@ -40,11 +45,15 @@ impl PodContainer {
         let mut env = env;
         env.entry("HOSTNAME".to_owned()).or_insert_with(|| pod.hostname.clone());
         if self.deployed.is_none() {
-            let reported = images::bitnami::translate(&self.image, &mut env, &mut args);
-            reported.map_err(|(why, help)| Diagnostic::at(self.origin.clone(), why).help(help))?;
+            images::bitnami::translate(&self.image, &mut env, &mut args);
         }
         if self.fills_templates {
             images::render_templates(&mut files, &env);
+        }
+        // Without an image, the container's user already owns its volumes.
+        let writable = &self.access.writable_volumes;
+        if self.deployed.is_some() && !writable.is_empty() {
+            env.insert(guest_env::WRITABLE_VOLUMES.to_owned(), writable.join("\n"));
         }
         let directories = self.mounts.iter().map(|mount| mount.directory.clone());
         let of_image: Vec<String> = match &self.deployed {
@@ -62,6 +71,9 @@ impl PodContainer {
                 None => images::known(&self.image).and_then(|it| it.workdir).map(str::to_owned),
             },
             stop_signal: deployed.and_then(|deployed| deployed.stop_signal.clone()),
+            user: self.access.user.clone(),
+            has_read_only_root: self.access.has_read_only_root,
+            read_only_mounts: self.access.read_only_mounts.clone(),
             args,
             env,
             files: Files::mounted(files).covering(self.covered.clone()),
@@ -69,6 +81,7 @@ impl PodContainer {
             directories: directories.chain(of_image).collect(),
             topology: self.topology.clone(),
             memory_limit_bytes: self.memory_limit_bytes,
+            cpu_limit_millis: self.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
             ..ProcessSpec::default()
         };
         let loaded = self.load.load(&launch).map_err(|Diagnostics(list)| {
@@ -81,13 +94,15 @@ impl PodContainer {
 
     /// Builds the environment. A value can reference earlier variables (kubelet,
     /// `makeEnvironmentVariables`).
-    fn environment(&self, pod: &PodIdentity) -> BTreeMap<String, String> {
+    fn environment(&self, pod: &PodIdentity, budget: &ExpansionBudget) -> BTreeMap<String, String> {
         let mut env: BTreeMap<String, String> = BTreeMap::new();
         for (name, value) in &self.env {
             let value = match value {
                 EnvValue::Literal(text) => text.clone(),
                 EnvValue::Field(field) => (field.read)(pod, &field.key),
-                EnvValue::Text(text) => expand(text, |name| env.get(name).cloned()),
+                EnvValue::Text(text) => {
+                    expand(text, |name| expand::charged(env.get(name)?, budget))
+                }
             };
             env.insert(name.clone(), value);
         }

@@ -103,6 +103,7 @@ pub async fn run_plan<W: RealPlatform>(
         record.summary.invariants.push(missing);
         record.summary.verdict = record.summary.compute_verdict();
     }
+    plan.secrets.mask(&mut record);
     record
 }
 
@@ -120,17 +121,28 @@ pub async fn wait_for_pending(doing: &TaskTracker) -> Option<String> {
     })
 }
 
-/// Runs `work` until it completes. Returns `None` on Ctrl-C or SIGTERM.
+/// Runs `work` until it completes. Returns `None` on Ctrl-C, SIGTERM or SIGHUP.
 ///
 /// # Errors
 /// Fails if the signal handlers cannot be installed.
 pub async fn unless_interrupted<T>(work: impl Future<Output = T>) -> io::Result<Option<T>> {
     let (mut interrupt, mut terminate) =
         (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let hangup = if is_hangup_ignored() { SignalKind::terminate() } else { SignalKind::hangup() };
+    let mut hangup = signal(hangup)?;
     Ok(tokio::select! {
         biased;
         _ = interrupt.recv() => None,
         _ = terminate.recv() => None,
+        _ = hangup.recv() => None,
         output = work => Some(output),
     })
+}
+
+/// Returns true if this process ignores SIGHUP, as under `nohup`.
+pub fn is_hangup_ignored() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & 1 != 0) // the lowest bit is signal 1
 }

@@ -87,7 +87,7 @@ pub(crate) fn is_gone(error: &Error) -> bool {
 }
 
 /// Converts an inspect response. Returns `None` unless it describes a Compose service container.
-fn parse_container(container: ContainerInspectResponse) -> Option<DockerContainer> {
+pub(crate) fn parse_container(container: ContainerInspectResponse) -> Option<DockerContainer> {
     let labels: BTreeMap<String, String> = container.config?.labels?.into_iter().collect();
     let is_one_off = labels.get(ONE_OFF).map(|is| is.eq_ignore_ascii_case("true"));
     if is_one_off == Some(true) {

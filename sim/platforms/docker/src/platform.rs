@@ -6,6 +6,7 @@
 
 mod commands;
 mod messages;
+mod startup;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,7 +14,9 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use bollard::Docker;
-use bollard::query_parameters::{EventsOptionsBuilder, StopContainerOptionsBuilder};
+use bollard::query_parameters::{
+    EventsOptionsBuilder, KillContainerOptionsBuilder, StopContainerOptionsBuilder,
+};
 use futures::StreamExt;
 use futures::future::{BoxFuture, join_all};
 use squall_compose::daemon::ContainerPhase;
@@ -207,7 +210,10 @@ impl DockerPlatform {
             let name = attributes.get("name").cloned().unwrap_or_default();
             let mut has_failed = false;
             match event.action.as_deref() {
-                Some("start") => self.record_event(&name, Event::ContainerStarted),
+                Some("start") => {
+                    self.record_event(&name, Event::ContainerStarted);
+                    tokio::spawn(self.clone().measure_startup(name.clone()));
+                }
                 Some("oom") => self.record_event(&name, Event::OomKilled),
                 Some("die") => {
                     let status = attributes.get("exitCode").cloned().unwrap_or_default();
@@ -374,6 +380,10 @@ impl DockerPlatform {
         };
         match process {
             ProcessAction::Kill => docker.kill_container(id, None).await?,
+            ProcessAction::Signal(signal) => {
+                let options = KillContainerOptionsBuilder::default().signal(&signal.to_string());
+                docker.kill_container(id, Some(options.build())).await?;
+            }
             ProcessAction::Stop => docker.stop_container(id, Some(stop)).await?,
             ProcessAction::Start => {
                 let was_processless = self.clear_processless(container);

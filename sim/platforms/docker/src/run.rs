@@ -84,10 +84,17 @@ async fn run_with_cleanup(
     clean::remove_dead(&docker).await?;
     let owner = RunOwner::generate();
     let pulse = RunHeartbeat::start(&docker, &owner).await?;
-    let stack = stack::ComposeStack::prepare(&docker, plan, compose, &owner).await?;
-    let stack = Arc::new(stack);
-    let result = unless_interrupted(run_on_stack(plan, &docker, &stack, options, progress)).await?;
-    let down = stack.down().await;
+    let mut prepared = None;
+    let result = unless_interrupted(async {
+        let stack = stack::ComposeStack::prepare(&docker, plan, compose, &owner).await?;
+        let stack = prepared.insert(Arc::new(stack));
+        run_on_stack(plan, &docker, stack, options, progress).await
+    });
+    let result = result.await?;
+    let down = match &prepared {
+        Some(stack) => stack.down().await,
+        None => Ok(()),
+    };
     let tidied = clean::remove_directory(&docker, &owner).await;
     drop(pulse);
     let left = clean::remove_leftovers(&docker, &owner).await?;
@@ -115,7 +122,7 @@ async fn run_on_stack(
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, Error> {
     // Images are pulled and built before the clock starts.
-    stack.create().await?;
+    stack.create(!plan.permissions.forbids_builds).await?;
     let begin = |run: &RunStart| {
         DockerPlatform::new(docker.clone(), stack.clone(), plan, run, options.seed)
     };

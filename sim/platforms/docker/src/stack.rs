@@ -10,7 +10,6 @@
 //! Compose runs as a subprocess. Its output is shown if it fails.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,6 +21,7 @@ use bollard::models::ContainerInspectResponse;
 use serde_json::Value;
 use squall_compose::plan::ComposePlan;
 use squall_compose::{self as files, ComposeOptions};
+use squall_container::FileSource;
 use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
@@ -35,21 +35,6 @@ use crate::sdk::SdkMounts;
 
 /// Maximum number of bytes copied for one bind mount.
 const COPY_BYTES_MAX: u64 = 1 << 30;
-
-/// Environment variables that Compose inherits so that it can find executables and the Docker
-/// daemon. All other variables come from the scenario, as in the simulation.
-const INHERITED_ENV: [&str; 10] = [
-    "PATH",
-    "HOME",
-    "USER",
-    "TMPDIR",
-    "XDG_RUNTIME_DIR",
-    "HTTP_PROXY",
-    "HTTPS_PROXY",
-    "NO_PROXY",
-    "SSL_CERT_FILE",
-    "TERM",
-];
 
 /// A Compose project that can be started and removed.
 #[derive(Debug)]
@@ -104,6 +89,9 @@ pub enum StackError {
     Daemon(#[from] bollard::errors::Error),
     #[error("cannot create a loop device: {0}")]
     Disk(String),
+    /// The files, as Compose merges them, use a path outside the project.
+    #[error("{0}")]
+    OutsideProject(squall_host::Diagnostics),
     /// Compose's output could not be parsed.
     #[error("cannot parse the output of Compose: {0}")]
     Unreadable(String),
@@ -148,7 +136,8 @@ impl ComposeStack {
             disks: BTreeMap::new(),
             sdk: None,
         };
-        let mut root = stack.merge_files(scenario).await?;
+        let source = scenario_plan.permissions.source_for_file(Path::new(&*scenario.file));
+        let mut root = stack.merge_files(scenario, plan, &source).await?;
         stack.adapt(&mut root, plan, owner)?;
         check_container_names(docker, &mut root).await?;
         for service in preflight::services_with_full_disk(scenario, plan) {
@@ -163,7 +152,12 @@ impl ComposeStack {
         Ok(stack)
     }
 
-    async fn merge_files(&self, scenario: &Scenario) -> Result<Value, StackError> {
+    async fn merge_files(
+        &self,
+        scenario: &Scenario,
+        plan: &ComposePlan,
+        source: &FileSource,
+    ) -> Result<Value, StackError> {
         let system = &scenario.system;
         let SystemManifests::Compose(named) = &system.manifests else {
             let why = "the system is not described by Compose files";
@@ -191,11 +185,15 @@ impl ComposeStack {
         for profile in &system.profiles {
             command.args(["--profile", profile]);
         }
-        command.arg("config").envs(&system.environment);
+        // This variable would make Compose read files that have not been checked.
+        command.arg("config").envs(&system.environment).env_remove("COMPOSE_ENV_FILES");
         let text = self.run(command, "config").await?;
         let root = squall_yaml::parse("compose.yaml", &text);
-        root.map(|root| Value::from(&root))
-            .map_err(|error| StackError::Unreadable(error.to_string()))
+        let root = root.map_err(|error| StackError::Unreadable(error.to_string()))?;
+        let is_planned = |name: &str, _: &str| plan.services.iter().any(|it| it.name == name);
+        files::check_merged_paths(&paths[0], &root, source, is_planned)
+            .map_err(StackError::OutsideProject)?;
+        Ok(Value::from(&root))
     }
 
     /// Adapts the merged Compose file to this run.
@@ -283,7 +281,8 @@ impl ComposeStack {
         let Some(source) = writable_bind_source(mount) else {
             return Ok(());
         };
-        let path = PathBuf::from(&source);
+        // The copy of a relative symlink would have another target.
+        let path = std::fs::canonicalize(&source).map_err(StackError::for_path(&source))?;
         let copy = self.directory.join(name);
         let mut left = COPY_BYTES_MAX;
         copy_recursive(&path, &copy, &mut left).map_err(|error| match error.kind() {
@@ -310,11 +309,12 @@ impl ComposeStack {
         self.run_compose(["up", "--detach"].into_iter().chain(scale)).await
     }
 
-    /// Pulls images, builds those with `build:` from the current sources, and creates the
-    /// containers without starting them.
-    pub(crate) async fn create(&self) -> Result<(), StackError> {
+    /// Pulls images, builds those with `build:` from the current sources if `builds` is true, and
+    /// creates the containers without starting them.
+    pub(crate) async fn create(&self, builds: bool) -> Result<(), StackError> {
+        let build = if builds { "--build" } else { "--no-build" };
         let scale = self.scale.iter().map(String::as_str);
-        self.run_compose(["up", "--no-start", "--build"].into_iter().chain(scale)).await
+        self.run_compose(["up", "--no-start", build].into_iter().chain(scale)).await
     }
 
     /// Scales a service to `replicas` containers.
@@ -376,7 +376,7 @@ impl ComposeStack {
     fn compose(&self) -> Command {
         let mut command = Command::new(self.program[0]);
         command.args(&self.program[1..]).kill_on_drop(true);
-        command.env_clear().envs(inherited_env());
+        command.env_clear().envs(files::inherited_environment());
         // Use a separate process group, so that Ctrl-C in the terminal does not reach Compose.
         command.process_group(0);
         command
@@ -397,13 +397,6 @@ fn last_lines(text: &str) -> String {
     let lines = text.lines().map(str::trim_end);
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
     lines[lines.len().saturating_sub(LINES_MAX)..].join("\n")
-}
-
-fn inherited_env() -> impl Iterator<Item = (OsString, OsString)> {
-    std::env::vars_os().filter(|(name, _)| {
-        let name = name.to_string_lossy();
-        INHERITED_ENV.contains(&&*name) || name.starts_with("DOCKER_") || name.starts_with("LC_")
-    })
 }
 
 async fn program() -> Result<Vec<&'static str>, StackError> {

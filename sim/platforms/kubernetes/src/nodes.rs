@@ -54,6 +54,16 @@ for group in $(grep --files-with-matches --no-messages --regexp "$2" /proc/[0-9]
   kill -"$1" "${process%/cgroup}" 2>/dev/null && echo sent
 done; :"#;
 
+/// A script that sends signal `$1` to the oldest process of the container `$2`, and prints a line
+/// if there is one. The start time is the 20th field after the process name (proc_pid_stat(5)).
+const KILL_MAIN: &str = r#"
+main=$(for group in $(grep --files-with-matches --no-messages --regexp "$2" /proc/[0-9]*/cgroup); do
+  process=${group%/cgroup}
+  start=$(sed 's/.*) //' "$process/stat" 2>/dev/null | cut -d ' ' -f 20)
+  [ -z "$start" ] || echo "$start ${process#/proc/}"
+done | sort -k 1,1n -k 2,2n | head -n 1)
+[ -n "$main" ] && kill -"$1" "${main#* }" 2>/dev/null && echo sent; :"#;
+
 /// A script that runs a command in the network namespace of the containers `$1`. Does nothing if
 /// they have exited.
 const ENTER: &str = r#"
@@ -153,6 +163,22 @@ impl NodeAccess {
             // `count` instead of `any`, so that every container is signalled.
             _ => Ok(containers.iter().filter(|one| processes::signal(&one.id, signal)).count() > 0),
         }
+    }
+
+    /// Sends a signal to a container's main process. Returns true if there is one.
+    pub(crate) async fn signal_main(
+        &self,
+        pod: &ClusterPod,
+        container: &PodContainer,
+        signal: i32,
+    ) -> Result<bool, String> {
+        let Some(id) = ids(&[container]) else { return Ok(false) };
+        if let Self::Pods(_) = self {
+            let command = ["sh", "-c", KILL_MAIN, "sh", &signal.to_string(), &id];
+            return self.shell(pod)?.run(&command, "").await.map(|output| !output.is_empty());
+        }
+        let target = processes::oldest(&id).zip(Signal::from_named_raw(signal));
+        Ok(target.map(|(pid, signal)| processes::send(pid, signal)).is_some())
     }
 
     /// Returns a pod's network namespace, or `None` if its processes have just exited. The watch

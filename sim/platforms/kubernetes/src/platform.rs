@@ -315,6 +315,24 @@ impl ClusterPlatform {
         }
     }
 
+    /// Sends a signal to the main process of the first container in each of the target's pods.
+    async fn signal_main(self, target: String, signal: i32) -> Result<(), String> {
+        let _turn = self.0.command_lock.lock().await;
+        let pods = self.targets(&target);
+        let sent = pods.iter().map(async |pod| {
+            let mut workloads = self.system().plan.workloads.iter();
+            let workload = workloads.find(|workload| workload.name == pod.workload);
+            // The status lists containers by name, not in manifest order.
+            let first = workload.and_then(|workload| workload.template.containers.first());
+            match pod.running().find(|one| first.is_none_or(|first| first.name == one.name)) {
+                Some(container) => self.system().access.signal_main(pod, container, signal).await,
+                None => Ok(false),
+            }
+        });
+        let was_sent = try_join_all(sent).await?.contains(&true);
+        was_sent.then_some(()).ok_or_else(|| format!("{target} has no running container"))
+    }
+
     /// Returns the command that labels a node, so that cleanup restores it.
     fn label_node_command(&self, node: &str) -> String {
         format!("label node {node} --overwrite {LABEL}={}", self.system().owner)
@@ -573,6 +591,9 @@ impl SystemUnderTest for ClusterPlatform {
         };
         match process {
             ProcessAction::Kill => signal(Signal::KILL),
+            ProcessAction::Signal(signal) => {
+                Box::pin(self.clone().signal_main(target.to_owned(), signal.number()))
+            }
             ProcessAction::Pause => signal(Signal::STOP),
             ProcessAction::Unpause => signal(Signal::CONT),
             // The kubelet restarts killed containers, so it only has to be resumed if its node was

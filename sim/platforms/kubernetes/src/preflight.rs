@@ -201,7 +201,10 @@ impl<'a> PlannedSteps<'a> {
     fn requirements(&self, step: &ScenarioStep) -> Vec<StepRequirement> {
         match &step.action {
             StepAction::Process(
-                ProcessAction::Kill | ProcessAction::Pause | ProcessAction::Unpause,
+                ProcessAction::Kill
+                | ProcessAction::Pause
+                | ProcessAction::Unpause
+                | ProcessAction::Signal(_),
                 _,
             ) => {
                 vec![("sends a signal to processes".to_owned(), Ok(NodeRequirement::Processes))]

@@ -71,6 +71,16 @@ pub(crate) fn first(container: &str) -> Option<i32> {
     in_cgroup(container).next()
 }
 
+/// Returns the pid of the process in a container that started first: its main process.
+pub(crate) fn oldest(container: &str) -> Option<i32> {
+    let processes = in_cgroup(container).filter_map(|pid| {
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        let start: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
+        Some((start, pid))
+    });
+    processes.min().map(|(_, pid)| pid)
+}
+
 fn in_cgroup(whose: &str) -> impl Iterator<Item = i32> {
     all().filter(move |pid| {
         let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();

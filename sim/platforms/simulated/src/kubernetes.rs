@@ -1,6 +1,7 @@
 //! Implements the system under test on the simulated Kubernetes control plane.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use squall_chaos::ServiceRef;
@@ -12,15 +13,23 @@ use squall_scenario::file::{KubectlCommand, KubectlVerb};
 use squall_scenario::file::{KubernetesManifests, ProcessAction};
 use squall_scenario::members;
 
+use crate::startup::StartupTimes;
+
 pub(super) struct KubernetesSystem {
     kube: Kube,
     of: KubernetesManifests,
     startup_timeout: Duration,
+    startup: Arc<StartupTimes>,
 }
 
 impl KubernetesSystem {
-    pub(super) fn new(kube: Kube, of: KubernetesManifests, startup_timeout: Duration) -> Self {
-        Self { kube, of, startup_timeout }
+    pub(super) fn new(
+        kube: Kube,
+        of: KubernetesManifests,
+        startup_timeout: Duration,
+        startup: Arc<StartupTimes>,
+    ) -> Self {
+        Self { kube, of, startup_timeout, startup }
     }
 
     /// Qualifies a target with the scenario's namespace, because workloads in different namespaces
@@ -38,9 +47,10 @@ impl KubernetesSystem {
 impl SystemUnderTest for KubernetesSystem {
     fn up(&self) -> SystemFuture {
         let (kube, within) = (self.kube.clone(), self.startup_timeout);
-        let forward = self.of.forward.clone();
+        let (forward, startup) = (self.of.forward.clone(), self.startup.clone());
         Box::pin(async move {
             kube.up(within).await?;
+            startup.wait_until_loaded().await;
             for one in forward {
                 kube.forward(one.port, &one.to.value, one.to_port)?;
             }
@@ -75,6 +85,7 @@ impl SystemUnderTest for KubernetesSystem {
         Box::pin(async move {
             match process {
                 ProcessAction::Kill => kube.signal(&target, MachineSignal::Kill),
+                ProcessAction::Signal(signal) => kube.signal_main(&target, signal),
                 ProcessAction::Pause => kube.signal(&target, MachineSignal::Stop),
                 ProcessAction::Unpause => kube.signal(&target, MachineSignal::Continue),
                 ProcessAction::Start if is_node => kube.power_back(&target),

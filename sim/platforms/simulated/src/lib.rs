@@ -11,13 +11,16 @@
 //! | `commands` | commands that a process spawns |
 //! | `run_command` | workload commands and `exec` steps |
 //! | `shell` | an interactive shell on a simulated host |
+//! | `startup` | the startup times of services |
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `request_trace` | request tracing |
+//! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
 //! usual name server address: 127.0.0.11 on Docker, or 10.43.0.10 on Kubernetes.
 
+mod command_words;
 mod commands;
 mod http;
 mod kubernetes;
@@ -28,12 +31,12 @@ mod programs;
 mod request_trace;
 mod run_command;
 mod shell;
+mod startup;
 mod system;
+mod trace_file;
 mod warm;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufWriter, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -61,8 +64,11 @@ use platform::{NameResolution, SimulatedPlatform};
 pub use programs::{programs, user_program, with_versions};
 pub use request_trace::trace_requests;
 pub use shell::ShellSession;
-pub use squall_guest::{become_root, schema as settings_of_real_programs};
+pub use squall_guest::{
+    GuestInputs, become_root, machine_fingerprint, schema as settings_of_real_programs,
+};
 use squall_runner::platform::SystemUnderTest;
+use startup::StartupTimes;
 use system::ComposeSystem;
 use warm::WarmFiles;
 
@@ -82,8 +88,21 @@ const VIRTUAL_SLACK: Duration = Duration::from_secs(3_600);
 /// The extra virtual time, and the real-time idle limit, for a run with an interactive shell.
 const A_DAY: Duration = Duration::from_secs(24 * 3_600);
 
-/// Runs a plan in the simulation. `exec` runs a command in a container, like `docker exec`.
+/// Runs a plan in the simulation and returns its masked record. `exec` runs a command in a
+/// container, like `docker exec`.
 pub fn run(
+    plan: &ScenarioPlan,
+    exec: ContainerExec,
+    options: &RunOptions,
+    progress: Arc<dyn ProgressListener>,
+) -> Result<RunRecord, RunError> {
+    let mut record = run_unmasked(plan, exec, options, progress)?;
+    plan.secrets.mask(&mut record);
+    Ok(record)
+}
+
+/// Like [`run`], for a caller that has further checks. It must mask the record after them.
+pub fn run_unmasked(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     options: &RunOptions,
@@ -101,7 +120,9 @@ pub fn run_with_shell(
     progress: Arc<dyn ProgressListener>,
     shell: ShellSession,
 ) -> Result<RunRecord, RunError> {
-    run_plan(plan, exec, options, progress, None, Some(shell))
+    let mut record = run_plan(plan, exec, options, progress, None, Some(shell))?;
+    plan.secrets.mask(&mut record);
+    Ok(record)
 }
 
 /// Runs a plan with an optional shell and an optional network observer. The observer does not
@@ -130,6 +151,7 @@ fn run_plan(
     };
     let mut steps = plan.scenario.phases.iter().flat_map(|phase| &phase.steps);
     let preemptions = PreemptionLedger::new(plan.scenario.system.preemptions.as_deref());
+    let trace = options.trace.as_deref().map(|path| trace_file::create(path, &plan.secrets));
     let config = Config {
         seed: options.seed,
         may_lose_power: steps.any(|step| matches!(step.action, StepAction::Power(..))),
@@ -138,7 +160,7 @@ fn run_plan(
         link: plan.scenario.network,
         virtual_limit: plan.timeline.end + plan.timeline.overtime + slack,
         stall_limit,
-        trace: options.trace.as_deref().map(open_trace).transpose()?,
+        trace: trace.transpose()?,
         observer,
         preemptions: preemptions.clone(),
         reader: Box::new(move |host, line| match line.stream {
@@ -177,6 +199,8 @@ fn run_plan(
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
     let (workloads, seed, may_miss) =
         (plan.workloads.clone(), options.seed, plan.allow_ineffective_faults);
+    let startup_times = Arc::new(StartupTimes::new(plan));
+    let times = startup_times.clone();
     let outcome = squall_engine::run(config, async move |control| {
         let cpu = scenario.cpu;
         let names = match &cluster {
@@ -191,19 +215,21 @@ fn run_plan(
         };
         let warm = warm.map(|kept| WarmFiles::new(control.clone(), kept));
         let platform = SimulatedPlatform::new(control, exec, reported.clone(), cpu, names, seed);
-        let platform = Arc::new(platform.with_sdk(has_sdk).with_commands(&scenario));
+        let platform = platform.with_startup_times(times.clone());
+        let words = command_words::from_scenario(&scenario, &cluster);
+        let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let startup_timeout = scenario.system.startup_timeout;
         let system: Arc<dyn SystemUnderTest> = match cluster {
             PlannedSystem::Compose(plan) => {
                 let compose =
                     Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, seed));
-                Arc::new(ComposeSystem::new(compose, warm))
+                Arc::new(ComposeSystem::new(compose, warm, times))
             }
             PlannedSystem::Kubernetes(plan, of) => {
                 platform.set_name(CLUSTER_DNS_NAME, vec![CLUSTER_DNS.ip()]);
                 let parameters = of.parameters.clone();
                 let kube = Kube::new(plan, platform.clone(), parameters, seed);
-                Arc::new(KubernetesSystem::new(kube, of, startup_timeout))
+                Arc::new(KubernetesSystem::new(kube, of, startup_timeout, times))
             }
         };
         let runner = Runner {
@@ -224,7 +250,7 @@ fn run_plan(
     .map_err(|broken| RunError::Simulator {
         host: broken.host,
         at: Duration::from_nanos(broken.at_ns),
-        what: broken.what,
+        what: plan.secrets.masked(&broken.what),
     })?;
     let measured = RunMeasurements {
         seed: options.seed,
@@ -236,14 +262,17 @@ fn run_plan(
     };
     let (reported, without_shell) = outcome.value;
     let mut record = reported.into_record(measured, &journal);
-    if let Some(why) = without_shell {
-        record.summary.invariants.push(why);
-        record.summary.verdict = record.summary.compute_verdict();
+    record.summary.invariants.extend(without_shell.into_iter().chain(plan.stubbed_tests_check()));
+    for difference in &plan.outline.unsupported {
+        let origin = difference.origin.as_ref().map(|origin| format!("{origin}: "));
+        record.summary.unsupported.push(origin.unwrap_or_default() + &difference.message);
     }
+    record.summary.verdict = record.summary.compute_verdict();
     let switches = preemptions.counts_by_host();
     let searched = preemption_note(&switches, plan.scenario.system.preemptions.is_some());
     let wrong_ports = outcome.wrong_ports.iter().map(describe_wrong_port);
     record.summary.notes.extend(wrong_ports.chain(searched));
+    record.summary.notes.extend(startup_times.note(&record.summary.startups));
     let ignored = plan.outline.without_effect.iter();
     record.summary.ignored = ignored
         .map(|(what, origin)| IgnoredSetting {
@@ -252,6 +281,7 @@ fn run_plan(
             what: what.clone(),
         })
         .collect();
+    record.origin.containers.clone_from(&plan.outline.containers);
     Ok(record)
 }
 
@@ -296,13 +326,5 @@ fn how_often(times: u64) -> String {
         0 => "never".to_owned(),
         1 => "once".to_owned(),
         times => format!("{times} times"),
-    }
-}
-
-fn open_trace(path: &std::path::Path) -> Result<Box<dyn Write + Send>, RunError> {
-    let path = path.to_owned();
-    match File::create(&path) {
-        Ok(file) => Ok(Box::new(BufWriter::new(file))),
-        Err(source) => Err(RunError::Trace { path, source }),
     }
 }

@@ -7,12 +7,12 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, TryFutureExt};
-use squall_container::Machine;
 use squall_container::dns::{self, DnsZone};
 use squall_container::machine::{
     MachineExit, MachineSignal, NetworkAttachment, NodeId, NodeSpec, ResolverOptions,
     SharedDirectory,
 };
+use squall_container::{Machine, ProcessSignal};
 use squall_engine::{Control, HostId, HostMount, HostSpec, JoinSpec, SeededRandom};
 use squall_fault::cpu::CpuModel;
 use squall_fault::{Link, MachineFault, disk, dns as names, http};
@@ -24,6 +24,7 @@ use squall_record::{Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
 use super::http::Interceptors;
+use super::startup::StartupTimes;
 use super::{commands, run_command};
 use crate::ContainerExec;
 use squall_runner::journal::Journal;
@@ -69,8 +70,9 @@ pub(super) struct SimulatedPlatform {
     added: Arc<Notify>,
     seed: u64,
     has_sdk: bool,
-    /// The programs that the scenario's commands run.
-    command_programs: Arc<[String]>,
+    /// See [`crate::command_words`].
+    command_words: Arc<[String]>,
+    startup_times: Arc<StartupTimes>,
 }
 
 #[derive(Default)]
@@ -176,7 +178,8 @@ impl SimulatedPlatform {
             added: Arc::default(),
             seed,
             has_sdk: false,
-            command_programs: Arc::default(),
+            command_words: Arc::default(),
+            startup_times: Arc::default(),
             control,
             exec,
             journal,
@@ -187,27 +190,13 @@ impl SimulatedPlatform {
         }
     }
 
-    /// Makes the programs of a scenario's commands available to guests that have no image.
-    pub(super) fn with_commands(self, scenario: &file::Scenario) -> Self {
-        let properties =
-            scenario.properties.iter().filter_map(|property| match &property.condition {
-                file::PropertyCondition::Command { exec, .. } => Some(exec),
-                file::PropertyCondition::Log { .. } => None,
-            });
-        let commands = scenario.exec_commands().chain(properties);
-        // An absolute path refers to the container's file system.
-        let programs = commands.flat_map(|exec| match exec.script() {
-            Some(script) => {
-                let parts = script.split(['|', '&', ';', '\n']);
-                parts
-                    .filter_map(|part| part.split_whitespace().find(|word| !word.contains('=')))
-                    .map(str::to_owned)
-                    .collect()
-            }
-            None => exec.command.iter().take(1).cloned().collect::<Vec<_>>(),
-        });
-        let programs: BTreeSet<String> = programs.filter(|name| !name.starts_with('/')).collect();
-        Self { command_programs: programs.into_iter().collect(), ..self }
+    /// Makes the programs that these words name available to guests that have no image.
+    pub(super) fn with_command_words(self, command_words: Arc<[String]>) -> Self {
+        Self { command_words, ..self }
+    }
+
+    pub(super) fn with_startup_times(self, startup_times: Arc<StartupTimes>) -> Self {
+        Self { startup_times, ..self }
     }
 
     /// Sets whether guests get the Antithesis SDK protocol.
@@ -404,46 +393,21 @@ impl Machine for SimulatedPlatform {
         self.control.bind(host(node), directory, host(of), inside);
     }
 
-    fn start(&self, node: NodeId, program: &Program, launch: &ProcessSpec) {
-        let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
-        let guest = GuestHandle::new(&launch, self.command_programs.clone());
-        let files: Vec<_> = launch.files.all().collect();
-        if !files.is_empty() {
-            self.control.install_files(host(node), files);
-        }
-        self.change(node, |node| {
-            node.launch = ProcessSpec {
-                env: launch.env.clone(),
-                files: launch.files.clone(),
-                image: launch.image.clone(),
-                working_dir: launch.working_dir.clone(),
-                has_sdk: launch.has_sdk,
-                ..ProcessSpec::default()
-            };
-            node.guest = guest.clone();
-            let listens = program.info.listens.iter();
-            node.listens = listens.map(|(address, _)| address.port()).collect();
-        });
-        self.apply_http_rules(node);
-        let (program, exec) = (program.clone(), self.exec);
-        let state = self.state.clone();
-        self.control.start(host(node), move |host, shutdown| {
-            let host = host.with_spec(&launch);
-            let env = launch.env;
-            let commands = commands::ContainerCommands { host: host.clone(), env, exec };
-            let running = program.start(host.with_commands(commands), shutdown);
-            Box::pin(guest.scope(running).inspect_err(move |error| {
-                if let Some(node) = state.lock().nodes.get_mut(&node) {
-                    node.status = status(&**error);
-                }
-            }))
-        });
+    fn start(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
+        self.start_process(node, program, spec, true);
+    }
+
+    fn start_auxiliary(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
+        self.start_process(node, program, spec, false);
     }
 
     fn signal(&self, node: NodeId, signal: MachineSignal) {
         match signal {
             MachineSignal::Terminate => self.control.terminate(host(node)),
-            MachineSignal::Kill => self.control.kill(host(node)),
+            MachineSignal::Kill | MachineSignal::Main(ProcessSignal::KILL) => {
+                self.control.kill(host(node))
+            }
+            MachineSignal::Main(signal) => self.signal_main(node, signal),
             MachineSignal::Stop => self.control.pause(host(node)),
             MachineSignal::Continue => self.control.resume(host(node)),
         }
@@ -475,11 +439,11 @@ impl Machine for SimulatedPlatform {
     }
 
     fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, self.last_spec(node), command)
+        self.run_check(node, self.guest(node), command)
     }
 
     fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, ProcessSpec { image: None, ..self.last_spec(node) }, command)
+        self.run_check(node, GuestHandle::default(), command)
     }
 
     fn plug(&self, node: NodeId, plugged: bool) {
@@ -573,7 +537,7 @@ impl Platform for SimulatedPlatform {
 
     fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
         let (spec, exec) = (self.last_spec(node), self.exec);
-        let guest = self.lock().nodes.get(&node).map(|it| it.guest.clone()).unwrap_or_default();
+        let guest = self.guest(node);
         let has_started = Arc::new(AtomicBool::new(false));
         let started = has_started.clone();
         let result = self.control.exec(host(node), move |host| {
@@ -583,7 +547,7 @@ impl Platform for SimulatedPlatform {
                 if guest.is_attached() {
                     run_command::in_guest(&host, &guest, spec.image.is_some(), command).await
                 } else {
-                    run_command::in_emulated_shell(&host, exec, &spec.env, command).await
+                    run_command::in_emulated_shell(&host, exec, &spec, command).await
                 }
             })
         });
@@ -666,6 +630,51 @@ impl Platform for SimulatedPlatform {
 }
 
 impl SimulatedPlatform {
+    /// Starts a host's process. `is_main` is false for the additional containers of a pod.
+    fn start_process(&self, node: NodeId, program: &Program, launch: &ProcessSpec, is_main: bool) {
+        let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
+        let guest = GuestHandle::new(&launch, self.command_words.clone());
+        let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
+        let (guest, program) = if is_main {
+            self.startup_times.apply(guest, program, &launch, &self.journal)
+        } else {
+            (guest, program.clone())
+        };
+        let files: Vec<_> = launch.files.all().collect();
+        if !files.is_empty() {
+            self.control.install_files(host(node), files);
+        }
+        self.change(node, |node| {
+            node.launch = ProcessSpec {
+                env: launch.env.clone(),
+                files: launch.files.clone(),
+                image: launch.image.clone(),
+                user: launch.image.as_ref().and(launch.user.clone()),
+                working_dir: launch.working_dir.clone(),
+                topology: launch.topology.clone(),
+                has_sdk: launch.has_sdk,
+                ..ProcessSpec::default()
+            };
+            node.guest = guest.clone();
+            let listens = program.info.listens.iter();
+            node.listens = listens.map(|(address, _)| address.port()).collect();
+        });
+        self.apply_http_rules(node);
+        let exec = self.exec;
+        let state = self.state.clone();
+        self.control.start(host(node), move |host, shutdown| {
+            let host = host.with_spec(&launch);
+            let env = launch.env;
+            let commands = commands::ContainerCommands { host: host.clone(), env, exec };
+            let running = program.start(host.with_commands(commands), shutdown);
+            Box::pin(guest.scope(running).inspect_err(move |error| {
+                if let Some(node) = state.lock().nodes.get_mut(&node) {
+                    node.status = status(&**error);
+                }
+            }))
+        });
+    }
+
     /// Returns the host of a client, or of another host outside the system.
     pub(super) fn client(&self, name: &str) -> Option<NodeId> {
         let state = self.lock();
@@ -714,26 +723,47 @@ impl SimulatedPlatform {
         })
     }
 
+    /// Sends a signal other than SIGKILL to a host's main process.
+    fn signal_main(&self, node: NodeId, signal: ProcessSignal) {
+        let (guest, spec) = (self.guest(node), self.last_spec(node));
+        let control = self.control.clone();
+        let delivery = self.control.exec(host(node), move |own| {
+            Box::pin(async move {
+                if guest.is_attached() {
+                    guest.signal(signal.number()).await;
+                } else if !signal.is_termination() {
+                    run_command::report_unobserved(&own, &spec, &signal.to_string());
+                }
+                !guest.is_attached() && signal.is_termination() // true: request a shutdown
+            })
+        });
+        tokio::spawn(async move {
+            if delivery.await == Some(true) {
+                control.terminate(host(node));
+            }
+        });
+    }
+
+    /// Returns the handle to the guest of the host's most recently started program.
+    fn guest(&self, node: NodeId) -> GuestHandle {
+        self.lock().nodes.get(&node).map(|node| node.guest.clone()).unwrap_or_default()
+    }
+
     /// Runs a health check, probe or hook alongside a host's program. Its output is not logged.
     fn run_check(
         &self,
         node: NodeId,
-        launch: ProcessSpec,
+        guest: GuestHandle,
         command: Vec<String>,
     ) -> BoxFuture<'static, CommandOutput> {
-        let exec = self.exec;
+        let (spec, exec) = (self.last_spec(node), self.exec);
         let status = self.control.exec(host(node), move |host| {
-            let host = host.with_spec(&launch);
-            Box::pin(async move {
-                match launch.image.clone() {
-                    Some(image) => squall_guest::exec(host, launch, image, command).await,
-                    None => exec(&host, &launch.env, &command).await,
-                }
-            })
+            let host = host.with_spec(&spec);
+            Box::pin(async move { run_command::check(&host, &guest, exec, &spec, command).await })
         });
         Box::pin(async move {
             let ran = status.await;
-            ran.unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
+            ran.flatten().unwrap_or_else(|| CommandOutput::status(NOT_RUNNING))
         })
     }
 

@@ -23,7 +23,14 @@ pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
 ) -> ProgramRegistry {
     let programs = programs.into_iter().map(|(name, load)| (name.into(), load.into()));
     let real = ProgramLoader::from(squall_guest::load);
-    ProgramRegistry::new(programs.chain([(squall_container::REAL.to_owned(), real)]), knows)
+    let mut registry =
+        ProgramRegistry::new(programs.chain([(squall_container::REAL.to_owned(), real)]), knows);
+    registry.confined_guest_loader = Some(|source| {
+        let load =
+            move |spec: &ProcessSpec| squall_guest::load_confined(spec, &|path| source.check(path));
+        load.into()
+    });
+    registry
 }
 
 /// Wraps a user program so that panics behave as in production: a panic ends only its task, or the

@@ -76,10 +76,7 @@ pub fn trace_requests(
         let mut trace = diagram::build_trace(record, index, &tree);
         explain::explain_outcome(record, index, &tree, &mut trace);
         fault::add_stopped(record, index, &tree, &mut trace);
-        let messages = trace.messages.iter_mut().map(|message| &mut message.what);
-        let notes = trace.notes.iter_mut().map(|note| &mut note.what);
-        let texts = messages.chain(notes).chain([&mut trace.why]);
-        texts.for_each(|text| plan.scenario.mask_secrets(text));
+        plan.secrets.mask(&mut trace);
         (index, trace)
     });
     Ok(traces.collect())

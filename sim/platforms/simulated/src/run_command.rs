@@ -1,16 +1,17 @@
-//! Runs a workload command in a container: in the sandbox of a guest, or else in the emulated shell.
+//! Runs a command in a container: in the sandbox of a guest, or else in the emulated shell.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use squall_container::commands;
 use squall_guest::{GuestCommand, GuestHandle, SpawnError};
 use squall_host::command::CommandOutput;
 use squall_host::launch::chain;
-use squall_host::output::{OutputDriver, StandardOutput};
-use squall_host::{Host, Mutex};
+use squall_host::output::{MAIN_PROCESS, OutputDriver, StandardOutput};
+use squall_host::{Host, Mutex, ProcessSpec};
 use squall_runner::platform::{CommandError, ContainerCommand};
 
 use crate::ContainerExec;
@@ -39,10 +40,10 @@ pub(super) async fn in_guest(
 pub(super) async fn in_emulated_shell(
     host: &Host,
     exec: ContainerExec,
-    env: &BTreeMap<String, String>,
+    spec: &ProcessSpec,
     command: ContainerCommand,
 ) -> Result<CommandOutput, CommandError> {
-    let output = exec(host, env, &command.args).await;
+    let output = emulate(host, exec, spec, &command.args).await;
     let lines = output.stdout.lines().chain(output.stderr.lines());
     lines.for_each(|line| host.out.command_line(command.id, line));
     if output.status != STATUS_NOT_FOUND {
@@ -55,6 +56,63 @@ pub(super) async fn in_emulated_shell(
          this command; build or pull the container's image, or run locally installed programs with \
          `programs: {{SERVICE: {{run: [sleep, infinity]}}}}` under `system`"
     )))
+}
+
+/// Runs a health check, probe or hook. Returns `None` if the container stops first.
+///
+/// A guest without an image uses the emulated shell if one of the command's programs is not
+/// installed.
+pub(super) async fn check(
+    host: &Host,
+    guest: &GuestHandle,
+    exec: ContainerExec,
+    spec: &ProcessSpec,
+    args: Vec<String>,
+) -> Option<CommandOutput> {
+    if !guest.is_attached() {
+        return Some(emulate(host, exec, spec, &args).await);
+    }
+    let programs = commands::programs(&args);
+    if spec.image.is_none() && !guest.has_programs(programs.clone()).await? {
+        let output = emulate(host, exec, spec, &args).await;
+        if output.status == STATUS_NOT_FOUND {
+            host.out.report_unsupported(&format!(
+                "a health check, probe or hook needs `{}`: install the missing program, or provide \
+                 the image",
+                programs.join("`, `")
+            ));
+        }
+        return Some(output);
+    }
+    match in_guest(host, guest, true, ContainerCommand { id: MAIN_PROCESS, args }).await {
+        Ok(output) => Some(output),
+        Err(CommandError::CannotStart(stderr)) => {
+            Some(CommandOutput { stderr, ..CommandOutput::status(STATUS_NOT_FOUND) })
+        }
+        Err(CommandError::NotRunning | CommandError::ContainerStopped) => None,
+    }
+}
+
+/// Reports that `what` has no effect on an emulated container, which makes the run inconclusive.
+pub(super) fn report_unobserved(host: &Host, spec: &ProcessSpec, what: &str) {
+    host.out.report_unsupported(&format!(
+        "{what} has no effect in an emulated container: install its program or provide its image, \
+         and set `real: [{}]` under `system`",
+        spec.topology.name
+    ));
+}
+
+async fn emulate(
+    host: &Host,
+    exec: ContainerExec,
+    spec: &ProcessSpec,
+    args: &[String],
+) -> CommandOutput {
+    let files = || spec.files.all().map(|(path, _)| path).collect();
+    if let Some(change) = commands::unobserved_change(args, files) {
+        report_unobserved(host, spec, &change);
+    }
+    exec(host, &spec.env, args).await
 }
 
 fn cannot_spawn(error: &SpawnError, has_image: bool) -> CommandError {
@@ -89,7 +147,10 @@ impl CommandStream {
 
 impl OutputDriver for CommandStream {
     fn line(&self, line: &str) {
-        self.out.command_line(self.command_id, line);
+        // The output of a health check, probe or hook is not logged.
+        if self.command_id != MAIN_PROCESS {
+            self.out.command_line(self.command_id, line);
+        }
         let mut tail = self.tail.lock();
         tail.extend(line.as_bytes());
         tail.push_back(b'\n');

@@ -10,6 +10,7 @@ use squall_host::Mutex;
 use tokio::time::Instant;
 
 use super::pods::{self, Kubelet};
+use super::startup::StartupTimes;
 use super::warm::WarmFiles;
 use squall_runner::platform::{PodHosts, SystemFuture, SystemUnderTest};
 use squall_scenario::file::ProcessAction;
@@ -20,22 +21,30 @@ pub(super) struct ComposeSystem {
     /// The files to restore into the containers for a warm start.
     warm: Option<Arc<WarmFiles>>,
     kubelet: Mutex<Kubelet>,
+    startup: Arc<StartupTimes>,
 }
 
 impl ComposeSystem {
-    pub(super) fn new(compose: Compose, warm: Option<WarmFiles>) -> Self {
-        Self { compose, warm: warm.map(Arc::new), kubelet: Mutex::default() }
+    pub(super) fn new(
+        compose: Compose,
+        warm: Option<WarmFiles>,
+        startup: Arc<StartupTimes>,
+    ) -> Self {
+        Self { compose, warm: warm.map(Arc::new), kubelet: Mutex::default(), startup }
     }
 }
 
 impl SystemUnderTest for ComposeSystem {
     fn up(&self) -> SystemFuture {
         let (compose, warm) = (self.compose.clone(), self.warm.clone());
+        let startup = self.startup.clone();
         Box::pin(async move {
             if let Some(warm) = warm {
                 warm.restore(&compose).await?;
             }
-            compose.up().await
+            compose.up().await?;
+            startup.wait_until_loaded().await;
+            Ok(())
         })
     }
 
@@ -66,6 +75,7 @@ impl SystemUnderTest for ComposeSystem {
         Box::pin(async move {
             match process {
                 ProcessAction::Kill => compose.kill(&service).await,
+                ProcessAction::Signal(signal) => compose.signal(&service, signal).await,
                 ProcessAction::Stop => compose.stop(&service).await,
                 ProcessAction::Start => compose.start(&service).await,
                 ProcessAction::Restart => compose.restart(&service).await,

@@ -14,7 +14,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_compose::plan::{ComposePlan, ContainerPlan};
-use squall_container::REAL;
 use squall_container::machine::NodeId;
 use squall_engine::{Config, Control, HostId, ProcessExit};
 use squall_host::Host;
@@ -56,9 +55,14 @@ pub(crate) fn cached_files(
 fn key(plan: &ComposePlan, has_sdk: bool) -> io::Result<String> {
     let own = fs::metadata(std::env::current_exe()?)?;
     let squall = (own.len(), own.modified()?); // emulators have their own file formats
-    let containers =
-        plan.containers.iter().map(|one| (&one.name, &one.service.program, &one.launch));
-    let containers: Vec<_> = containers.collect();
+    let containers = plan
+        .containers
+        .iter()
+        .map(|one| (&one.name, one.service.implementation.program(), &one.launch));
+    let binds = plan.containers.iter().flat_map(|one| one.launch.binds.values());
+    let binds = binds.filter_map(|path| fs::metadata(path).ok().filter(fs::Metadata::is_file));
+    let binds: Vec<_> = binds.map(|file| (file.len(), file.modified().ok())).collect();
+    let containers = (containers.collect::<Vec<_>>(), binds); // saved files include copies of these
     let text =
         format!("{squall:?} {has_sdk} {:?} {containers:?}", with_versions(&plan.container_info));
     Ok(format!("{:032x}", xxh3_128(text.as_bytes())))
@@ -82,7 +86,8 @@ fn boot(
     let outcome = squall_engine::run(config, async move |control| {
         let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
         let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, 0);
-        let platform = Arc::new(platform.with_sdk(has_sdk));
+        let words = crate::command_words::from_compose(&plan);
+        let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
         let compose = Compose::new(plan, platform, DaemonTiming::new(startup_timeout, 0));
         compose.up().await?;
         sleep(SETTLE).await;
@@ -116,7 +121,7 @@ impl WarmFiles {
             let mut files = Vec::new();
             read_all(&from.join("disk"), "", &mut files).map_err(|error| error.to_string())?;
             self.control.install_files(HostId(node.0), files);
-            if container.service.program == REAL {
+            if container.service.implementation.is_real() {
                 let bring = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
                     Box::pin(async move { Ok(squall_guest::restore(&host, &from)?) })
                 };
@@ -155,7 +160,7 @@ async fn save_container(
     into: PathBuf,
 ) -> Result<u64, BoxError> {
     let mut size_bytes = save_disk(&host.disk, &into.join("disk")).await?;
-    if container.service.program == REAL {
+    if container.service.implementation.is_real() {
         size_bytes += squall_guest::save(&host, &into)?;
     }
     Ok(size_bytes)
@@ -166,6 +171,9 @@ async fn save_disk(disk: &Disk, into: &Path) -> io::Result<u64> {
     while let Some(directory) = directories.pop() {
         fs::create_dir_all(into.join(&directory))?;
         for name in disk.list(&format!("/{directory}")).await? {
+            if name == ".." {
+                return Err(io::Error::other("a file is named `..`"));
+            }
             let path = if directory.is_empty() { name } else { format!("{directory}/{name}") };
             match disk.read(&format!("/{path}")).await {
                 Ok(content) => {

@@ -123,8 +123,8 @@ impl<'a> PageContent<'a> {
         let faults = watch.faults().iter().map(|fault| Span {
             from: fault.from_us,
             to: fault.to_us.unwrap_or(end).min(end),
-            what: fault.what.to_string(),
-            targets: fault.hosts.iter().map(|name| name.as_str()).collect(),
+            what: fault.event.event.to_string(),
+            targets: fault.events().map(|one| one.host.as_str()).collect(),
         });
         Self {
             end,

@@ -66,8 +66,11 @@ pub(super) fn head(out: &mut impl Write, record: &RunRecord, name: Option<&str>)
         writeln!(out, "<div><dt>{what}</dt><dd>{value}</dd></div>")?;
     }
     writeln!(out, "</dl>")?;
-    if let Some(replay) = &record.origin.replay {
-        command(out, "Replay this run", &replay.command("run"))?;
+    if let Some(replay) = crate::replay::command(record) {
+        command(out, "Replay this run", &replay)?;
+    }
+    if let Some(warning) = crate::replay::warning(&summary.nondeterminism) {
+        writeln!(out, "<p class=\"open\">Warning: {}.</p>", HtmlEscaped(&warning))?;
     }
     writeln!(out, "</header>")
 }
@@ -81,6 +84,10 @@ pub(super) fn headline(out: &mut impl Write, record: &RunRecord) -> io::Result<(
         Verdict::Inconclusive => "?",
     };
     write!(out, "<p class=\"headline\"><span class=\"verdict {verdict}\">{mark} {verdict}</span>")?;
+    let replaced = headline::replaced_containers(record);
+    if !replaced.is_empty() {
+        write!(out, "<span class=\"open\">{}</span>", HtmlEscaped(&replaced))?;
+    }
     if let Some(detail) = headline::detail(record) {
         let and = if record.summary.verdict == Verdict::Passed { "and " } else { "" };
         write!(out, " <span class=\"impact\">{and}{}</span>", HtmlEscaped(&detail))?;

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use squall_record::{BuildInfo, PropertyKind};
+use squall_record::{BuildInfo, PropertyKind, ReplacedContainers};
 
 use super::{NamedRun, anchor, sections, with_overview};
 use crate::containers;
@@ -18,6 +18,11 @@ pub struct SweepOverview {
     pub causes: Vec<FailureCause>,
     /// The reason why the sweep is inconclusive even if all checks of its runs passed.
     pub inconclusive: Option<String>,
+    /// Warnings about runs that are not deterministic.
+    pub warnings: Vec<String>,
+    pub replaced: ReplacedContainers,
+    /// Whether any run failed or had a simulator error.
+    pub has_failures: bool,
 }
 
 /// The runs of one scenario.
@@ -80,11 +85,15 @@ pub fn write(out: &mut impl Write, sweep: &SweepOverview, runs: &[NamedRun]) -> 
             (0, Some(_)) => ("inconclusive", "? inconclusive".to_owned()),
             (0, None) if no_effect > 0 => ("passed", format!("✓ {passed} of {all} runs passed")),
             (0, None) => ("passed", format!("✓ all {all} runs passed")),
+            (others, _) if !sweep.has_failures => {
+                ("inconclusive", format!("? {others} of {all} runs were inconclusive"))
+            }
             (others, _) => ("failed", format!("✗ {others} of {all} runs did not pass")),
         };
         let no_effect =
             (no_effect > 0).then(|| format!("faults had no effect in {}", run_count(no_effect)));
-        let detail = sweep.inconclusive.clone().or(no_effect).unwrap_or_default();
+        let detail = sweep.inconclusive.clone().or(no_effect).unwrap_or_default()
+            + &sweep.replaced.verdict_suffix();
         writeln!(
             out,
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\
@@ -95,6 +104,9 @@ pub fn write(out: &mut impl Write, sweep: &SweepOverview, runs: &[NamedRun]) -> 
             HtmlEscaped(&sweep.seeds),
             HtmlEscaped(&containers::describe_build(&sweep.build))
         )?;
+        for warning in &sweep.warnings {
+            writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
+        }
         for one in &sweep.causes {
             let of = sweep.scenarios.iter().find(|scenario| scenario.name == one.scenario);
             cause(out, one, of.map_or(0, |scenario| scenario.runs))?;

@@ -147,7 +147,8 @@ pub(super) fn write_notes(
 ) -> io::Result<()> {
     let notes =
         summary.notes.iter().filter(|note| is_verbose || !note.starts_with(PREEMPTION_NOTE));
-    let notes: Vec<&String> = notes.collect();
+    // The verdict line shows the first unsupported behaviour.
+    let notes: Vec<&String> = summary.unsupported.iter().skip(1).chain(notes).collect();
     if notes.is_empty() && summary.ignored.is_empty() {
         return Ok(());
     }

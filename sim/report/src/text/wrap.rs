@@ -2,6 +2,8 @@
 
 use std::io::{self, Write};
 
+use crate::untrusted::escape_ci_commands;
+
 /// Minimum number of columns that a hanging indent leaves for the text.
 const TEXT_MIN: usize = 30;
 
@@ -102,7 +104,8 @@ fn wrap_line(line: &str, width: usize, hang: usize) -> String {
         wrapped += &line[offsets[end]..offsets[next]].replace(' ', "");
         (start, copied, columns) = (next, offsets[next], (width - indent).max(1));
     }
-    wrapped + &line[copied..]
+    // A line break can move a CI command to the start of a line.
+    escape_ci_commands(&(wrapped + &line[copied..]))
 }
 
 #[cfg(test)]
@@ -121,5 +124,10 @@ mod tests {
     fn wrapping_keeps_code_spans_on_one_line_and_splits_overlong_words() {
         assert_eq!(wrap("try `a b c` now", 9), "try\n  `a b c`\n  now");
         assert_eq!(wrap("▁▂▃▄▅▆▇█", 6), "▁▂▃▄▅▆\n  ▇█");
+    }
+
+    #[test]
+    fn wrapping_does_not_create_a_ci_command() {
+        assert_eq!(wrap("some output ::error::x", 12), "some output\n  \\::error::x");
     }
 }

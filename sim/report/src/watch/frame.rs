@@ -1,8 +1,6 @@
 //! The state of a run at one time, as plain data.
 
-use squall_record::{Line, Name, Phase, Pod, Summary, TimedEvent};
-
-use super::faults::FaultPeriod;
+use squall_record::{FaultInterval, Line, Name, Phase, Pod, Summary, TimedEvent};
 
 /// Number of seconds that [`WatchFrame::responses`] covers.
 pub const SECONDS: usize = 60;
@@ -29,7 +27,7 @@ pub struct WatchFrame<'a> {
     /// The number of requests in flight, and the age of the oldest in microseconds.
     pub waiting: (u64, u64),
     /// The active faults, ordered by start time.
-    pub faults: Vec<FaultPeriod<'a>>,
+    pub faults: Vec<FaultInterval<'a>>,
     pub events: &'a [TimedEvent],
     /// The log lines written so far.
     pub lines: &'a [Line],

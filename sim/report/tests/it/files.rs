@@ -150,5 +150,8 @@ fn markdown_lists_failed_checks_first() {
     for row in table {
         assert_eq!(row.replace("\\|", "").matches('|').count(), 8, "{row}");
     }
-    assert!(text.ends_with("```sh\nsquall run a<b>.yaml --seed 7\n```\n"), "{text}");
+    assert!(
+        text.ends_with("```sh\nsquall run a<b>.yaml --seed 7 --expect-trace 00c0ffee\n```\n"),
+        "{text}"
+    );
 }

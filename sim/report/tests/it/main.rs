@@ -4,6 +4,7 @@
 mod draw;
 mod files;
 mod history;
+mod intervals;
 mod request_trace;
 mod text;
 mod watch;

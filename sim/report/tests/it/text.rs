@@ -102,6 +102,9 @@ pub(crate) fn record() -> RunRecord {
             phases,
             unmet: vec![],
             faults_had_no_effect: false,
+            startups: Default::default(),
+            unsupported: Vec::new(),
+            nondeterminism: Vec::new(),
             ignored: vec![
                 ignored_setting(3, "logging"),
                 ignored_setting(7, "logging"),
@@ -167,7 +170,7 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     let passed = |n| Invariant { name: format!("ok-{n}"), passed: Some(true), ..failed.clone() };
     record.summary.invariants.splice(0..0, (0..20).map(passed));
     // The only failing request is sent at 8 s.
-    let fault = |n: u64| TimedEvent::new(5_000_000 + n * 1000, "a", Event::Fault(format!("f{n}")));
+    let fault = |n: u64| TimedEvent::new(7_900_000 + n * 1000, "a", Event::Fault(format!("f{n}")));
     record.events = (0..30).map(fault).collect();
     let text = one_screen(&record);
     assert!(text.lines().count() <= 40, "{text}");
@@ -214,7 +217,7 @@ fn outage_is_measured_until_the_step_that_reverses_its_fault() {
         (6_500, Event::Ran("ls".to_owned())),
         (8_000, Event::Started),
     ]);
-    assert!(kill.contains("without a   50% of the requests fail, none after"), "{kill}");
+    assert!(kill.contains("without a   50% of the requests fail\n"), "{kill}");
 }
 
 #[test]

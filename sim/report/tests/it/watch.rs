@@ -92,6 +92,9 @@ fn record() -> RunRecord {
             invariants: vec![],
             unmet: Vec::new(),
             faults_had_no_effect: false,
+            startups: Default::default(),
+            unsupported: Vec::new(),
+            nondeterminism: Vec::new(),
             ignored: vec![],
             notes: vec![],
         },
@@ -175,8 +178,8 @@ fn fault_is_shown_as_active_until_it_is_healed() {
     let now = |at_us| {
         let faults = watch.at(at_us).faults;
         let faults = faults.iter().map(|fault| {
-            let hosts: Vec<&str> = fault.hosts.iter().map(|host| host.as_str()).collect();
-            format!("{} {}: {}", fault.from_us / S, hosts.join("+"), fault.what)
+            let hosts = fault.host_list().replace(", ", "+");
+            format!("{} {hosts}: {}", fault.from_us / S, fault.event.event)
         });
         faults.collect::<Vec<_>>()
     };

@@ -39,12 +39,15 @@ fn terminal_report_matches_snapshot() {
 }
 
 #[test]
-fn verdict_line_names_stubs_only_with_a_workload_or_properties() {
-    let stub = json!({"name": "web", "implementation": "stub", "program": "stub"});
-    for (mut record, is_named) in [(record(), true), (crate::text::record(), false)] {
-        record.origin.containers = vec![serde_json::from_value(stub.clone()).unwrap()];
+fn verdict_line_names_stubs_and_skipped_containers() {
+    let containers = json!([
+        {"name": "web", "implementation": "stub", "program": "stub"},
+        {"name": "admin", "implementation": "skipped", "program": "skipped"},
+    ]);
+    for mut record in [record(), crate::text::record()] {
+        record.origin.containers = serde_json::from_value(containers.clone()).unwrap();
         let line = terminal(&record, Verbosity::Quiet);
-        assert_eq!(line.contains(" (web ran as a stub): "), is_named, "{line}");
+        assert!(line.contains(" (web ran as a stub; admin was skipped): "), "{line}");
     }
 }
 
@@ -206,6 +209,7 @@ fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
     };
     let properties = vec![row("<img>", [0, 0, 0, 300]), row("a retry", [1, 0, 0, 299])];
     let overview = SweepOverview {
+        warnings: Vec::new(),
         build: BuildInfo { squall: "0.1.0".to_owned(), date: "today".to_owned() },
         seeds: "seeds 0..300".to_owned(),
         scenarios: vec![ScenarioRow {
@@ -217,6 +221,8 @@ fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
         }],
         causes: Vec::new(),
         inconclusive: Some("1 property was never satisfied".to_owned()),
+        replaced: Default::default(),
+        has_failures: true,
     };
     let page = written(|out| sweep::write(out, &overview, &[]));
     for part in ["? inconclusive", "never satisfied: the test", "&lt;1%", "shop.yaml --seed 7"] {

@@ -225,7 +225,7 @@ impl FlowRunner {
                 } else {
                     Outcome::Indeterminate
                 };
-                return Attempt::failed(failure, effect, detail.map(|why| self.masked(why)));
+                return Attempt::failed(failure, effect, detail);
             }
         };
         let (client, body) = (&self.client, exchange.response.body());
@@ -235,8 +235,8 @@ impl FlowRunner {
         let is_violation = accepted.as_ref().is_err_and(|mismatch| mismatch.is_violation);
         let accepted = accepted.map_err(|mismatch| mismatch.reason);
         let mut values = ExtractedValues {
-            backend: reader.scalar(client.backend.as_ref()).map(|name| self.masked(name)),
-            database: reader.scalar(client.database.as_ref()).map(|name| self.masked(name)),
+            backend: reader.scalar(client.backend.as_ref()),
+            database: reader.scalar(client.database.as_ref()),
             value: reader.scalar(client.value.as_ref()).and_then(|text| text.parse().ok()),
             // A truncated body could be misread as complete.
             body: (client.keep_body && body.len() <= KEPT_BYTES_MAX)
@@ -244,7 +244,7 @@ impl FlowRunner {
             start: Bytes::new(),
         };
         if client.backend.is_none() || !exchange.response.status().is_success() {
-            values.start = self.example(body);
+            values.start = example(body);
         }
         let has_no_effect =
             exchange.redirects == 0 && StatusRange::any_contains(&client.no_effect, status);
@@ -254,16 +254,14 @@ impl FlowRunner {
             _ if status >= 400 => (HttpResult::Status(status), Outcome::Indeterminate),
             Ok(_) => (HttpResult::Status(status), Outcome::Ok),
             Err(why) => {
-                values.start = self.example(format!("{}: {why}", step_name(request)).as_bytes());
+                values.start = example(format!("{}: {why}", step_name(request)).as_bytes());
                 (HttpResult::Failure(Failure::Unexpected), Outcome::Indeterminate)
             }
         };
         let needs_login = accepted.is_err()
             && (exchange.redirects > 0 || matches!(status, 300..=399 | 401 | 403));
         let is_unexpected = accepted.is_err() && (exchange.redirects > 0 || status < 400);
-        let wrong_body =
-            is_violation.then(|| String::from_utf8_lossy(&self.example(body)).into_owned());
-        let accepted = accepted.map_err(|why| self.masked(why));
+        let wrong_body = is_violation.then(|| String::from_utf8_lossy(&example(body)).into_owned());
         Attempt { result, effect, values, accepted, needs_login, is_unexpected, wrong_body }
     }
 
@@ -356,20 +354,13 @@ impl FlowRunner {
     fn recorded(&self, request: &FlowRequest, scope: Scope<'_>) -> Option<Name> {
         self.records_requests.then(|| scope.recorded(request))
     }
+}
 
-    /// Copies the start of a body. Secrets are masked first, so that none is cut in two.
-    fn example(&self, body: &[u8]) -> Bytes {
-        let start = |text: &[u8]| Bytes::copy_from_slice(&text[..text.len().min(START_BYTES_MAX)]);
-        if self.client.environment.is_empty() {
-            return start(body);
-        }
-        let text = String::from_utf8_lossy(&body[..body.len().min(KEPT_BYTES_MAX)]);
-        start(self.masked(text.into_owned()).as_bytes())
-    }
-
-    fn masked(&self, mut text: String) -> String {
-        self.client.environment.mask_complete(&mut text);
-        text
+/// Copies the start of a body. An ellipsis marks the cut, so that a secret that it splits is masked.
+fn example(body: &[u8]) -> Bytes {
+    match body.split_at_checked(START_BYTES_MAX) {
+        Some((start, [_, ..])) => [start, "…".as_bytes()].concat().into(),
+        _ => Bytes::copy_from_slice(body),
     }
 }
 

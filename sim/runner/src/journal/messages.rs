@@ -8,7 +8,7 @@ use regex::Regex;
 use squall_host::output::MAIN_PROCESS;
 use squall_record::{Event, Name, PropertyExample};
 
-use super::{Journal, micros};
+use super::{Journal, micros, push_distinct};
 use crate::message::{self, Assertion, Message};
 use crate::properties::PropertyTable;
 use crate::recorder::{Recorder, ReportedEvent};
@@ -149,6 +149,17 @@ impl Journal {
                 *quiet_until = at.saturating_add(duration).max(*quiet_until);
             }
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
+            Ok(Message::Unsupported(mut what)) => {
+                // A program does not know the name of its service.
+                if what.contains("[NAME]") {
+                    let service = self.workloads().0.remove(host).unwrap_or_else(|| host.into());
+                    what = what.replace("[NAME]", &format!("[{service}]"));
+                }
+                push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
+            }
+            Ok(Message::Nondeterminism(what)) => {
+                push_distinct(&mut self.0.lock().nondeterminism, format!("{host}: {what}"));
+            }
             Ok(Message::Ignored) => {}
             Ok(Message::UserEvent) => self.log_output(at, host, command_id, json),
             Err(reason) => {

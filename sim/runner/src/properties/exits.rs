@@ -74,6 +74,10 @@ fn violation(record: &RunRecord, index: usize, end_us: u64) -> Option<(&'static 
     if was_stopped(record, before, exit) {
         return None;
     }
+    if let Some(signal) = recent_signal(record, before, exit) {
+        let detail = format!("{host} exited with status {status} after it received {signal}");
+        return Some((NO_UNEXPECTED_EXIT, detail));
+    }
     let fault = before.iter().rev().find(|event| event.is_fault() || event.event.ends_processes());
     let after = fault.map(|fault| format!(" after `{}: {}`", fault.host, fault.event));
     let up_us = record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1000);
@@ -91,6 +95,24 @@ fn violation(record: &RunRecord, index: usize, end_us: u64) -> Option<(&'static 
         let detail = format!("{host} exits with status {status} after each restart");
         is_crash_loop(record, index, end_us).then_some((NO_UNEXPECTED_EXIT, detail))
     }
+}
+
+/// Returns the non-terminating signal that a step sent to the container just before its exit.
+fn recent_signal<'a>(
+    record: &RunRecord,
+    before: &'a [TimedEvent],
+    exit: &TimedEvent,
+) -> Option<&'a str> {
+    let mut recent = before.iter().rev().take_while(|it| it.at_us + REACTION_US >= exit.at_us);
+    recent.find_map(|step| match &step.event {
+        Event::Signalled(signal)
+            if !step.event.ends_processes()
+                && is_among(&names(record, exit.host.as_str()), &step.targets) =>
+        {
+            Some(signal.as_str())
+        }
+        _ => None,
+    })
 }
 
 /// Describes a final exit with status 0 immediately after a fault. The container may have completed
@@ -256,6 +278,19 @@ mod tests {
             at(4, "api", Event::ContainerExited(137)),
         ];
         assert_eq!(failures(again), [NO_UNEXPECTED_EXIT]);
+    }
+
+    #[test]
+    fn exit_is_expected_only_after_a_termination_signal() {
+        let events = |signal: &str| {
+            vec![
+                at(1, "api", Event::Signalled(signal.to_owned())),
+                at(2, "api", Event::ContainerExited(1)),
+            ]
+        };
+        assert!(failures(events("SIGTERM")).is_empty());
+        let restarted = [events("SIGHUP"), vec![at(3, "api", Event::ContainerStarted)]].concat();
+        assert_eq!(failures(restarted), [NO_UNEXPECTED_EXIT]);
     }
 
     #[test]

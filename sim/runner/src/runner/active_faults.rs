@@ -15,6 +15,8 @@ use squall_scenario::file::HealScope;
 #[derive(Clone)]
 pub(super) struct ActiveFault {
     pub(super) id: usize,
+    /// The fault's id in the run record.
+    pub(super) record_id: u32,
     /// The fault's description for the journal.
     pub(super) what: String,
     pub(super) effect: FaultEffect,
@@ -33,6 +35,7 @@ impl ActiveFault {
                 return is_missed.then(|| IneffectiveFault {
                     what: format!("{}{place}", self.what),
                     why: "no packets were sent on these links".to_owned(),
+                    id: Some(self.record_id),
                 });
             }
             FaultEffect::Machines(_, fault) => fault.ineffective_reason()?,
@@ -46,6 +49,7 @@ impl ActiveFault {
         Some(IneffectiveFault {
             what: self.what.clone(),
             why: format!("{} {why}", names.join(", ")),
+            id: Some(self.record_id),
         })
     }
 }

@@ -367,6 +367,7 @@ struct RunningCommand<'a> {
 impl<'a> RunningCommand<'a> {
     fn new(coverage: &'a Mutex<FaultCoverage>, node: NodeId) -> Self {
         *coverage.lock().commands.entry(node).or_default() += 1;
+        *coverage.lock().started_commands.entry(node).or_default() += 1;
         Self { coverage, node }
     }
 }

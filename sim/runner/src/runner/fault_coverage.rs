@@ -3,6 +3,7 @@
 //! A host is in use if it receives requests shortly before or after the fault starts. A host that
 //! initiates connections, such as a standby or a consumer, is in use if it received responses
 //! shortly before. So is a host on which a command is running. Link, disk, HTTP and DNS faults count the operations that they affect.
+//! A power loss can lose data, so any later request or command on the host counts as use.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,6 +26,8 @@ pub(super) struct FaultCoverage {
     all: Vec<TrackedFault>,
     /// The number of running commands per host.
     pub(super) commands: BTreeMap<NodeId, u32>,
+    /// The number of commands that each host has started.
+    pub(super) started_commands: BTreeMap<NodeId, u64>,
 }
 
 struct TrackedFault {
@@ -43,16 +46,29 @@ enum FaultSubject {
         /// True if one of the target hosts recently received responses on connections that it
         /// opened.
         is_busy: bool,
+        power_loss: Option<PowerLoss>,
     },
     /// The target had no process when the fault was due.
     NoProcess(IneffectiveFault),
+}
+
+#[derive(Clone, Copy)]
+struct PowerLoss {
+    record_id: u32,
+    /// The number of commands that the hosts had started before.
+    commands_before: u64,
 }
 
 impl FaultCoverage {
     /// Creates an empty tracker. With `may_miss`, ineffective faults do not make the run
     /// inconclusive.
     pub(super) fn new(may_miss: bool) -> Self {
-        Self { may_miss, all: Vec::new(), commands: BTreeMap::new() }
+        Self {
+            may_miss,
+            all: Vec::new(),
+            commands: BTreeMap::new(),
+            started_commands: BTreeMap::new(),
+        }
     }
 
     pub(super) fn track_fault(&mut self, fault: &ActiveFault, from: Duration) {
@@ -77,8 +93,18 @@ impl FaultCoverage {
             name: name.to_owned(),
             is_busy: nodes.iter().any(is_busy),
             nodes,
+            power_loss: None,
         };
         self.begin(id, from, of);
+    }
+
+    /// Marks the most recently tracked fault as the power loss with this id in the run record.
+    pub(super) fn mark_power_loss(&mut self, record_id: u32) {
+        let subject = self.all.last_mut().map(|fault| &mut fault.subject);
+        if let Some(FaultSubject::Hosts { nodes, power_loss, .. }) = subject {
+            let commands_before = count_commands(&self.started_commands, nodes);
+            *power_loss = Some(PowerLoss { record_id, commands_before });
+        }
     }
 
     /// Records that a fault found no process in its target, and why.
@@ -86,6 +112,7 @@ impl FaultCoverage {
         let of = FaultSubject::NoProcess(IneffectiveFault {
             what: name.to_owned(),
             why: why.to_owned(),
+            id: None,
         });
         self.all.push(TrackedFault { id: INSTANT_ID, from: now, to: Some(now), subject: of });
     }
@@ -130,7 +157,7 @@ impl FaultCoverage {
         let mut faults = self.all.iter();
         platform.tracks_fault_coverage()
             && (self.may_miss || !self.all.is_empty())
-            && faults.all(|fault| fault.ineffectiveness(platform).is_some())
+            && faults.all(|fault| fault.ineffectiveness(self, platform).is_some())
     }
 
     /// Returns the faults between two times that had no effect, and a flag that is true if no fault
@@ -149,7 +176,7 @@ impl FaultCoverage {
             trial.from < to && trial.to.is_none_or(|end| end > from || trial.from >= from)
         });
         for trial in then {
-            match trial.ineffectiveness(platform) {
+            match trial.ineffectiveness(self, platform) {
                 Some(one) if unnoticed.contains(&one) => {}
                 Some(one) => unnoticed.push(one),
                 None => is_all = false,
@@ -161,21 +188,33 @@ impl FaultCoverage {
 }
 
 impl TrackedFault {
-    fn ineffectiveness(&self, platform: &dyn Platform) -> Option<IneffectiveFault> {
+    fn ineffectiveness(
+        &self,
+        coverage: &FaultCoverage,
+        platform: &dyn Platform,
+    ) -> Option<IneffectiveFault> {
         match &self.subject {
             FaultSubject::Active(fault) => fault.ineffectiveness(platform),
-            FaultSubject::Hosts { name, nodes, is_busy } => {
+            FaultSubject::Hosts { name, nodes, is_busy, power_loss } => {
                 let is_asked =
                     |node: &NodeId| is_recent(platform.last_use(*node).last_request, self.from);
-                let is_used = *is_busy || nodes.iter().any(is_asked);
+                let is_inspected = power_loss.is_some_and(|loss| {
+                    count_commands(&coverage.started_commands, nodes) > loss.commands_before
+                });
+                let is_used = *is_busy || is_inspected || nodes.iter().any(is_asked);
                 (!is_used).then(|| IneffectiveFault {
                     what: name.clone(),
                     why: "it received no requests".to_owned(),
+                    id: power_loss.map(|loss| loss.record_id),
                 })
             }
             FaultSubject::NoProcess(unnoticed) => Some(unnoticed.clone()),
         }
     }
+}
+
+fn count_commands(started: &BTreeMap<NodeId, u64>, nodes: &[NodeId]) -> u64 {
+    nodes.iter().filter_map(|node| started.get(node)).sum()
 }
 
 /// Returns true if the time `last` is not earlier than [`RECENT_USE`] before the fault's start.

@@ -230,7 +230,8 @@ impl<'a> FaultInjector<'a> {
         effect: FaultEffect,
         (targets, peers): AffectedHosts,
     ) {
-        let begins = Some(self.start_condition(Condition::Fault(id)));
+        let record_id = self.start_condition(Condition::Fault(id));
+        let begins = Some(record_id);
         let what = event.to_string();
         let event = match effect.place() {
             "" => event,
@@ -238,7 +239,7 @@ impl<'a> FaultInjector<'a> {
         };
         let reported = TimedEvent { targets, peers, begins, ..self.new_event(NETWORK, event) };
         self.record_effect(&effect, &reported);
-        let fault = ActiveFault { id, what, effect, packets_before: 0 };
+        let fault = ActiveFault { id, record_id, what, effect, packets_before: 0 };
         self.active.begin(fault, &*self.runner.platform);
         if let Some(fault) = self.active.all.last() {
             self.track_fault(fault);
@@ -350,13 +351,14 @@ impl<'a> FaultInjector<'a> {
             (true, _) => ProcessAction::Start,
         };
         let (command, event, starts) = match process {
+            ProcessAction::Signal(signal) => ("signal", signal.event(), false),
             ProcessAction::Kill => ("kill", Event::Killed, false),
             ProcessAction::Stop => ("stop", Event::StopRequested, false),
             ProcessAction::Pause => ("pause", Event::Paused, false),
             ProcessAction::Unpause => ("unpause", Event::Unpaused, false),
             ProcessAction::Start => ("start", Event::Started, true),
             ProcessAction::Restart => ("restart", Event::RestartRequested, true),
-            ProcessAction::Recreate => ("recreate", Event::RestartRequested, true),
+            ProcessAction::Recreate => ("recreate", Event::Recreated, true),
         };
         let needs_process = matches!(process, ProcessAction::Kill | ProcessAction::Pause);
         let mut doing: Vec<RunningStep> = Vec::new();
@@ -376,6 +378,15 @@ impl<'a> FaultInjector<'a> {
                 if !undo {
                     doing.push((what, ready(Err(NO_POWER.to_owned())).boxed()));
                 }
+                continue;
+            }
+            if let ProcessAction::Signal(signal) = process {
+                self.record_event(service, event.clone());
+                if signal.is_termination() {
+                    self.track_process_action(service, ProcessAction::Stop);
+                    self.stopped.insert(service.value.clone());
+                }
+                doing.push((what, self.runner.system.act(service, process)));
                 continue;
             }
             // Any other action on a paused process also ends the pause.
@@ -435,6 +446,7 @@ impl<'a> FaultInjector<'a> {
                 if on { ProcessAction::Start } else { ProcessAction::Kill },
             );
             if !on {
+                self.coverage.lock().mark_power_loss(self.numbers);
                 // Notify the control plane first, so that it does not observe the processes
                 // exiting.
                 system.on_power_lost(service);

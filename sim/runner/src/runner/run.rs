@@ -218,7 +218,9 @@ impl<'a> ScenarioRun<'a> {
         let mut started = Vec::new();
         for ((client, turn), node) in clients.iter().zip(&part.schedules).zip(self.clients) {
             if !turn.is_empty() {
-                let program = client::program(client, turn, began, self.recorder, &self.sessions);
+                let shift = client::ClientShift::new(self.runner.seed, &client.name, &part.ends);
+                let program =
+                    client::program(client, turn, shift, began, self.recorder, &self.sessions);
                 self.runner.platform.start_client(*node, &program);
                 started.push(*node);
             }

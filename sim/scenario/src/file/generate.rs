@@ -45,6 +45,9 @@ pub enum VariableValues {
 /// eight variables, this is fast even for the smallest valid ranges.
 const DISTINCT_MAX: usize = 8;
 
+/// Maximum total length of the generated values in one template.
+const GENERATED_MAX_BYTES: usize = 1 << 20;
+
 /// The variable that is unique to each iteration of a run. Retries share it.
 pub const ID_VARIABLE: &str = "id";
 
@@ -225,6 +228,7 @@ fn check_template(
             return;
         }
     };
+    let mut generated_bytes = 0;
     for piece in pieces {
         let TemplatePiece::Name(name) = piece else {
             continue;
@@ -249,6 +253,12 @@ fn check_template(
         let VariableValues::Texts(texts) = &variable.values else {
             continue;
         };
+        generated_bytes += texts.iter().map(String::len).max().unwrap_or(0);
+        if generated_bytes > GENERATED_MAX_BYTES {
+            let message =
+                format!("the generated values exceed the limit of {GENERATED_MAX_BYTES} bytes");
+            return problems.add_with_help(place.line, message, "use shorter or fewer values");
+        }
         if let Some(bad) = texts.iter().find(|text| !place.part.accepts(text)) {
             let (what, help) = match place.part {
                 TemplateScope::Path => ("a URL path", "encode it, as in %20 for a space"),

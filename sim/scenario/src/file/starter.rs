@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_compose::{self as compose, ComposeOptions, ComposeProject, ComposeService};
-use squall_container::SKIPPED;
+use squall_container::images::ImageKind;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlValue, nearest, parse};
 
@@ -82,6 +82,7 @@ impl ExecStep {
 /// Returns the default scenario text if `text` is a Compose file, an error if it is a Kubernetes
 /// manifest, and `None` otherwise.
 pub(super) fn default_scenario(
+    source: &squall_container::FileSource,
     path: &Path,
     text: &str,
     on_host: HostPortLookup<'_>,
@@ -109,7 +110,8 @@ pub(super) fn default_scenario(
     if !is_usual && !entries.iter().any(|(key, _)| has_services(&key.text)) {
         return None;
     }
-    let project = compose::read(&file, &ComposeOptions::default());
+    let options = ComposeOptions { source: source.clone(), ..ComposeOptions::default() };
+    let project = compose::read(&file, &options);
     Some(project.and_then(|project| scenario(path, &project, on_host)))
 }
 
@@ -137,14 +139,14 @@ phases:
         ));
     };
     let is_job = |service: &&ComposeService| service.is_job_among(&project.services);
-    let programs = project.services.iter().map(ComposeService::known_program);
-    let programs: Vec<Option<&str>> = programs.collect();
+    let programs = project.services.iter().map(ComposeService::image_kind);
+    let programs: Vec<Option<ImageKind>> = programs.collect();
     let mut answers = String::new();
     // The stub that replaces the user's services reports its own id and its database in each
     // response.
     if programs.contains(&None) {
         answers.push_str("    backend: $.backend_id\n");
-        if programs.contains(&Some("postgres")) {
+        if programs.contains(&Some(ImageKind::Emulated("postgres"))) {
             answers.push_str("    database: $.postgres_ip\n");
         }
     }
@@ -226,7 +228,7 @@ fn entry(project: &ComposeProject, listens: Vec<(String, u16)>) -> Option<(Strin
 }
 
 fn is_tool(service: &ComposeService) -> bool {
-    service.known_program() == Some(SKIPPED)
+    service.image_kind() == Some(ImageKind::Tool)
 }
 
 /// Returns true if another service lists `service` in `depends_on`.

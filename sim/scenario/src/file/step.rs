@@ -10,12 +10,14 @@ mod http;
 mod kubectl;
 pub(super) mod links;
 mod machine;
+mod signal;
 
 use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use squall_container::ProcessSignal;
 use squall_fault::{Kind, LinkFault, MachineFault};
 use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields, OrderedMap, YamlNode, scalar};
 
@@ -85,6 +87,8 @@ pub enum ProcessAction {
     /// Freezes the process. Its kernel still responds to packets.
     Pause,
     Unpause,
+    /// Sends a signal to the main process.
+    Signal(ProcessSignal),
 }
 
 /// The faults that a `heal` step ends.
@@ -119,6 +123,7 @@ impl StepAction {
     /// Returns true if the action injects a fault or interrupts a process.
     pub fn is_fault(&self) -> bool {
         match self {
+            Self::Process(ProcessAction::Signal(signal), _) => signal.is_termination(),
             Self::Process(action, _) => {
                 !matches!(action, ProcessAction::Start | ProcessAction::Unpause)
             }
@@ -185,6 +190,9 @@ pub(super) enum RawAction {
     Pause(RawNames),
     /// Resume a paused target.
     Unpause(RawNames),
+    /// Send a signal to the target's main process, like `docker kill --signal`: `{TARGET: SIGHUP}`
+    /// or `{target: TARGET, signal: SIGHUP}`.
+    Signal(signal::RawSignal),
     /// Set the number of containers of one service: `{SERVICE: 3}`.
     Scale(OrderedMap<Located<String>, u32>),
     /// Run a command in a container. Its exit status is a property.
@@ -279,6 +287,7 @@ impl RawAction {
             Self::Recreate(names) => StepAction::Process(ProcessAction::Recreate, names.0),
             Self::Pause(names) => StepAction::Process(ProcessAction::Pause, names.0),
             Self::Unpause(names) => StepAction::Process(ProcessAction::Unpause, names.0),
+            Self::Signal(signal) => signal::into_action(signal)?,
             Self::Scale(OrderedMap(all)) => match <[_; 1]>::try_from(all) {
                 Ok([(service, replicas)]) => StepAction::Scale(service, replicas),
                 Err(_) => {
@@ -339,6 +348,7 @@ impl RawAction {
                     ProcessAction::Recreate => Self::Recreate,
                     ProcessAction::Pause => Self::Pause,
                     ProcessAction::Unpause => Self::Unpause,
+                    ProcessAction::Signal(signal) => return signal::to_raw(names(of), *signal),
                 };
                 key(names(of))
             }

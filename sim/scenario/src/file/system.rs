@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use squall_container::limits::REPLICAS_MAX;
 use squall_container::{EMULATOR, REAL, STUB};
 use squall_yaml::{FileProblems, MergedFields, YamlNode};
 
@@ -33,6 +34,8 @@ pub struct SystemSpec {
     pub start: StartMode,
     /// Maximum time for the whole system to start.
     pub startup_timeout: Duration,
+    /// Startup times per service or workload. They replace the estimates.
+    pub startup: BTreeMap<String, Located<Duration>>,
     /// Excluded services or workloads. Dependencies on them are dropped; a program that must
     /// resolve their names fails to start.
     pub exclude: Vec<Located<String>>,
@@ -92,7 +95,7 @@ pub(super) struct SystemOptions {
     /// Number of containers or pods per service or workload: `{SERVICE: 1}`. Default: as in the
     /// manifests.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    scale: BTreeMap<String, Located<BoundedInteger<1, { u32::MAX }>>>,
+    scale: BTreeMap<String, Located<BoundedInteger<1, REPLICAS_MAX>>>,
     /// Services or workloads to leave out. Dependencies on them are dropped. Default: none.
     exclude: Option<RawNames>,
     /// Indexes of the thread preemptions to perform. A preemption interrupts a thread of an
@@ -103,6 +106,11 @@ pub(super) struct SystemOptions {
     /// that databases are initialized and runs start faster. Compose only. Default: `cold`.
     #[serde(skip_serializing_if = "usual")]
     start: StartMode,
+    /// Time that a service or workload needs to load its program at each start: `{SERVICE: 3s}`. In
+    /// a pod, it applies to the first main container. Simulation only. Default: estimated for an
+    /// unmodified program, and 0s for any other.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    startup: BTreeMap<String, Located<Time>>,
     /// Maximum time for the whole system to start. Default: 120s.
     startup_timeout: Option<Time>,
 }
@@ -127,6 +135,8 @@ pub(super) fn read(
         let (line, value) = (replicas.line, replicas.0);
         (name, Located { line, value })
     });
+    let startup = more.startup.into_iter();
+    let startup = startup.map(|(name, time)| (name, Located { line: time.line, value: time.0 }));
     let mut programs = more.programs;
     for (key, names, program) in
         [("real", more.real, REAL), ("emulate", more.emulate, EMULATOR), ("stub", more.stub, STUB)]
@@ -153,6 +163,7 @@ pub(super) fn read(
         images: all(more.images),
         start: more.start,
         startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
+        startup: startup.collect(),
         exclude: all(more.exclude),
         preemptions: more.preemptions,
         scale: scale.collect(),
@@ -162,6 +173,7 @@ pub(super) fn read(
 pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
     let scale = system.scale.iter();
     let scale = scale.map(|(name, replicas)| (name.clone(), BoundedInteger(replicas.value).into()));
+    let startup = system.startup.iter().map(|(name, time)| (name.clone(), Time(time.value).into()));
     MergedFields {
         common: manifests::to_raw(&system.manifests),
         own: SystemOptions {
@@ -175,6 +187,7 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             stub: None,
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
+            startup: startup.collect(),
             scale: scale.collect(),
             exclude: NonEmptyList::new(system.exclude.clone()),
             preemptions: system.preemptions.clone(),

@@ -13,6 +13,9 @@ use super::FIRST_KEY;
 
 pub(super) const KEY: &str = "variants";
 
+/// Maximum number of variants. Each is validated on a copy of the file.
+const VARIANTS_MAX: usize = 100;
+
 /// Keys that a variant cannot override.
 const FIXED: [&str; 2] = [FIRST_KEY, KEY];
 
@@ -32,13 +35,20 @@ pub(super) fn names(root: &YamlNode) -> Vec<String> {
 pub(super) fn apply(root: &mut YamlNode, wanted: Option<&str>, problems: &mut FileProblems) {
     let variants = root.get(KEY).cloned();
     let variants = variants.as_ref().map_or(&[][..], entries);
-    let mut changed = variants
-        .iter()
-        .map(|(name, overlay)| (name, merged(root, name, overlay, problems)))
-        .collect::<Vec<_>>();
+    if let Some((name, _)) = variants.get(VARIANTS_MAX) {
+        let message = format!("the scenario exceeds the limit of {VARIANTS_MAX} variants");
+        return problems.add_with_help(name.line, message, "split it into several files");
+    }
+    let mut selected = None;
+    for (name, overlay) in variants {
+        let changed = merged(root, name, overlay, problems);
+        if wanted == Some(&name.text) {
+            selected = Some(changed);
+        }
+    }
     let Some(wanted) = wanted else { return };
-    match changed.iter().position(|(name, _)| name.text == wanted) {
-        Some(found) => *root = changed.swap_remove(found).1,
+    match selected {
+        Some(changed) => *root = changed,
         None => {
             let names: Vec<&str> = variants.iter().map(|(key, _)| key.text.as_str()).collect();
             let message = format!("the scenario has no variant `{wanted}`");

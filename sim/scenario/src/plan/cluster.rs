@@ -4,12 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_compose::{self as compose, ComposeProject, plan};
-use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext};
+use squall_container::limits::CONTAINERS_MAX;
+use squall_container::resolve::ContainerSpec;
+use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext, StubPolicy};
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes as kubernetes;
 
-use super::{ManifestSource, ProgramRegistry, SystemOutline};
+use super::{ManifestSource, ProgramRegistry, SystemOutline, stubs};
 use crate::file::KubectlVerb;
 use crate::file::{KubernetesManifests, Located, Scenario, StepAction, SystemManifests};
 use squall_yaml::FileProblems;
@@ -82,7 +84,12 @@ pub(super) fn plan(
     let archives: Vec<PathBuf> = archives.collect();
     let cluster = programs.with_context(&assigned, &archives, |around| {
         // Skip planning if a program is unknown, because it would repeat that error.
-        let around = all_known.then_some(around);
+        let stubs = if around.is_real_platform { around.stubs } else { stubs::policy(scenario) };
+        let find_step = |container: &ContainerSpec<'_>, emulator: &str| {
+            super::real_targets::unsupported_step(scenario, programs, container, emulator)
+        };
+        let around = PlanningContext { stubs, unsupported_step: Some(&find_step), ..*around };
+        let around = all_known.then_some(&around);
         match (manifest, &scenario.system.manifests) {
             (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, around),
             (ManifestSource::In(directory, source), SystemManifests::Compose(files)) => {
@@ -119,7 +126,12 @@ fn plan_compose(
             service.depends_on.retain(|dependency| dependency.value.service != name.value);
         }
     }
-    let plan = around.map(|around| plan::plan(&project, around));
+    project.check_size()?;
+    let possible_tests = &stubs::possible_tests(&project);
+    let plan = around.map(|around| {
+        let stubs = StubPolicy { possible_tests, ..around.stubs };
+        plan::plan(&project, &PlanningContext { stubs, ..*around })
+    });
     Ok(plan.transpose()?.map(PlannedSystem::Compose))
 }
 
@@ -140,10 +152,14 @@ pub(super) fn project(
     }
     let further = paths.split_off(paths.len().min(1));
     let over = scenario.system.over.clone();
+    // Compose interpolates the variables that it inherits, which can change a path.
+    let inherited = compose::inherited_environment().filter(|_| source.is_for_real_platform());
+    let inherited =
+        inherited.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     let options = compose::ComposeOptions {
         override_files: further,
         inline_override: over.map(|over| (scenario.file.clone(), over)),
-        variables: scenario.system.environment.clone(),
+        variables: inherited.chain(scenario.system.environment.clone()).collect(),
         profiles: scenario.system.profiles.clone(),
         project_name: None,
         source: source.clone(),
@@ -185,6 +201,12 @@ fn plan_kubernetes(
     }
     let is_without = |name: &str| system.exclude.iter().any(|without| without.value == name);
     plan.workloads.retain(|workload| !is_without(&workload.name));
+    let pods: u64 = plan.workloads.iter().map(|workload| u64::from(workload.replicas)).sum();
+    if pods > CONTAINERS_MAX {
+        let origin = Origin::new(scenario.file.clone(), system.manifests.line());
+        let message = format!("{pods} pods exceed the limit of {CONTAINERS_MAX}");
+        return Err(Diagnostic::at(origin, message).help("reduce them with `scale`").into());
+    }
     Ok(Some(PlannedSystem::Kubernetes(plan, of.clone())))
 }
 
@@ -202,12 +224,13 @@ fn images(scenario: &Scenario) -> Vec<(String, String)> {
     images.collect()
 }
 
-/// Returns an error for each name in `scale` or `exclude` that is not in the manifests.
+/// Returns an error for each name in `scale`, `startup` or `exclude` that is not in the manifests.
 fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -> Vec<Diagnostic> {
     let system = &scenario.system;
     let scaled = system.scale.iter().map(|(name, of)| (of.line, name));
     let without = system.exclude.iter().map(|name| (name.line, &name.value));
-    let named = scaled.chain(without);
+    let timed = system.startup.iter().map(|(name, time)| (time.line, name));
+    let named = scaled.chain(timed).chain(without);
     let unknown = named.filter(|(_, name)| !names.contains(name));
     unknown
         .map(|(line, name)| {

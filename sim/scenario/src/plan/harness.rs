@@ -20,7 +20,7 @@ use crate::file::{ExecStep, Located, Scenario, SystemManifests, TestCommand, Tes
 use container_files::{ContainerFiles, FileKind};
 
 /// The directory that contains the test templates.
-const TEMPLATES: &str = "/opt/antithesis/test/v1";
+pub(super) const TEMPLATES: &str = "/opt/antithesis/test/v1";
 
 /// Files with this prefix are not commands.
 const HELPER: &str = "helper_";
@@ -120,15 +120,6 @@ struct InspectedContainer {
     args: Vec<String>,
     env: BTreeMap<String, String>,
     workdir: String,
-}
-
-/// Returns true if the containers have a test template that the scenario allows.
-pub(super) fn has_templates(
-    scenario: &Scenario,
-    system: &PlannedSystem,
-    outline: &super::SystemOutline,
-) -> bool {
-    !templates(scenario, &inspect(scenario, system, outline), &mut Vec::new()).is_empty()
 }
 
 fn inspect(

@@ -5,6 +5,7 @@ mod chaos;
 use std::net::IpAddr;
 
 use crate::THE_SYSTEM_STARTS;
+use squall_container::limits::REPLICAS_MAX;
 use squall_host::pattern;
 use squall_record::{FailedCheck, Implementation};
 
@@ -110,7 +111,14 @@ impl TargetLookup<'_> {
             StepAction::Process(_, names) => names.iter().for_each(|name| self.target(name)),
             StepAction::Power(names, _) => names.iter().for_each(|name| self.powered(name)),
             StepAction::Machine(names, _) => names.iter().for_each(|name| self.end(name)),
-            StepAction::Scale(name, _) => self.unit(name),
+            StepAction::Scale(name, replicas) => {
+                self.unit(name);
+                if *replicas > REPLICAS_MAX {
+                    let message =
+                        format!("scale: {replicas} replicas exceed the limit of {REPLICAS_MAX}");
+                    self.problems.add(name.line, message);
+                }
+            }
             StepAction::Link(links, _) | StepAction::Reset(links) => self.links(links),
             StepAction::Chaos(applied) => {
                 for document in applied.documents.iter().flatten() {

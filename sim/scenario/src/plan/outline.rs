@@ -27,6 +27,8 @@ pub struct SystemOutline {
     /// Keys and directives that are accepted but ignored.
     pub without_effect: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
+    /// Differences from the real system that make a simulated run inconclusive.
+    pub unsupported: Vec<Diagnostic>,
     pub containers: Vec<ContainerInfo>,
     /// Orchestrator-specific terms for error messages.
     pub terms: ManifestTerms,
@@ -120,7 +122,7 @@ impl SystemOutline {
         let units = plan.services.iter().map(|service| {
             let of = containers.iter().filter(|c| c.service.name == service.name);
             let numbers: Vec<u32> = of.map(|container| container.number).collect();
-            let programs = vec![service.program.clone()];
+            let programs = vec![service.implementation.program().to_owned()];
             let runs_images = service.launch.image.is_some();
             let is_job = service.is_job_among(plan.services.iter().map(|other| other.as_written()));
             OutlineUnit {
@@ -140,6 +142,7 @@ impl SystemOutline {
             names: names.chain(plan.hosts.keys()).cloned().collect(),
             without_effect: plan.ignored.clone(),
             warnings: plan.warnings.clone(),
+            unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             terms: COMPOSE,
         }
@@ -157,7 +160,8 @@ impl SystemOutline {
         let units = plan.workloads.iter().map(|workload| {
             let template = &workload.template;
             let containers = template.init.iter().chain(&template.containers);
-            let programs = containers.map(|container| container.program.clone());
+            let programs =
+                containers.map(|container| container.implementation.program().to_owned());
             let runs_images = template.containers.iter().any(|one| one.deployed.is_some());
             let first = workload.kind.first_number();
             let numbers: Vec<u32> = (first..first + workload.replicas).collect();
@@ -180,6 +184,7 @@ impl SystemOutline {
             names: names.collect(),
             without_effect: plan.ignored.clone(),
             warnings: plan.warnings.clone(),
+            unsupported: plan.unsupported.clone(),
             containers: plan.container_info.clone(),
             terms: KUBERNETES,
         }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use squall_compose::{ComposeProject, ComposeService};
-use squall_container::{FileSource, REAL};
+use squall_container::{ContainerImplementation, FileSource, REAL};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
@@ -18,10 +18,40 @@ impl Scenario {
     /// Makes `workload` the scenario's workload, and enables its service if a profile disables it.
     /// If that service is not a server, replaces its command with one that keeps the container
     /// running, and returns true.
-    pub fn use_test(&mut self, workload: ExecStep, directory: &Path) -> Result<bool, Diagnostics> {
+    pub fn use_test(
+        &mut self,
+        workload: ExecStep,
+        directory: &Path,
+        source: &FileSource,
+    ) -> Result<bool, Diagnostics> {
         let name = workload.target.value.clone();
         self.set_workload(workload);
-        self.prepare_service(name, directory, &FileSource::default(), |_, _| true)
+        // Planning would report an unknown name only after it has built the images.
+        if let SystemManifests::Compose(files) = &self.system.manifests {
+            let project = cluster::project(files, self, directory, source)
+                .map_err(|errors| self.masked(errors, directory, source))?;
+            let services = project.services.iter().chain(&project.inactive);
+            let names: Vec<&str> = services.clone().map(|service| &*service.name).collect();
+            let mut containers = services.filter_map(|service| service.container_name.as_ref());
+            // The name can also be a role, or a container such as `shop-api-1`.
+            let is_known = names
+                .iter()
+                .any(|service| name == *service || name.contains(&format!("{service}-")))
+                || containers.any(|container| container.value == name)
+                || self.roles.iter().any(|role| role.name.value == name);
+            if !is_known {
+                let message = format!("no service `{name}` exists in the system under test");
+                let error = Diagnostic::at(Origin::new(self.file.clone(), 0), message);
+                return Err(error.help(squall_yaml::suggestion(&name, &names)).into());
+            }
+        }
+        self.prepare_service(name, directory, source, |_, _| true)
+            .map_err(|errors| self.masked(errors, directory, source))
+    }
+
+    fn masked(&self, errors: Diagnostics, directory: &Path, source: &FileSource) -> Diagnostics {
+        let manifest = super::ManifestSource::In(directory, source);
+        crate::Secrets::collect(self, manifest, None).masked_errors(errors)
     }
 
     /// Prepares the services of the scenario's own workloads like [`Scenario::use_test`], but
@@ -44,7 +74,10 @@ impl Scenario {
             let program = self.system.programs.get(&target.value);
             let is_needed = first.any(|exec| exec.command == command)
                 || self.antithesis.wait_for_setup == Some(true)
-                || program.is_some_and(|one| one.settings.is_some() || one.name.value != REAL);
+                || program.is_some_and(|one| {
+                    one.settings.is_some()
+                        || !ContainerImplementation::from_name(&one.name).is_real()
+                });
             let is_test = |service: &ComposeService, is_inactive: bool| {
                 let line = command_line(service);
                 let text = line.join(" ");
@@ -180,7 +213,7 @@ mod tests {
         let commands = |target: &str| {
             let mut scenario = Scenario::open(&path).unwrap();
             let workload = ExecStep::new(target.to_owned().into(), vec!["true".to_owned()]);
-            scenario.use_test(workload, directory.path()).unwrap();
+            scenario.use_test(workload, directory.path(), &FileSource::default()).unwrap();
             assert!(scenario.clients.is_empty() && scenario.phases[0].length.workload().is_some());
             let programs = ProgramRegistry::for_real_platform();
             let plan = ScenarioPlan::new(scenario, directory.path(), &programs).unwrap();

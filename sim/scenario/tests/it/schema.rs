@@ -459,7 +459,7 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         (
             phase("steps: [{at: 1s}]"),
             &[
-                "9: phases[0].steps[0]: one of `kill`, `stop`, `start`, `restart`, `recreate`, `pause`, `unpause`, `scale`, `exec`, `delete_pod`, `",
+                "9: phases[0].steps[0]: one of `kill`, `stop`, `start`, `restart`, `recreate`, `pause`, `unpause`, `signal`, `scale`, `exec`, `delete_pod`, `",
             ],
         ),
         (
@@ -792,7 +792,7 @@ fn reference_example_in_the_docs_parses() {
     let text: Vec<&str> = lines.collect();
     assert!(text.len() > 40);
     let scenario = Scenario::read("scenarios.md".into(), &text.join("\n")).unwrap();
-    assert_eq!(scenario.phases[0].steps.len(), 23);
+    assert_eq!(scenario.phases[0].steps.len(), 24);
     assert_eq!(scenario.phases[0].expect.len(), 15);
     // Parse the Kubernetes version of the same example.
     let of_compose = ["  compose:", "  override:", "  environment:", "  profiles:", "  start:"];

@@ -14,6 +14,8 @@ fn read(text: &str) -> Scenario {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     #[test]
     fn random_scenario_is_unchanged_after_writing_and_parsing(scenario in scenario()) {
         let text = write(&scenario, "by hand\n\nsquall run x.yaml");

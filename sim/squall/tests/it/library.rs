@@ -139,7 +139,8 @@ fn failure_report_shows_the_check_seed_faults_and_replay_command() {
              test.fault(loss(12.5, between(\"load\", \"api\")).lasting(secs(1)));\n  replay: ",
         ],
     );
-    let replay = "replay: SQUALL_SEED=4 cargo test -p squall -- --exact library::failure_report_shows_the_check_seed_faults_and_replay_command";
+    assert!(text.contains("replay: SQUALL_SEED=4 SQUALL_TRACE="), "{text}");
+    let replay = " cargo test -p squall -- --exact library::failure_report_shows_the_check_seed_faults_and_replay_command";
     assert!(text.ends_with(replay), "{text}");
     assert!(!text.contains('\u{1b}'), "no colours in a panic's text");
 }
@@ -157,7 +158,7 @@ fn service_panic_fails_the_run_and_reports_its_seed() {
             "broken, seed 6\n",
             "FAIL   the-system-starts   container test-api-1 exited with status 101: panicked: a defect of the service at ",
             "library.rs:",
-            "replay: SQUALL_SEED=6 cargo test -p squall",
+            "replay: SQUALL_SEED=6 SQUALL_TRACE=",
         ],
     );
 }

@@ -83,13 +83,21 @@ fn a_failing_test_prints_its_seed_and_the_command_that_replays_it() {
     let drew = between(&text, "the byte is large enough   drew ", "\n").to_owned();
     let trace = between(&text, ", trace ", ")").to_owned();
     let command = format!(
-        "replay: SQUALL_SEED={seed} cargo test -p squall -- --exact replay::fixture_that_fails_for_some_seeds"
+        "replay: SQUALL_SEED={seed} SQUALL_TRACE={} cargo test -p squall -- --exact replay::fixture_that_fails_for_some_seeds",
+        &trace[..8]
     );
     assert!(text.contains(&command), "{text}");
     // The panic is attributed to the test's own line.
     assert!(text.contains("panicked at sim/squall/tests/it/replay.rs:"), "{text}");
 
-    let again = failing("replay::fixture_that_fails_for_some_seeds", &[("SQUALL_SEED", &seed)]);
+    let again = failing(
+        "replay::fixture_that_fails_for_some_seeds",
+        &[("SQUALL_SEED", &seed), ("SQUALL_TRACE", "00000000")],
+    );
+    assert!(
+        again.contains(&format!("not reproduced: the trace is {trace}, not 00000000")),
+        "{again}"
+    );
     assert!(again.contains(&format!("drew {drew}\n")), "{again}");
     assert!(again.contains(&format!(", trace {trace})")), "{again}");
 }

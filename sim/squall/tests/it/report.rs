@@ -71,3 +71,16 @@ fn global_counter_changed_by_one_run_does_not_affect_the_next_run() {
     assert_ne!(trace(2), first);
     assert_eq!(trace(1), first);
 }
+
+#[test]
+fn checks_see_secrets_but_the_failure_message_does_not() {
+    let mut test = Test::new("secret");
+    test.service("shop", closed).env("API_TOKEN", "hunter-2");
+    test.workload("printer", async |host: Host| host.out.line("token hunter-2"));
+    test.check("quotes the log", |run| {
+        let line = run.record.log.lines.iter().find(|line| line.text == "token hunter-2");
+        assert!(line.is_none(), "found {line:?}");
+    });
+    let message = fails(&test);
+    assert!(message.contains("token ${API_TOKEN}") && !message.contains("hunter"), "{message}");
+}

@@ -57,11 +57,11 @@ pub(crate) fn load(
     }
     reader.close(&mut notes);
     // Stop here: cross-section validation would only report follow-on errors.
-    launch.check(std::mem::take(&mut notes.diagnostics))?;
+    Diagnostics::check(std::mem::take(&mut notes.diagnostics))?;
     let config =
         Config { global: reader.global, proxies: reader.proxies, resolvers: reader.resolvers };
     check(&config, first, &mut notes);
-    launch.check(notes.diagnostics)?;
+    Diagnostics::check(notes.diagnostics)?;
     let mut facts = notes.facts;
     collect_endpoints(&config, &mut facts);
     Ok((config, facts))

@@ -37,7 +37,7 @@ pub(crate) fn build(
     consistency::check(tree, &mut builder.diagnostics);
     hash::check(tree, &mut builder.diagnostics);
     image::check(tree, prefix, launch, &mut builder.diagnostics);
-    raw.finish(builder, launch)
+    raw.finish(builder)
 }
 
 /// The values read from the `events` and `http` blocks.
@@ -113,11 +113,7 @@ impl RawMain {
         }
     }
 
-    fn finish(
-        self,
-        mut b: ConfigBuilder,
-        launch: &ProcessSpec,
-    ) -> Result<(Config, ProgramInfo), Diagnostics> {
+    fn finish(self, mut b: ConfigBuilder) -> Result<(Config, ProgramInfo), Diagnostics> {
         let mut raw = self.http;
         if raw.access_logs.is_none() {
             raw.access_logs = Some(log::default());
@@ -133,7 +129,7 @@ impl RawMain {
             // Check only without other errors: a rejected directive may have defined the variable.
             b.diagnostics.extend(b.names.undefined());
         }
-        launch.check(b.diagnostics)?;
+        Diagnostics::check(b.diagnostics)?;
         let config = Config(Arc::new(NginxConfig {
             listens,
             servers,

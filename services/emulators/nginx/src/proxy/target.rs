@@ -63,7 +63,10 @@ impl NginxInstance {
         let url = proxy::split_url(text).map_err(|problem| {
             let words = match problem {
                 UrlProblem::Prefix => "invalid URL prefix",
-                UrlProblem::Unsupported(what) => what,
+                UrlProblem::Unsupported(what) => {
+                    self.report_unsupported(&format!("{what} in proxy_pass"));
+                    what
+                }
                 UrlProblem::Port => "invalid port",
                 UrlProblem::Host => "no host",
             };

@@ -10,11 +10,18 @@ use crate::config::MIME_TYPES;
 /// Maximum include depth, which stops recursive includes.
 const DEPTH_MAX: usize = 16;
 
+/// Maximum total size of the included files. Files that include others several times would
+/// otherwise expand exponentially.
+const INCLUDED_MAX_BYTES: usize = 32 << 20;
+
+/// The size that each inclusion counts as, in addition to the file's contents.
+const FILE_BYTES: usize = 2 << 10;
+
 /// Parses the main file and all included files into one tree.
 pub(crate) fn read(files: &Files, path: &str) -> Result<Vec<Directive>, Diagnostic> {
     let text = files.read(path)?;
     let tree = parse(&text.shown_as, &text.content)?;
-    expand(files, tree, path, 0)
+    expand(files, tree, path, 0, &mut 0)
 }
 
 /// Expands every `include` in `tree`. Relative paths are resolved against the main file's
@@ -24,6 +31,7 @@ fn expand(
     tree: Vec<Directive>,
     main_file: &str,
     depth: usize,
+    included_bytes: &mut usize,
 ) -> Result<Vec<Directive>, Diagnostic> {
     let mut out = Vec::with_capacity(tree.len());
     let (directory, name) = main_file.rsplit_once('/').unwrap_or(("", main_file));
@@ -34,7 +42,7 @@ fn expand(
     };
     for mut directive in tree {
         if let Some(block) = directive.block.take() {
-            directive.block = Some(expand(files, block, main_file, depth)?);
+            directive.block = Some(expand(files, block, main_file, depth, included_bytes)?);
         }
         if directive.name != "include" || directive.block.is_some() {
             out.push(directive);
@@ -65,8 +73,15 @@ fn expand(
                     return Err(diagnostic);
                 }
             };
+            *included_bytes += FILE_BYTES + text.content.len();
+            if *included_bytes > INCLUDED_MAX_BYTES {
+                let limit_mib = INCLUDED_MAX_BYTES >> 20;
+                let message = format!("the included files exceed the limit of {limit_mib} MiB");
+                return Err(Diagnostic::at(directive.origin, message)
+                    .help("check for files that are included repeatedly"));
+            }
             let tree = parse(&text.shown_as, &text.content)?;
-            out.extend(expand(files, tree, main_file, depth + 1)?);
+            out.extend(expand(files, tree, main_file, depth + 1, included_bytes)?);
         }
     }
     Ok(out)

@@ -51,7 +51,8 @@ impl PatroniApi {
 
 fn read(value: &Value) -> Result<DynamicConfig, ApiError> {
     // Real Patroni accepts an invalid configuration and ignores the invalid parts.
-    let refused = |error| ApiError::Message(StatusCode::BAD_REQUEST, format!("config: {error}"));
+    let refused =
+        |error| ApiError::Unsupported(StatusCode::BAD_REQUEST, format!("config: {error}"));
     DynamicConfig::deserialize(value).map_err(refused)
 }
 

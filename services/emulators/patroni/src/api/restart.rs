@@ -100,8 +100,6 @@ fn reply_response(ApiReply { status, text }: ApiReply) -> Response {
 
 /// Builds the error for a request field that only real Patroni supports.
 pub(super) fn unsupported_field(part: &str) -> ApiError {
-    let text = format!(
-        "`{part}` is not supported by the Patroni emulator. Set `real: [patroni]` in the scenario to use it"
-    );
-    ApiError::Message(StatusCode::NOT_IMPLEMENTED, text)
+    let text = format!("`{part}` is not supported by the Patroni emulator");
+    ApiError::Unsupported(StatusCode::NOT_IMPLEMENTED, text)
 }

@@ -512,7 +512,7 @@ async fn switchover_endpoint_validates_the_request_and_waits_for_its_result() {
             "/switchover",
             json!({"leader": "pg0", "scheduled_at": "2101-01-01T00:00:00Z"}),
             501,
-            "`scheduled_at` is not supported by the Patroni emulator. Set `real: [patroni]` in the scenario to use it",
+            "`scheduled_at` is not supported by the Patroni emulator",
         ),
     ] {
         assert_eq!(pg1.request("POST", path, body).await, (status, text.to_owned()));

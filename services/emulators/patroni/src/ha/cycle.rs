@@ -172,6 +172,10 @@ impl PatroniAgent {
             }
             DecisionQuery::CleanFailover => {
                 let failover = cluster.failover.take();
+                if failover.as_ref().is_some_and(|failover| failover.scheduled_at.is_some()) {
+                    let message = "scheduled failover is not supported by the Patroni emulator";
+                    self.log.report_unsupported(message);
+                }
                 let revision = failover.map_or(0, |failover| failover.mod_revision);
                 match self.dcs.set_failover(None, revision).await {
                     // On a conflict, a new request was written meanwhile; the next cycle handles

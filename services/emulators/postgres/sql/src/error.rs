@@ -142,6 +142,17 @@ impl PgError {
         self
     }
 
+    /// Returns the message for reports. Clients get a syntax error if parsing fails, although the
+    /// statement may be valid.
+    pub fn report_message(&self) -> String {
+        match self.message.strip_prefix("syntax error") {
+            Some(location) if self.is_unsupported => {
+                format!("Squall's PostgreSQL cannot parse this statement{location}")
+            }
+            _ => self.message.clone(),
+        }
+    }
+
     /// Creates an error for a disk failure or corrupt data.
     pub fn io(error: impl std::fmt::Display) -> Self {
         Self::new("58030", error.to_string())
@@ -232,7 +243,8 @@ impl PgError {
 impl From<PgError> for Diagnostic {
     /// Converts the error into a configuration diagnostic without a source location.
     fn from(error: PgError) -> Self {
-        Self { help: error.hint, is_unsupported: error.is_unsupported, ..Self::new(error.message) }
+        let diagnostic = Self::new(error.report_message());
+        Self { help: error.hint, is_unsupported: error.is_unsupported, ..diagnostic }
     }
 }
 

@@ -54,9 +54,11 @@ pub enum StatementForm {
 /// Parses all statements in a query string. Returns an empty list for an empty string.
 pub fn parse(sql: &str) -> Result<Vec<ParsedStatement>> {
     if sql.len() > STATEMENT_BYTES_MAX {
-        return Err(pg_error!("54000": "statement is too long").detail(format!(
-            "The PostgreSQL emulator accepts statements of at most {STATEMENT_BYTES_MAX} bytes."
-        )));
+        return Err(pg_error!("54000": "statement is too long").mark_unsupported().detail(
+            format!(
+                "The PostgreSQL emulator accepts statements of at most {STATEMENT_BYTES_MAX} bytes."
+            ),
+        ));
     }
     let all = split(tokens(sql)?);
     all.iter().map(|tokens| statement(sql, tokens)).collect()
@@ -86,7 +88,7 @@ fn statement(sql: &str, tokens: &[TokenWithSpan]) -> Result<ParsedStatement> {
 pub(crate) fn tokens(sql: &str) -> Result<Vec<TokenWithSpan>> {
     let mut tokens = Tokenizer::new(&PostgreSqlDialect {}, sql)
         .tokenize_with_location()
-        .map_err(|error| tokenizer_error(sql, &error.message, error.location))?;
+        .map_err(|error| tokenizer_error(sql, &error.message, error.location).mark_unsupported())?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
     join_string_literals(&mut tokens);
     check_depth(&tokens)?;
@@ -159,12 +161,13 @@ pub(crate) fn parse_tree(sql: &str, tokens: &[TokenWithSpan]) -> Result<ast::Sta
     let mut reworded = rewrite_for_parser(output.to_vec());
     reworded.extend_from_slice(&tokens[output.len()..]);
     let trees = parser(reworded.clone()).parse_statements();
-    let mut trees = trees.map_err(|error| match error {
+    let trees = trees.map_err(|error| match error {
         ParserError::ParserError(message) => syntax_error(sql, &reworded, &message, end),
         ParserError::TokenizerError(message) => PgError::new("42601", message),
         ParserError::RecursionLimitExceeded => too_deep(),
-    })?;
-    let tree = trees.pop();
+    });
+    // `sqlparser` rejects some valid SQL, so only PostgreSQL can confirm a syntax error.
+    let tree = trees.map_err(PgError::mark_unsupported)?.pop();
     tree.ok_or_else(|| pg_error!("42601": "syntax error at end of input"))
 }
 
@@ -237,6 +240,7 @@ fn strip_encrypted_keyword(tokens: &mut Vec<TokenWithSpan>) {
 fn too_deep() -> PgError {
     PgError::new("54001", "stack depth limit exceeded")
         .hint("the PostgreSQL emulator limits the nesting depth of a statement")
+        .mark_unsupported()
 }
 
 /// Keywords that count as operators towards the `CHAIN_MAX` limit.

@@ -41,15 +41,14 @@ pub async fn run_scripts(
                     if let Err(error) = &result
                         && error.is_unsupported
                     {
-                        // Such queries usually just warm a cache, and skipping them does not affect
-                        // the tables.
+                        // Continue after a query, although it may have had side effects.
                         let left_out = statement.is_query();
                         let what = if left_out {
                             "this query was skipped"
                         } else {
                             "the server does not start"
                         };
-                        server.note_unsupported(&format!("{origin}: {what}"), error);
+                        server.report_unsupported(&format!("{origin}: {what}"), error);
                         if left_out {
                             session.transaction_failed();
                             result = Ok(());

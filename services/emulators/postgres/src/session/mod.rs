@@ -208,7 +208,12 @@ impl SqlSession {
         loop {
             let message = match self.next_message().await? {
                 Ok(message) => message,
-                Err(error) if error.is_fatal() => return Err(error.into()),
+                Err(error) if error.is_fatal() => {
+                    if error.is_unsupported {
+                        self.server.report_unsupported("the emulator ended a session", &error);
+                    }
+                    return Err(error.into());
+                }
                 // Invalid UTF-8: the message is discarded and the session continues.
                 Err(error) => {
                     self.failed_message(error).await?;
@@ -371,8 +376,7 @@ impl SqlSession {
             self.server.log_as(self.pid, "STATEMENT", statement);
         }
         if error.is_unsupported {
-            let why = "the emulator rejected a statement that real PostgreSQL supports";
-            self.server.note_unsupported(why, error);
+            self.server.report_unsupported("the emulator rejected a statement", error);
         }
     }
 }

@@ -15,8 +15,7 @@ async fn failure(client: &tokio_postgres::Client, sql: &str) -> (String, String)
     (code(&error), output.unwrap_or_default())
 }
 
-/// An unsupported query in an init script changes no table, so it is skipped and noted in the run
-/// report.
+/// An unsupported query in an init script is skipped and reported.
 #[tokio::test]
 async fn unsupported_query_in_init_script_is_skipped() {
     let server = with_script(
@@ -34,7 +33,7 @@ async fn unsupported_query_in_init_script_is_skipped() {
     for sql in ["CREATE TYPE mood AS ENUM ('ok')", "SELECT * FROM pg_locks"] {
         assert_eq!(failure(&client, sql).await.0, "0A000", "{sql}");
     }
-    let why = "the emulator rejected a statement that real PostgreSQL supports";
+    let why = "the emulator rejected a statement";
     assert!(server.log.has(why), "{}", server.log.text());
 }
 
@@ -114,7 +113,7 @@ fn init_script_errors_are_reported_at_load() {
     for (script, expected) in [
         (
             "CREATE TABLE t (a int);\nCREATE TABEL u (a int);",
-            "init.sql:2: syntax error at or near \"TABEL\"",
+            "init.sql:2: Squall's PostgreSQL cannot parse this statement at or near \"TABEL\"",
         ),
         ("\\echo hello\n\n\\copy t FROM 'x'", "init.sql:3: psql's command \\copy"),
     ] {

@@ -33,7 +33,12 @@ impl ShellWord {
                 _ => default,
             },
         });
-        parts.collect()
+        // Like the output of a command, a word is truncated. This bounds a series of `A=$A$A`.
+        let mut word = String::new();
+        for part in parts {
+            word.push_str(&part[..part.floor_char_boundary(crate::OUTPUT_BYTES_MAX - word.len())]);
+        }
+        word
     }
 
     /// Splits a `NAME=VALUE` word into its name and value.

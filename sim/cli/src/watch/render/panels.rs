@@ -94,7 +94,7 @@ pub(super) fn faults(frame: &WatchFrame<'_>, area: Rect, buffer: &mut Buffer) {
         .map(|fault| {
             let since = frame.at_us.saturating_sub(fault.from_us) as f64 / 1e6;
             Line::from(vec![
-                Span::from(format!("{}: {}", fault.host_list(), fault.what)).red(),
+                Span::from(format!("{}: {}", fault.host_list(), fault.event.event)).red(),
                 Span::from(format!("  for {since:.1} s")).dim(),
             ])
         })

@@ -67,7 +67,7 @@ def what_the_kernel_tells():
 
 
 def kernel_file_systems():
-    return lists("/sys/fs/cgroup", "/sys/kernel/debug", "/sys/class/net", "/proc/fs/nfsd")
+    return opens("/sys/fs/cgroup/cgroup.procs") + lists("/sys/kernel/debug", "/sys/class/net", "/proc/fs/nfsd")
 
 
 def devices():

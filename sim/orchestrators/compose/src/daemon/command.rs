@@ -7,17 +7,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all, try_join_all};
+use squall_container::ProcessSignal;
 use squall_container::machine::{MachineExit, MachineSignal, NodeId};
 use squall_record::Event;
 
 use super::container::SupervisedContainer;
 use super::{Compose, ComposeSupervisor, ContainerPhase, add_node};
+use crate::project::ComposeRestartPolicy;
 
 /// Time limit for a container to exit after SIGKILL.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Maximum replicas per service. A larger count is assumed to be a typo.
-const SCALE_MAX: u32 = 1000;
 
 impl Compose {
     /// `docker kill`: sends SIGKILL and suppresses the restart policy. Returns once the container's
@@ -26,6 +25,25 @@ impl Compose {
         let nodes = self.running(target)?.into_iter();
         let killed = join_all(nodes.map(|node| self.inner.kill(node))).await;
         killed.into_iter().collect()
+    }
+
+    /// `docker kill --signal`: signals the main process and returns immediately. The restart policy
+    /// no longer applies, unless the container has a different stop signal and the policy is not
+    /// `unless-stopped` (moby, `daemon/kill.go`).
+    pub async fn signal(&self, target: &str, signal: ProcessSignal) -> Result<(), String> {
+        if signal == ProcessSignal::KILL {
+            return self.kill(target).await;
+        }
+        for node in self.running(target)? {
+            if let Some(member) = self.inner.lock().member_mut(node) {
+                let service = &member.container.service;
+                let stop_signal = service.configured_stop_signal();
+                member.manually_stopped |= service.restart == ComposeRestartPolicy::UnlessStopped
+                    || stop_signal.is_none_or(|name| ProcessSignal::parse(name) == Some(signal));
+            }
+            self.inner.machine.signal(node, MachineSignal::Main(signal));
+        }
+        Ok(())
     }
 
     /// Kills the process as a crash or the OOM killer would, so the restart policy applies. Returns
@@ -118,10 +136,10 @@ impl Compose {
         Ok(())
     }
 
-    /// `docker compose up --scale`: adds containers with the next numbers and free addresses, or
-    /// stops and removes the highest-numbered ones.
+    /// `docker compose up --scale`: starts stopped containers, and adds containers with the next
+    /// numbers and free addresses or stops and removes the highest-numbered ones.
     pub async fn scale(&self, service: &str, replicas: u32) -> Result<(), String> {
-        let (added, removed) = {
+        let (to_start, removed) = {
             let mut state = self.inner.lock();
             let mut services = state.plan.services.iter();
             let Some(plan) = services.find(|s| s.name == service).cloned() else {
@@ -132,24 +150,31 @@ impl Compose {
             let numbers: BTreeMap<u32, NodeId> = numbers.collect();
             let beyond = numbers.range(replicas.saturating_add(1)..);
             let removed: Vec<NodeId> = beyond.map(|(_, node)| *node).collect();
-            let mut added = Vec::new();
-            for number in 1..=replicas.min(SCALE_MAX) {
+            let kept = state.service_members(service).filter(|it| !removed.contains(&it.node));
+            let stopped = kept.filter(|member| match member.phase {
+                ContainerPhase::Exited(_) => true,
+                ContainerPhase::Ending => member.manually_stopped,
+                _ => false,
+            });
+            let mut to_start: Vec<NodeId> = stopped.map(|member| member.node).collect();
+            for number in 1..=replicas.min(squall_container::limits::REPLICAS_MAX) {
                 if numbers.contains_key(&number) {
                     continue;
                 }
-                let holds =
-                    |m: &&SupervisedContainer| m.is_up() || m.phase == ContainerPhase::Created;
+                let holds = |m: &&SupervisedContainer| {
+                    m.is_up() || m.phase == ContainerPhase::Created || to_start.contains(&m.node)
+                };
                 let others = state.members.iter().filter(holds);
                 let others: Vec<_> = others.map(|m| m.container.clone()).collect();
                 let container = state.plan.additional_container(&plan, number, &others);
                 let container = container.map_err(|problems| problems.to_string())?;
                 let node = add_node(&*self.inner.machine, &container, &mut state.docker_host);
                 state.members.push(SupervisedContainer::new(container, node, &self.inner.daemon));
-                added.push(node);
+                to_start.push(node);
             }
-            (added, removed)
+            (to_start, removed)
         };
-        try_join_all(added.into_iter().map(|node| self.inner.start_manually(node))).await?;
+        try_join_all(to_start.into_iter().map(|node| self.inner.start_manually(node))).await?;
         try_join_all(removed.iter().map(|&node| self.inner.stop(node))).await?;
         let is_left = |member: &SupervisedContainer| !removed.contains(&member.node);
         self.inner.lock().members.retain(is_left);

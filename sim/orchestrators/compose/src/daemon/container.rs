@@ -51,18 +51,21 @@ pub(super) struct SupervisedContainer {
     pub(super) last_output: String,
     /// Incremented on each start and command. Tasks from an older generation are ignored.
     pub(super) generation: u64,
+    /// The fraction of its interval after which the healthcheck repeats when it has passed for the
+    /// first time. Otherwise a scenario would begin right after a check with every seed.
+    pub(super) healthcheck_shift: Option<f64>,
     backoff: Duration,
     random: SeededRandom,
 }
 
 impl SupervisedContainer {
     pub(super) fn new(container: ContainerPlan, node: NodeId, daemon: &DaemonTiming) -> Self {
+        // Avoid the container name as a label: its project prefix may depend on the directory name.
+        let label = format!("{}-{}", container.service.name, container.number);
         Self {
-            // Avoid the container name as a label: its project prefix may depend on the directory
-            // name.
-            random: SeededRandom::new(
-                daemon.seed,
-                &format!("{}-{}", container.service.name, container.number),
+            random: SeededRandom::new(daemon.seed, &label),
+            healthcheck_shift: Some(
+                SeededRandom::new(daemon.seed, &format!("healthcheck of {label}")).unit(),
             ),
             has_pending_hooks: !container.service.hook_commands.is_empty(),
             container,

@@ -27,16 +27,19 @@ impl ComposeSupervisor {
 
     async fn monitor(&self, node: NodeId, generation: u64, check: &Healthcheck) {
         loop {
-            let (started, starting) = {
-                let state = self.lock();
-                let Some(member) = state.member(node) else {
+            let (started, starting, shift) = {
+                let mut state = self.lock();
+                let Some(member) = state.member_mut(node) else {
                     return;
                 };
                 let starting = member.health == Some(ContainerHealth::Starting);
-                (member.started_at.unwrap_or_else(Instant::now), starting)
+                let is_healthy = member.health == Some(ContainerHealth::Healthy);
+                let shift = member.healthcheck_shift.take_if(|_| is_healthy);
+                (member.started_at.unwrap_or_else(Instant::now), starting, shift)
             };
             let is_early = started.elapsed() < check.start_period && starting;
-            tokio::time::sleep(if is_early { check.start_interval } else { check.interval }).await;
+            let interval = if is_early { check.start_interval } else { check.interval };
+            tokio::time::sleep(shift.map_or(interval, |shift| interval.mul_f64(shift))).await;
             let forgiven = started.elapsed() < check.start_period;
             let run = self.machine.exec(node, check.test.clone());
             let ran = tokio::time::timeout(check.timeout, run).await;

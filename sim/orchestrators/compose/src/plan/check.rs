@@ -2,19 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
 use std::sync::Arc;
 
 use itertools::Itertools;
-use squall_container::images::{REAL, STUB, file_name, known_executable};
 use squall_container::notes::PlanningNotes;
-use squall_container::{ChosenProgram, WithOrigin, program_names, scripts};
+use squall_container::{ChosenProgram, program_names, scripts};
 use squall_host::Origin;
 
 use super::{ComposePlan, ContainerPlan, PublishedPort, ServicePlan};
-use crate::project::{
-    ComposeMount, ComposeProject, ComposeService, DependencyCondition, MountSource,
-};
+use crate::project::{ComposeProject, DependencyCondition};
 
 /// Reports host ports that are published twice.
 pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
@@ -31,10 +27,13 @@ pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
                     first_service = other.name,
                     first_location = first.origin
                 );
-                // The port of a stub on the host network is only inferred, so the file may be
-                // correct.
-                let is_guess =
-                    |one: &ContainerPlan| one.service.host_network && one.service.program == STUB;
+                // The port of a stub or a real program on the host network is only inferred, so
+                // the file may be correct.
+                let is_guess = |one: &ContainerPlan| {
+                    let implementation = &one.service.implementation;
+                    one.service.host_network
+                        && (implementation.is_stub() || implementation.is_real())
+                };
                 if is_guess(container) || is_guess(other) {
                     let help = "set each port in the scenario file: `programs: {SERVICE: {stub: {port: 8081}}}`";
                     notes.warn(&port.origin, message, help);
@@ -69,67 +68,6 @@ pub(super) fn names(containers: &[ContainerPlan], notes: &PlanningNotes) {
     }
 }
 
-/// Database images that need exclusive access to their data directory. A second server corrupts it
-/// or fails to start.
-const EXCLUSIVE_DATA_IMAGES: [&str; 8] = [
-    "cassandra",
-    "clickhouse/clickhouse-server",
-    "elasticsearch",
-    "influxdb",
-    "mariadb",
-    "mongo",
-    "mssql/server",
-    "postgres",
-];
-
-/// Reports database servers that share a data directory.
-pub(super) fn databases(services: &[Arc<ServicePlan>], notes: &PlanningNotes) {
-    let mut known: Vec<(&MountSource, &str)> = Vec::new();
-    for service in services {
-        let Some(image) =
-            service.image.filter(|image| EXCLUSIVE_DATA_IMAGES.contains(&image.name()))
-        else {
-            continue;
-        };
-        let file: &ComposeService = &service.place;
-        let is_server = |command: &WithOrigin<Vec<String>>| {
-            let first = command.value.first();
-            first.is_none_or(|word| {
-                word.starts_with('-') || image.executables.contains(&file_name(word))
-            })
-        };
-        let has_own_place = service.launch.env.contains_key("PGDATA");
-        if file.entrypoint.is_some() || !file.command.iter().all(is_server) || has_own_place {
-            continue;
-        }
-        let of_server = |mount: &&WithOrigin<ComposeMount>| {
-            let mut directories = image.volumes.iter();
-            let is_lasting = match &mount.value.source {
-                MountSource::Path(_) => true,
-                MountSource::Volume(name) => !name.is_empty(),
-                MountSource::Content(_) | MountSource::Memory => false,
-            };
-            is_lasting
-                && directories
-                    .any(|directory| Path::new(&mount.value.target).starts_with(directory))
-        };
-        for mount in file.mounts.iter().filter(of_server) {
-            let source = &mount.value.source;
-            let other = known.iter().find(|(other, _)| *other == source).map(|(_, name)| *name);
-            let other = other.or((file.replicas.value > 1).then_some("another replica"));
-            if let Some(other) = other {
-                let message = format!(
-                    "{service}: this service shares its data directory with {other}, but a \
-                     database server needs exclusive access",
-                    service = file.path()
-                );
-                notes.report_error(&mount.origin, message, "use a separate volume for each server");
-            }
-            known.push((source, &service.name));
-        }
-    }
-}
-
 /// Reports duplicate listen addresses in a program, and published ports with no listener.
 pub(super) fn listens(containers: &[ContainerPlan], notes: &PlanningNotes) {
     for container in containers.iter().filter(|c| c.number == 1) {
@@ -158,7 +96,7 @@ pub(super) fn listens(containers: &[ContainerPlan], notes: &PlanningNotes) {
             let (path, port) = (service.path(), published.port);
             let message = format!("{path}: port {port} is published, but nothing listens on it");
             let listens = listens.iter().map(|(address, _)| address).join(", ");
-            let help = format!("{} listens on {listens}", service.program);
+            let help = format!("{} listens on {listens}", service.implementation.program());
             notes.warn(&published.origin, message, help);
         }
     }
@@ -237,7 +175,7 @@ pub(super) fn healthchecks(
     for service in &plan.services {
         let path = service.path();
         if let Some(check) = &service.healthcheck
-            && service.launch.image.is_none() // a real image runs its own tools
+            && !service.implementation.is_real() // a guest runs real programs
             && !failed.iter().any(|other| other.name == service.name)
             && let Err(reason) = knows(&check.value.test)
         {
@@ -274,10 +212,10 @@ pub(super) fn programs(
     let names: Vec<&str> = services().map(|service| service.name.as_str()).collect();
     let images = services().filter_map(|service| Some(service.image.as_ref()?.value.as_str()));
     // `real: [patroni]` refers to a service by the name of its emulator.
-    let real = planned.iter().filter(|service| service.program == REAL);
-    let real = real.filter_map(|service| known_executable(&service.launch.args));
+    let emulators = planned.iter().filter(|service| service.implementation.is_real());
+    let emulators = emulators.filter_map(|service| service.emulator);
     let images = images.chain(bases.iter().map(String::as_str));
-    let images: Vec<&str> = images.chain(real.map(|known| known.program)).collect();
+    let images: Vec<&str> = images.chain(emulators).collect();
     let unknown = program_names::unknown(programs, "service", &names, &images);
     notes.problems.borrow_mut().extend(unknown);
 }

@@ -6,17 +6,19 @@ use super::service::ServicePlanner;
 use crate::project::{ComposeHook, ComposeService};
 
 impl ServicePlanner<'_> {
-    /// Returns the command of each hook that can run, and reports the other hooks as ignored. A
-    /// container that runs its image supports any command.
+    /// Returns the command of each hook that can run, and reports the other hooks as ignored. The
+    /// emulated shell runs those for which `runs_in_guest` is false.
     pub(super) fn hook_commands(
         &self,
         service: &ComposeService,
-        runs_image: bool,
+        runs_in_guest: impl Fn(&[String]) -> bool,
     ) -> Vec<WithOrigin<Vec<String>>> {
         let mut commands = Vec::new();
         for hook in &service.post_start {
             let command = full_command(&hook.value);
-            if !runs_image && (self.context.check_command)(&command).is_err() {
+            if !runs_in_guest(&hook.value.command)
+                && (self.context.check_command)(&command).is_err()
+            {
                 let what = "post_start: the command is skipped, because it requires the image";
                 self.notes.note_ignored(&hook.origin, what);
                 continue;

@@ -1,20 +1,19 @@
 //! Plans a service whose real image is available locally, with the same settings as in Docker.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use squall_container::dockerfile::DockerfileImage;
 use squall_container::images::LocalImage;
-use squall_container::{BaseDirectory, HEALTHCHECK_DEFAULT, Healthcheck, WithOrigin};
+use squall_container::resolve::ResolvedContainer;
+use squall_container::{HEALTHCHECK_DEFAULT, Healthcheck, WithOrigin};
 use squall_host::launch::ImageFiles;
-use squall_host::{Files, ProcessSpec};
+use squall_host::{Files, ProcessSpec, ProgramInfo};
 
 use super::ServicePlan;
-use super::mounts::{ContainerMounts, is_shared_writable, is_system_path};
-use super::program::{Command, ResolvedService};
+use super::mounts::ContainerMounts;
+use super::program::Command;
 use super::service::{ServicePlanner, initial_topology, wanted_image};
-use crate::project::{ComposeMount, ComposeService, HealthcheckSetting, MountSource};
+use crate::project::{ComposeService, HealthcheckSetting};
 
 impl ServicePlanner<'_> {
     /// Plans a service that runs its real image. Returns `None` after reporting an error.
@@ -22,7 +21,7 @@ impl ServicePlanner<'_> {
         &self,
         service: &ComposeService,
         local: &LocalImage,
-        resolved: &ResolvedService,
+        resolved: &ResolvedContainer,
     ) -> Option<ServicePlan> {
         let reference = wanted_image(self.project, service).reference;
         let named = service.image.as_ref().map(|image| &image.origin);
@@ -37,89 +36,50 @@ impl ServicePlanner<'_> {
         };
         let mut mounts = ContainerMounts::new(self.project, self.notes, None);
         mounts.kept_directories.clone_from(&image.volumes);
-        let mut binds = BTreeMap::new();
-        let mut protected = Vec::new();
-        for mount in &service.mounts {
-            let ComposeMount { source, target, is_read_only, .. } = &mount.value;
-            let bound = self.bind(mount);
-            if *is_read_only && (bound.is_some() || matches!(source, MountSource::Volume(_))) {
-                protected.push(target.trim_end_matches('/').to_owned());
-            }
-            let Some((target, found)) = bound else {
-                mounts.mount(mount);
-                continue;
-            };
-            // Use a shared volume, initialized from the project directory. Its name does not depend
-            // on the project's location.
-            if let MountSource::Path(path) = source
-                && found.is_dir()
-                && is_shared_writable(self.project, source)
-            {
-                mounts.volumes.push((target.clone(), path.clone()));
-            }
-            binds.insert(target, found);
-        }
+        let unbound = service.mounts.iter().filter(|it| self.bind_source(&it.value).is_none());
+        unbound.for_each(|mount| mounts.mount(mount));
         let mut env = image.env.clone();
         env.extend(service.environment.clone());
-        let user = service.user.as_ref().or(image.user.as_ref());
-        let volumes = mounts.volumes.iter().map(|(directory, _)| directory);
-        let directories = mounts.kept_directories.iter().chain(volumes).cloned().collect();
-        // Bind mounts also outlive the container.
-        let kept_directories =
-            mounts.kept_directories.iter().chain(binds.keys()).cloned().collect();
-        Some(ServicePlan {
+        let mut plan = ServicePlan {
             launch: ProcessSpec {
                 args: Command::new(service, &image).written,
                 env,
-                files: Files::mounted(mounts.files),
-                directories,
+                files: Files::mounted(mounts.files).covering(mounts.covered),
+                directories: image.volumes.clone(),
                 working_dir: service.working_dir.clone().or(Some(image.workdir.clone())),
                 stop_signal: service.stop_signal.clone().or(image.stop_signal.clone()),
                 memory_limit_bytes: service.memory_limit_bytes,
+                cpu_limit_millis: service.cpu_limit.map(|cores| (cores * 1e3).round() as u64),
                 tmpfs_mounts: mounts.memory_directories,
-                read_only_mounts: protected,
-                image: Some(Arc::new(ImageFiles {
-                    root: local.root.clone(),
-                    user: user.map(|user| user.value.clone()),
-                    binds,
-                    is_read_only: service.read_only.is_some(),
-                })),
+                user: image.user.as_ref().map(|user| user.value.clone()),
+                image: Some(Arc::new(ImageFiles { root: local.root.clone() })),
                 topology: initial_topology(service, &reference, &resolved.command),
                 ..ProcessSpec::default()
             },
-            program: resolved.role.program.clone(),
+            implementation: resolved.implementation.clone(),
+            is_selected: resolved.is_selected,
+            emulator: resolved.emulator,
+            endpoints: ProgramInfo::default(),
             load: resolved.load.clone(),
             command: resolved.command.clone(),
-            healthcheck: healthcheck(service, &image),
-            hook_commands: self.hook_commands(service, true),
+            healthcheck: effective_healthcheck(service, &image),
+            hook_commands: self.hook_commands(service, |_| true),
             volumes: mounts.volumes,
-            kept_directories,
+            kept_directories: mounts.kept_directories,
             memory_directories: Vec::new(),
             is_substitute: false,
             base: reference,
-            image: resolved.role.image,
+            image: resolved.image,
             place: self.networking(service, image.exposed.into_iter()),
-        })
-    }
-
-    /// Returns the mount point and local path of a bind mount. Returns `None` if the source is
-    /// missing, in which case an empty directory is mounted.
-    fn bind(&self, mount: &WithOrigin<ComposeMount>) -> Option<(String, PathBuf)> {
-        let MountSource::Path(path) = &mount.value.source else {
-            return None;
         };
-        if is_system_path(path) || path.starts_with('~') {
-            return None;
-        }
-        let path = BaseDirectory::from_file(&self.project.file).resolve(path);
-        let found = std::path::absolute(path).ok().filter(|path| path.exists())?;
-        Some((mount.value.target.trim_end_matches('/').to_owned(), found))
+        self.add_guest_settings(service, &mut plan);
+        Some(plan)
     }
 }
 
 /// Returns the service's healthcheck, or else the image's. Unset options default to the image's
 /// values.
-fn healthcheck(
+pub(super) fn effective_healthcheck(
     service: &ComposeService,
     image: &DockerfileImage,
 ) -> Option<WithOrigin<Healthcheck>> {

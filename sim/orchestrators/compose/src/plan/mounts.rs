@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use squall_container::dockerfile::{DockerfileImage, absolute};
-use squall_container::images::{KnownImage, SHELL_PROGRAM};
+use squall_container::images::{ImageKind, KnownImage};
 use squall_container::notes::PlanningNotes;
 use squall_container::scripts::ScriptFile;
 use squall_container::{BaseDirectory, FileSource, WithOrigin};
@@ -17,6 +17,9 @@ use crate::project::{ComposeMount, ComposeProject, ComposeService, MountSource};
 /// configuration.
 const FILES_MAX: usize = 1000;
 const DEPTH_MAX: usize = 8;
+/// Maximum number of directories that are listed for one container or one glob component. Symlinks
+/// can make the number of paths exponential in the depth.
+const DIRECTORIES_MAX: usize = 2000;
 
 /// System paths of the local machine, such as the time zone, the Docker socket and kernel file
 /// systems. They are never read, because a run must not depend on the local machine.
@@ -44,10 +47,13 @@ pub(super) struct ContainerMounts<'a> {
     pub(super) memory_directories: Vec<String>,
     /// Directories whose image contents are hidden by a mount.
     pub(super) covered: Vec<String>,
+    /// Whether the container gets its bind mounts unmodified, so that `files` may omit some.
+    pub(super) has_binds: bool,
     /// Directories from which the image's program reads configuration by default.
     configured: Vec<String>,
     /// Whether the image is a well-known one whose program runs as a non-root user.
     has_user: bool,
+    directories_left: usize,
 }
 
 impl<'a> ContainerMounts<'a> {
@@ -70,7 +76,9 @@ impl<'a> ContainerMounts<'a> {
             kept_directories: kept.map(|directory| (*directory).to_owned()).collect(),
             memory_directories: Vec::new(),
             covered: Vec::new(),
-            has_user: image.is_some_and(|image| image.program != SHELL_PROGRAM),
+            directories_left: DIRECTORIES_MAX,
+            has_user: image.is_some_and(|image| image.kind != ImageKind::Base),
+            has_binds: false,
         }
     }
 
@@ -148,6 +156,13 @@ impl<'a> ContainerMounts<'a> {
                     self.notes.report_error(origin, message, format!("mount it at {below}{name}"));
                 }
                 Ok(text) => self.put(target, &path, &text),
+                Err(_) if self.has_binds && self.project.source.find(&path).is_file() => {
+                    self.files.remove(target);
+                }
+                Err(_) if self.project.source.is_executable(&path) => {
+                    let what = format!("volumes: the executable {path} requires the image");
+                    self.notes.note_ignored(origin, what);
+                }
                 Err(message) => {
                     let help =
                         format!("it is mounted at {target}; put it there, or correct the path");
@@ -244,7 +259,7 @@ impl<'a> ContainerMounts<'a> {
     fn tree(&mut self, path: &str, target: &str, origin: &Origin) {
         let mut room = FILES_MAX;
         let left_out = self.descend(path, target, DEPTH_MAX, &mut room);
-        if left_out > 0 {
+        if left_out > 0 && !self.has_binds {
             let message = format!(
                 "{path}: {left_out} entries were skipped (hidden, binary, too large or too \
                  many) and are missing at {target} in the container"
@@ -260,9 +275,11 @@ impl<'a> ContainerMounts<'a> {
         for name in self.project.source.list(path) {
             let (inner, inside) = (format!("{path}/{name}"), format!("{target}/{name}"));
             let is_directory = self.project.source.is_dir(&inner);
-            if (is_directory && (depth == 0 || name.starts_with('.'))) || *room == 0 {
+            let is_skipped = depth == 0 || self.directories_left == 0 || name.starts_with('.');
+            if (is_directory && is_skipped) || *room == 0 {
                 left_out += 1;
             } else if is_directory {
+                self.directories_left -= 1;
                 left_out += self.descend(&inner, &inside, depth - 1, room);
             } else if let Ok(text) = self.project.source.read_text(&inner) {
                 *room -= 1;
@@ -347,7 +364,7 @@ fn matches(context: &BaseDirectory, from: &FileSource, source: &str) -> Vec<Stri
         return vec![source.to_owned()];
     }
     source.split('/').fold(vec![String::new()], |above, part| {
-        let inside = above.iter().flat_map(|directory| {
+        let inside = above.iter().take(DIRECTORIES_MAX).flat_map(|directory| {
             let names = if part.contains(['*', '?']) {
                 from.list(&context.resolve(directory))
             } else {

@@ -1,26 +1,16 @@
-//! Resolves the program and arguments of a service.
+//! Describes a service for [`squall_container::resolve`], and reports the result.
 
 use squall_container::dockerfile::DockerfileImage;
-use squall_container::images::permissions::ContainerPermissions;
-use squall_container::images::{self, SHELL_PROGRAM};
-use squall_container::resolve::{self, ContainerManifest, ResolveError, ResolvedContainer};
-use squall_container::scripts;
+use squall_container::notes::PlanningNotes;
+use squall_container::resolve::{
+    ContainerSpec, ProbeSpec, Resolution, ResolveError, ResolvedContainer,
+};
 use squall_host::Origin;
-use squall_host::launch::ProgramLoader;
 
-use super::mounts;
+use super::local_image::effective_healthcheck;
+use super::mounts::{self, ContainerMounts};
 use super::service::{ServicePlanner, wanted_image};
-use crate::project::ComposeService;
-
-/// A service's resolved implementation, before per-container settings are applied.
-pub(super) struct ResolvedService {
-    pub(super) role: ResolvedContainer,
-    /// Whether the image's entrypoint script renders nginx configuration templates.
-    pub(super) fills_templates: bool,
-    /// The command line, with scripts inlined.
-    pub(super) command: String,
-    pub(super) load: ProgramLoader,
-}
+use crate::project::{ComposeService, DependencyCondition};
 
 /// The explicitly configured part of a container's command line, and its source location.
 pub(super) struct Command {
@@ -52,102 +42,87 @@ impl Command {
     }
 }
 
-impl ServicePlanner<'_> {
-    /// Resolves a service's program. Returns `None` after reporting an error.
-    pub(super) fn resolve_program(
+impl<'a> ServicePlanner<'a> {
+    /// Describes a service whose Dockerfile or `image:` yields `image`.
+    pub(super) fn spec(
+        &self,
+        service: &'a ComposeService,
+        image: &'a DockerfileImage,
+    ) -> ContainerSpec<'a> {
+        let project = self.project;
+        let Command { written, origin } = Command::new(service, image);
+        let aliases = service.networks.iter().flat_map(|network| &network.value.aliases);
+        let container_name = service.container_name.as_ref().map(|name| &name.value);
+        let host_names = [&service.name].into_iter().chain(aliases).chain(container_name);
+        let mut dependencies = project.services.iter().flat_map(|other| &other.depends_on);
+        let is_awaited = dependencies.any(|dependency| {
+            dependency.value.service == service.name
+                && dependency.value.condition == DependencyCondition::Healthy
+        });
+        let probe = effective_healthcheck(service, image).map(|check| ProbeSpec {
+            command: check.value.test,
+            origin: check.origin,
+            has_effect: is_awaited,
+        });
+        let files = move || {
+            // Errors are reported when the service is planned.
+            let notes = PlanningNotes::default();
+            let mut mounts = ContainerMounts::new(project, &notes, None);
+            mounts.copy(image, false);
+            service.mounts.iter().for_each(|mount| mounts.mount(mount));
+            mounts.files
+        };
+        ContainerSpec {
+            name: service.name.clone(),
+            host_names: host_names.chain(&service.hostname).cloned().collect(),
+            origin: service.origin.clone(),
+            chosen: self.context.programs.get(&service.name).cloned(),
+            image: service.image.as_ref().map(|image| image.value.clone()),
+            wanted: wanted_image(project, service),
+            base: image.base.clone(),
+            has_unseen_files: image.has_unseen_files,
+            run_instructions: image.installed.clone(),
+            command: written,
+            command_origin: origin,
+            uses_image_entrypoint: service.entrypoint.is_none() && image.entrypoint.is_none(),
+            env: image.env.clone().into_iter().chain(service.environment.clone()).collect(),
+            user: service.user.as_ref().or(image.user.as_ref()).map(|user| user.value.clone()),
+            requires_non_root: false,
+            has_read_only_root: service.read_only.is_some(),
+            mount_points: service.mounts.iter().map(|mount| mount.value.target.clone()).collect(),
+            copy_targets: image.copies.iter().map(|copy| copy.target_of(&copy.source)).collect(),
+            file: Box::new(move |path| mounts::file(project, service, image, path)),
+            files: Box::new(files),
+            probes: Vec::from_iter(probe),
+            hooks: service.post_start.iter().map(|it| it.with(it.value.command.clone())).collect(),
+            is_job: service.is_job_among(&project.services),
+            is_interactive: service.is_interactive,
+        }
+    }
+
+    /// Reports the error or the notes from resolving a service.
+    pub(super) fn report<'r>(
         &self,
         service: &ComposeService,
-        image: &DockerfileImage,
-    ) -> Option<ResolvedService> {
-        let (notes, path) = (self.notes, service.path());
-        let Command { written, origin } = Command::new(service, image);
-        let file = |path: &str| mounts::file(self.project, service, image, path);
-        if let Some((why, help)) = scripts::refused(&image.base, &image.installed, &written, &file)
-        {
-            notes.report_error(&origin, format!("{path}: {why}"), help);
-            return None;
-        }
-        let script = scripts::inline_scripts(&written, |path| Some(file(path)?.text));
-        let line = script.as_ref().unwrap_or(&written);
-        if let Some((why, help)) = images::missing_tool(&image.base, &image.installed, line) {
-            notes.report_error(&origin, format!("{path}: {why}"), help);
-            return None;
-        }
-        let is_entered = service.entrypoint.is_none() && image.entrypoint.is_none();
-        let user = service.user.as_ref().or(image.user.as_ref()).map(|user| &*user.value);
-        let copied = image.copies.iter().map(|copy| &*copy.target);
-        let mounted = service.mounts.iter().map(|mount| &*mount.value.target);
-        let rights = ContainerPermissions {
-            user,
-            is_root_forbidden: false,
-            is_read_only: service.read_only.is_some(),
-            dropped: service.cap_drop.iter().map(|name| &**name).collect(),
-            added: service.cap_add.iter().map(|name| &**name).collect(),
-            mounted: mounted.chain(copied).collect(),
-            installed: &image.installed,
-        };
-        let refused = images::entry::startup_error(&image.base, is_entered, line, user);
-        let refused = refused.map(|(why, help)| (why.to_owned(), help.to_owned()));
-        let refused = refused.or_else(|| rights.startup_error(&image.base, is_entered, line));
-        if let Some((why, help)) = refused {
-            notes.report_error(&origin, format!("{path}: {why}"), help);
-            return None;
-        }
-        let mounted = service.mounts.iter().map(|it| it.value.target.as_str());
-        let part = ContainerManifest {
-            name: &service.name,
-            deployed: &wanted_image(self.project, service),
-            has_unseen_files: image.has_unseen_files,
-            chosen: self.context.programs.get(&service.name),
-            image: service.image.as_ref().map(|image| image.value.as_str()),
-            base: &image.base,
-            mounted: &mounted.collect::<Vec<_>>(),
-            written: &written,
-            script: script.as_deref(),
-            text: &|path| Some(file(path)?.text),
-            uses_image_entrypoint: is_entered,
-            is_job: service.is_job_among(&self.project.services),
-            is_interactive: service.is_interactive,
-        };
-        let role = match resolve::resolve_container(&part, self.context) {
-            Ok(role) => role,
+        spec: &ContainerSpec<'_>,
+        resolution: &'r Resolution,
+    ) -> Option<&'r ResolvedContainer> {
+        let (origin, message, help) = match resolution {
+            Ok(resolved) => {
+                resolved.report(self.notes);
+                for note in &resolved.notes {
+                    self.notes.note_ignored(&spec.command_origin, format!("command: {note}"));
+                }
+                return Some(resolved);
+            }
+            Err(ResolveError::Container(message, help)) => (&service.origin, message, help),
+            Err(ResolveError::Command(message, help)) => (&spec.command_origin, message, help),
             Err(ResolveError::Image(message, help)) => {
-                let place = service.image.as_ref().map(|image| &image.origin);
-                let place = place.unwrap_or(&service.origin);
-                notes.report_error(place, format!("{path}: {message}"), help);
-                return None;
-            }
-            Err(ResolveError::Command(message, help)) => {
-                notes.report_error(&origin, format!("{path}: {message}"), help);
-                return None;
+                let image = service.image.as_ref();
+                (image.map_or(&service.origin, |image| &image.origin), message, help)
             }
         };
-        for what in &role.notes {
-            notes.note_ignored(&origin, format!("command: {what}"));
-        }
-        let program = &role.program;
-        let Some(mut load) = (self.context.load)(program) else {
-            let message = format!("{path}: unknown program `{program}`");
-            notes.report_error(&service.origin, message, images::NO_PROGRAM);
-            return None;
-        };
-        if images::shell::swallows_stop_signal(&image.base, &written) && program != SHELL_PROGRAM {
-            let (signal_warning, help) = images::shell::SIGNAL_NOT_FORWARDED;
-            let message = format!(
-                "{path}: {signal_warning} after {grace_period:?}",
-                grace_period = service.stop_grace
-            );
-            notes.warn(&origin, message, help);
-            load = load.ignoring_shutdown();
-        }
-        if let Some(lacks) = &role.missing_image_hint {
-            load = load.assuming(lacks);
-        }
-        Some(ResolvedService {
-            fills_templates: images::entry::renders_templates(program, is_entered, line),
-            command: line.join(" "),
-            role,
-            load,
-        })
+        self.notes.report_error(origin, format!("{}: {message}", service.path()), help);
+        None
     }
 }

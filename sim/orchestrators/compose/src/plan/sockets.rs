@@ -3,10 +3,9 @@
 //!
 //! Out of scope: socket paths that appear in no file of the system, and sockets of real programs.
 
-use squall_container::images::STUB;
 use squall_host::launch::SourceFile;
 
-use super::topology::{outline, shares_a_network};
+use super::topology::{program_info, shares_a_network};
 use super::{PlanningNotes, ServicePlan};
 use crate::project::MountSource;
 
@@ -68,7 +67,7 @@ pub(super) fn redirect_to_ports(services: &mut [ServicePlan], notes: &PlanningNo
 /// Returns the Unix sockets that a stub service's command or environment names, if they are in
 /// mounted directories.
 fn sockets(owner: usize, service: &ServicePlan) -> Vec<SharedSocket> {
-    if service.program != STUB {
+    if !service.implementation.is_stub() {
         return Vec::new();
     }
     let reported: Vec<&String> = service.launch.env.values().chain([&service.command]).collect();
@@ -85,7 +84,7 @@ fn sockets(owner: usize, service: &ServicePlan) -> Vec<SharedSocket> {
     if named.is_empty() {
         return Vec::new();
     }
-    let facts = outline(&service.load, service.launch.clone());
+    let facts = program_info(service);
     let port = facts.listens.first().map(|(address, _)| address.port());
     let sockets = named.into_iter().filter_map(|(source, inside)| {
         let address = format!("{}:{}", service.name, port?);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use squall_container::ContainerImplementation;
 use squall_host::launch::SourceFile;
 
 use super::ServicePlan;
@@ -11,7 +12,9 @@ use super::topology::names;
 /// unsupported SQL before startup.
 pub(super) fn assign_sql_files(services: &mut [ServicePlan]) {
     let sent: Vec<(String, SourceFile)> = services.iter().flat_map(files).collect();
-    let is_emulator = |service: &&mut ServicePlan| service.program == "postgres";
+    let is_emulator = |service: &&mut ServicePlan| {
+        service.implementation == ContainerImplementation::Emulator("postgres")
+    };
     let mut emulators: Vec<&mut ServicePlan> = services.iter_mut().filter(is_emulator).collect();
     let is_only = emulators.len() == 1;
     for emulator in &mut emulators {

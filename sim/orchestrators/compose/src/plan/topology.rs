@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_container::images::{self, KnownImage, REAL, SKIPPED, STUB};
-use squall_container::{PlanningContext, WithOrigin};
-use squall_host::launch::{LOOPBACK, NeighbourService, ProgramLoader, ServiceTopology};
+use squall_container::{WithOrigin, endpoints};
+use squall_host::launch::{LOOPBACK, NeighbourService, ServiceTopology};
 use squall_host::{Origin, ProcessSpec, ProgramInfo};
 
 use super::ServicePlan;
@@ -17,18 +16,17 @@ use crate::project::DependencyCondition;
 const LOCAL_HOSTS: &[&str] = &["localhost", "127.0.0.1", "0.0.0.0", "host.docker.internal"];
 
 /// Infers each stub service's listen ports and reachable services, and stores them as its topology.
-pub(super) fn infer_topology(services: &mut [ServicePlan], surroundings: &PlanningContext<'_>) {
-    if !services.iter().any(|service| service.program == STUB) {
+pub(super) fn infer_topology(services: &mut [ServicePlan]) {
+    if !services.iter().any(|service| service.implementation.is_stub()) {
         return;
     }
-    let mut facts: Vec<ProgramInfo> =
-        services.iter().map(|one| program_info(one, surroundings)).collect();
+    let mut facts: Vec<ProgramInfo> = services.iter().map(program_info).collect();
     assign_topology(services, &facts);
     // A stub's listen ports depend on its topology, and its neighbours need them, so run a second
     // pass.
     for (service, facts) in services.iter().zip(&mut facts) {
-        if service.program == STUB {
-            *facts = outline(&service.load, service.launch.clone());
+        if service.implementation.is_stub() {
+            *facts = program_info(service);
         }
     }
     assign_topology(services, &facts);
@@ -36,7 +34,9 @@ pub(super) fn infer_topology(services: &mut [ServicePlan], surroundings: &Planni
 
 fn assign_topology(services: &mut [ServicePlan], facts: &[ProgramInfo]) {
     let reported: Vec<Option<ServiceTopology>> = (0..services.len())
-        .map(|at| (services[at].program == STUB).then(|| service_topology(at, services, facts)))
+        .map(|at| {
+            (services[at].implementation.is_stub()).then(|| service_topology(at, services, facts))
+        })
         .collect();
     for (service, reported) in services.iter_mut().zip(reported) {
         if let Some(around) = reported {
@@ -45,29 +45,17 @@ fn assign_topology(services: &mut [ServicePlan], facts: &[ProgramInfo]) {
     }
 }
 
-/// Returns the `ProgramInfo` (such as ports and peers) parsed from a service's configuration. For a
-/// real program, the matching emulator does the parsing. Errors are ignored here and reported when
-/// containers are planned.
-fn program_info(service: &ServicePlan, surroundings: &PlanningContext<'_>) -> ProgramInfo {
-    let mut launch = service.launch.clone();
-    if service.program != REAL {
-        return outline(&service.load, launch);
+/// Returns the ports and peers in a service's configuration. Errors are ignored here and reported
+/// when containers are planned.
+pub(super) fn program_info(service: &ServicePlan) -> ProgramInfo {
+    if service.implementation.is_real() {
+        return service.endpoints.clone();
     }
-    let known = images::known_executable(&launch.args).or(service.image);
-    let Some(emulator) = known.and_then(KnownImage::emulator) else {
-        return ProgramInfo::default();
-    };
-    launch.args = images::arguments(emulator, &launch.args).unwrap_or_default();
-    let load = (surroundings.load)(emulator);
-    load.map_or_else(ProgramInfo::default, |load| outline(&load, launch))
-}
-
-/// Parses a program's configuration files into a `ProgramInfo`, skipping settings that the emulator
-/// does not support.
-pub(super) fn outline(load: &ProgramLoader, mut launch: ProcessSpec) -> ProgramInfo {
-    launch.is_outline = true;
-    let loaded = load.load(&launch);
-    loaded.map_or_else(|_| ProgramInfo::default(), |loaded| loaded.info)
+    match (service.load.load(&service.launch), service.emulator) {
+        (Ok(program), _) => program.info,
+        (Err(_), Some(emulator)) => endpoints::scan(emulator, &service.launch),
+        (Err(_), None) => ProgramInfo::default(),
+    }
 }
 
 fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) -> ServiceTopology {
@@ -75,7 +63,8 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
     let others = || {
         let all = services.iter().zip(facts).enumerate();
         let all = all.map(|(other, both)| (other != at, both));
-        all.filter(|(is_other, (one, _))| *is_other && one.program != SKIPPED).map(|(_, both)| both)
+        all.filter(|(is_other, (one, _))| *is_other && !one.implementation.is_skipped())
+            .map(|(_, both)| both)
     };
     let connects = |other: &ServicePlan, facts: &ProgramInfo| -> Vec<(u16, Origin)> {
         let connects = facts.connects.iter();
@@ -91,10 +80,11 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
     // Stubs on the host network that have no configured port must get distinct ports.
     let mut last = None;
     if service.host_network {
-        let is_such = |one: &&ServicePlan| one.host_network && one.program == STUB;
+        let is_such = |one: &&ServicePlan| one.host_network && one.implementation.is_stub();
         let number = services[..at].iter().filter(is_such).count();
         // Ports of other programs are not the stub's: `localhost:5432` refers to the database.
-        let known = others().filter(|(other, _)| other.host_network && other.program != STUB);
+        let known =
+            others().filter(|(other, _)| other.host_network && !other.implementation.is_stub());
         let theirs: Vec<u16> = known.flat_map(|(other, facts)| ports(other, facts)).collect();
         called.retain(|(port, _)| !theirs.contains(port));
         called = nth_host_port(number, called).into_iter().collect();
@@ -122,9 +112,9 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
     let unreached = unreached.chain(own).map(str::to_owned).collect();
     let neighbours = reached.into_iter().map(|(other, facts)| NeighbourService {
         names: names(other).map(str::to_owned).collect(),
-        program: other.program.clone(),
+        program: other.implementation.program().to_owned(),
         env: environment(other),
-        is_in_front: other.program != STUB && !connects(other, facts).is_empty(),
+        is_in_front: !other.implementation.is_stub() && !connects(other, facts).is_empty(),
         ports: ports(other, facts).collect(),
         needed: needed(other),
     });

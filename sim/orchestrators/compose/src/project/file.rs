@@ -95,6 +95,7 @@ mappings! {
         healthcheck: Option<Located<Healthcheck>>,
         hostname: Option<String>,
         image: Option<Located<String>>,
+        init: Option<Located<Truth>>,
         labels: NamedEntries<Option<String>>,
         links: Vec<Located<String>>,
         mem_limit: Option<Size>,
@@ -118,7 +119,7 @@ mappings! {
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
         cpu_rt_runtime cpu_shares cpuset device_cgroup_rules devices dns dns_opt dns_search domainname gpus group_add
-        init ipc isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
+        ipc isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
         oom_score_adj pid pids_limit privileged runtime security_opt shm_size storage_opt sysctls
         ulimits userns_mode uts
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant label_file: Irrelevant platform: Irrelevant pull_policy: Irrelevant

@@ -108,10 +108,23 @@ impl TryFrom<Either<String, Vec<String>>> for HealthcheckTest {
     }
 }
 
-/// One `ports:` entry, with ranges expanded.
+/// One `ports:` entry: a range of consecutive ports.
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "Either<String, file::Port>")]
-pub(super) struct PortEntries(pub(super) Vec<PortMapping>);
+pub(super) struct PortEntries {
+    pub(super) first: PortMapping,
+    pub(super) count: u16,
+}
+
+impl PortEntries {
+    pub(super) fn mappings(&self) -> impl Iterator<Item = PortMapping> {
+        (0..self.count).map(|offset| PortMapping {
+            published: self.first.published.map(|port| port + offset),
+            target: self.first.target + offset,
+            ..self.first
+        })
+    }
+}
 
 impl TryFrom<Either<String, file::Port>> for PortEntries {
     type Error = String;
@@ -121,7 +134,6 @@ impl TryFrom<Either<String, file::Port>> for PortEntries {
             Either::Left(text) => ports::parse_short(&text),
             Either::Right(port) => ports::parse_long(&port),
         }
-        .map(Self)
     }
 }
 

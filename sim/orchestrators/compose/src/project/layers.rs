@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_container::{BaseDirectory, FileSource};
+use squall_container::limits::ExpansionBudget;
+use squall_container::{BaseDirectory, FileSource, expand_home};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
 
@@ -74,6 +75,7 @@ pub(super) struct ComposeLayers<'a> {
     pub(super) missing_required: Vec<String>,
     pub(super) sources: LineOrigins,
     pub(super) depth: u32,
+    pub(super) budget: ExpansionBudget,
 }
 
 impl ComposeLayers<'_> {
@@ -84,6 +86,7 @@ impl ComposeLayers<'_> {
             return Err(cannot("circular `include` or `extends`".to_owned()).into());
         }
         let text = self.source.read_text(path).map_err(cannot)?;
+        self.budget.charge_file(&text).map_err(cannot)?;
         self.depth += 1;
         let node = self.resolve(path, squall_yaml::parse(path, &text)?);
         self.depth -= 1;
@@ -98,11 +101,25 @@ impl ComposeLayers<'_> {
     ) -> Result<YamlNode, Diagnostics> {
         self.sources.add(path, &mut node);
         self.replace("", node.line, &mut node);
+        let charged = self.budget.charge_tree(&node);
+        charged.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))?;
         let directory = BaseDirectory::from_file(path);
         let mut included = Vec::new();
         if let Some(mut include) = take(&mut node, "include") {
             let mut list = |file: &mut String| included.push(file.clone());
             each_path(&mut include, "path", &mut list);
+            // Squall ignores these keys, but Compose reads their paths.
+            let (mut errors, origin) = (Vec::new(), self.sources.origin(include.line));
+            for key in ["env_file", "project_directory"] {
+                each_path(&mut include, key, &mut |path| {
+                    let local = expand_home(path).unwrap_or(directory.resolve(path).into());
+                    let error = self.source.check(&local).err();
+                    errors.extend(error.map(|error| format!("include: {path}: {error}")));
+                });
+            }
+            if let Some(message) = errors.into_iter().next() {
+                return Err(Diagnostic::at(origin, message).into());
+            }
         }
         if let Some(YamlValue::Map(services)) = get_mut(&mut node, "services") {
             let all = services.clone();
@@ -162,7 +179,11 @@ impl ComposeLayers<'_> {
             }
         };
         match base {
-            Some(base) => Ok(merge(Some(base), service)),
+            Some(base) => {
+                let charged = self.budget.charge_tree(&base);
+                charged.map_err(|message| Diagnostic::at(origin, format!("extends: {message}")))?;
+                Ok(merge(Some(base), service))
+            }
             None => {
                 let message = format!("extends: unknown service `{name}`");
                 Err(Diagnostic::at(origin, message).into())

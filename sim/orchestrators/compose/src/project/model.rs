@@ -9,7 +9,7 @@ use std::time::Duration;
 use ipnet::Ipv4Net;
 use serde::Deserialize;
 use squall_container::{FileSource, Healthcheck, ImageBuild, WithOrigin, images};
-use squall_host::{Diagnostic, Origin};
+use squall_host::{Diagnostic, Diagnostics, Origin};
 
 /// A parsed `docker-compose.yml`.
 #[derive(Clone, Debug)]
@@ -30,6 +30,17 @@ pub struct ComposeProject {
     pub without_effect: Vec<(String, Origin)>,
     /// Warnings about likely errors, such as an unset variable.
     pub warnings: Vec<Diagnostic>,
+    /// An error for each path outside the project, with the name of the service that uses it.
+    pub outside_paths: Vec<(String, Diagnostic)>,
+}
+
+impl ComposeProject {
+    /// Fails if an active service uses a path outside the project.
+    pub fn check_paths(&self) -> Result<(), Diagnostics> {
+        let is_active = |name: &String| self.services.iter().any(|service| service.name == *name);
+        let active = self.outside_paths.iter().filter(|(service, _)| is_active(service));
+        Diagnostics::check(active.map(|(_, error)| error.clone()).collect())
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -76,12 +87,11 @@ pub struct ComposeService {
     pub user: Option<WithOrigin<String>>,
     /// The location of `read_only: true`, if set.
     pub read_only: Option<Origin>,
+    /// The location of `init: true`, if set.
+    pub init: Option<Origin>,
     /// Whether `tty:` or `stdin_open:` is set. If neither is, an interactive shell exits
     /// immediately.
     pub is_interactive: bool,
-    /// Capabilities from `cap_add:`.
-    pub cap_add: Vec<String>,
-    pub cap_drop: Vec<String>,
     pub working_dir: Option<String>,
     pub post_start: Vec<WithOrigin<ComposeHook>>,
 }
@@ -108,11 +118,11 @@ impl ComposeService {
         })
     }
 
-    /// Returns the program that implements the service's image if it is well known, or `None` for
-    /// the user's own services.
-    pub fn known_program(&self) -> Option<&'static str> {
+    /// Returns the kind of the service's image if it is well known, or `None` for the user's own
+    /// services.
+    pub fn image_kind(&self) -> Option<images::ImageKind> {
         let image = self.image.as_ref().filter(|_| self.build.is_none())?;
-        Some(images::known(&image.value)?.program)
+        Some(images::known(&image.value)?.kind)
     }
 
     /// Returns the service's key path, for diagnostics.

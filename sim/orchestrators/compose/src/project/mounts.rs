@@ -1,10 +1,13 @@
 //! Parses a service's mounts: `volumes:`, `configs:` and `secrets:`.
 
-use squall_container::WithOrigin;
+use std::path::Path;
+
+use squall_container::{WithOrigin, expand_home};
 use squall_yaml::{Either, InvalidValue, Located as InFile, OrderedMap};
 
 use super::file::{Content, ContentMount};
 use super::model::*;
+use super::paths::is_system_path;
 use super::service::ServiceReader;
 
 impl ServiceReader<'_> {
@@ -39,8 +42,24 @@ impl ServiceReader<'_> {
         volumes: Vec<InFile<ComposeMount>>,
     ) -> Vec<WithOrigin<ComposeMount>> {
         let mut mounts = Vec::new();
-        for InFile { line, value: mount } in volumes {
+        for InFile { line, value: mut mount } in volumes {
+            if let MountSource::Path(path) = &mut mount.source
+                && let Some(local) = expand_home(path)
+                && self.source.is_confined()
+                && self.source.check(&local).is_ok()
+            {
+                *path = local.display().to_string();
+            }
             match &mount.source {
+                MountSource::Path(source)
+                    if is_system_path(source) && self.source.check(Path::new(source)).is_err() =>
+                {
+                    let what = format!(
+                        "volumes: the local machine's system path {source} is not mounted at {} in simulation",
+                        mount.target
+                    );
+                    self.note_ignored(line, what);
+                }
                 MountSource::Volume(name) if name.is_empty() => {
                     let directory = &mount.target;
                     let what = format!(

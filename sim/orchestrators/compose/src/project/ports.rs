@@ -1,16 +1,18 @@
 //! Parses `ports:` entries: `[[IP:]HOST:]CONTAINER[/PROTOCOL]` with ranges, and the long syntax.
 
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 use super::file;
+use super::forms::PortEntries;
 use super::model::PortMapping;
 
-pub(super) fn parse_long(port: &file::Port) -> Result<Vec<PortMapping>, String> {
+pub(super) fn parse_long(port: &file::Port) -> Result<PortEntries, String> {
     let (published, protocol) = (port.published.as_deref(), port.protocol.as_deref());
     combine(port.host_ip, published, &port.target, protocol)
 }
 
-pub(super) fn parse_short(text: &str) -> Result<Vec<PortMapping>, String> {
+pub(super) fn parse_short(text: &str) -> Result<PortEntries, String> {
     let (rest, protocol) = match text.split_once('/') {
         Some((rest, protocol)) => (rest, Some(protocol)),
         None => (text, None),
@@ -37,7 +39,7 @@ fn combine(
     published: Option<&str>,
     target: &str,
     protocol: Option<&str>,
-) -> Result<Vec<PortMapping>, String> {
+) -> Result<PortEntries, String> {
     let udp = match protocol.map(str::to_ascii_lowercase).as_deref() {
         None | Some("tcp") => false,
         Some("udp") => true,
@@ -54,28 +56,24 @@ fn combine(
             "the host and container port ranges {text} and {target} differ in length"
         ));
     }
-    let port = |(index, target)| PortMapping {
-        host_ip,
-        published: ports.as_ref().map(|ports| ports[index]),
-        target,
-        udp,
-    };
-    Ok(targets.into_iter().enumerate().map(port).collect())
+    let (published, target) = (ports.map(|ports| *ports.start()), *targets.start());
+    let first = PortMapping { host_ip, published, target, udp };
+    Ok(PortEntries { first, count: targets.end() - target + 1 })
 }
 
-fn range(text: &str) -> Result<Vec<u16>, String> {
+fn range(text: &str) -> Result<RangeInclusive<u16>, String> {
     let one = |text: &str| match text.trim().parse::<u16>() {
         Ok(port) if port > 0 => Ok(port),
         _ => Err(format!("invalid port `{text}`")),
     };
     match text.split_once('-') {
-        None => Ok(vec![one(text)?]),
+        None => one(text).map(|port| port..=port),
         Some((first, last)) => {
             let (first, last) = (one(first)?, one(last)?);
             if first > last {
                 return Err(format!("invalid port range {text}: the start exceeds the end"));
             }
-            Ok((first..=last).collect())
+            Ok(first..=last)
         }
     }
 }
@@ -84,6 +82,10 @@ fn range(text: &str) -> Result<Vec<u16>, String> {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    fn parse_short(text: &str) -> Result<Vec<PortMapping>, String> {
+        super::parse_short(text).map(|entries| entries.mappings().collect())
+    }
 
     fn port(host_ip: Option<&str>, published: Option<u16>, target: u16) -> PortMapping {
         PortMapping {

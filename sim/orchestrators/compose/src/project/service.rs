@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use squall_container::limits::{ExpansionBudget, REPLICAS_MAX};
 use squall_container::{BaseDirectory, FileSource, Healthcheck, ImageBuild, WithOrigin, values};
 use squall_host::{Diagnostic, Origin};
 use squall_yaml::{Either, FileProblems, Located as InFile, SingleOrMany};
@@ -13,17 +14,20 @@ use super::forms::{NamedEntries, PortEntries};
 use super::layers::LineOrigins;
 use super::model::*;
 use super::scalars::{Address, VariableValue};
+use super::size::PORTS_MAX;
 
 /// The default timeout of `docker stop` (docs.docker.com, "docker container stop").
 const STOP_GRACE: Duration = Duration::from_secs(10);
-/// Maximum replicas per service. A larger number is probably a typo.
-const REPLICAS_MAX: u32 = 1000;
 
 /// Docker's default bridge network, used by `network_mode: bridge`. It needs no declaration.
 pub(super) const BRIDGE: &str = "docker0";
 
 /// State shared while converting a file's services, including the collected errors.
 pub(super) struct ServiceReader<'a> {
+    /// Bounds the env files of all services.
+    pub(super) budget: ExpansionBudget,
+    /// The number of ports in the services so far.
+    pub(super) port_count: u64,
     pub(super) source: &'a FileSource,
     pub(super) sources: &'a LineOrigins,
     pub(super) directory: BaseDirectory,
@@ -59,6 +63,13 @@ impl ServiceReader<'_> {
             let message = format!("{path}: either `image:` or `build:` must be set");
             self.problems.add(line, message);
         }
+        // Container names become directory names in the cache of warm starts.
+        for name in std::iter::once(name).chain(&own.container_name) {
+            if name.value.contains('/') || name.value == ".." {
+                let message = format!("{path}: the name `{}` must not be a path", name.value);
+                self.problems.add(name.line, message);
+            }
+        }
         let replicas = own.scale.or(own.deploy.replicas);
         let replicas = replicas.unwrap_or(InFile { line, value: 1 });
         self.check_replicas(&path, line, replicas.value, own.container_name.as_deref());
@@ -79,13 +90,11 @@ impl ServiceReader<'_> {
         mounts.extend(in_memory);
         mounts.extend(self.contents(&path, "configs", "/", own.configs));
         mounts.extend(self.contents(&path, "secrets", "/run/secrets/", own.secrets));
-        let [cap_add, cap_drop] =
-            [(own.cap_add, "cap_add"), (own.cap_drop, "cap_drop")].map(|(names, key)| {
-                names.map_or_else(Vec::new, |names| {
-                    self.note_ignored(names.line, key);
-                    names.value
-                })
-            });
+        for (names, key) in [(own.cap_add, "cap_add"), (own.cap_drop, "cap_drop")] {
+            if let Some(names) = names {
+                self.note_ignored(names.line, key);
+            }
+        }
         let [command, entrypoint] = [own.command, own.entrypoint]
             .map(|words| words.map(|words| self.at(words.line, words.value.0)));
         let policy = own.deploy.restart_policy;
@@ -125,9 +134,8 @@ impl ServiceReader<'_> {
             extra_hosts: self.hosts(own.extra_hosts),
             user: own.user.map(|user| self.located(user)),
             read_only: own.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
+            init: own.init.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
             is_interactive: [own.stdin_open, own.tty].into_iter().flatten().any(|it| it.0),
-            cap_add,
-            cap_drop,
             working_dir: own.working_dir,
             post_start: own.post_start.into_iter().map(|hook| self.hook(&path, hook)).collect(),
         }
@@ -161,15 +169,22 @@ impl ServiceReader<'_> {
         }
     }
 
-    fn ports(&self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<PortMapping>> {
-        let one = |ports: InFile<PortEntries>| {
-            let all = ports.value.0.into_iter();
-            all.map(move |port| self.at(ports.line, port))
-        };
-        all.into_iter().flat_map(one).collect()
+    fn ports(&mut self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<PortMapping>> {
+        let mut ports = Vec::new();
+        for InFile { line, value: entries } in all {
+            let was_within_limit = self.port_count <= PORTS_MAX;
+            self.port_count += u64::from(entries.count);
+            if self.port_count <= PORTS_MAX {
+                ports.extend(entries.mappings().map(|port| self.at(line, port)));
+            } else if was_within_limit {
+                let message = format!("the project exceeds the limit of {PORTS_MAX} ports");
+                self.problems.add_with_help(line, message, "use smaller port ranges");
+            }
+        }
+        ports
     }
 
-    fn exposed(&self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<u16>> {
+    fn exposed(&mut self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<u16>> {
         let all = self.ports(all);
         all.iter().map(|port| port.with(port.value.target)).collect()
     }
@@ -273,10 +288,19 @@ impl ServiceReader<'_> {
                 Either::Left(file) => (file, true),
                 Either::Right(own) => (own.path, own.required.is_none_or(|required| required.0)),
             };
+            if self.budget.is_exceeded() {
+                break;
+            }
             let file = self.directory.resolve(&file);
             match self.source.read_text(&file) {
                 Ok(text) => match values::env_file(&text, self.variables) {
-                    Ok(values) => environment.extend(values),
+                    Ok(values) => {
+                        let charged = self.budget.charge(values.values().map(String::len).sum());
+                        if let Err(message) = charged.and(self.budget.charge_file(&text)) {
+                            self.problems.add(line, format!("{path}.env_file: {message}"));
+                        }
+                        environment.extend(values);
+                    }
                     Err((line, message)) => {
                         let origin = Origin::new(file, line);
                         self.problems.extend(Diagnostic::at(origin, message));

@@ -13,8 +13,11 @@ impl ComposeLayers<'_> {
     /// Returns false if expansion fails for the node itself.
     pub(super) fn replace(&mut self, path: &str, line: u32, node: &mut YamlNode) -> bool {
         match &mut node.value {
+            // `resolve` reports the error.
+            _ if self.budget.is_exceeded() => {}
             YamlValue::Text(text) => match interpolate(text, self.variables) {
                 Ok(replaced) => {
+                    let _ = self.budget.charge(replaced.text.len().saturating_sub(text.len()));
                     *text = replaced.text;
                     for name in replaced.unset {
                         let message = format!(

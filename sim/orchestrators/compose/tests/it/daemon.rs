@@ -59,7 +59,7 @@ async fn named_volume_is_shared_between_containers() {
         .into_iter()
         .filter_map(|line| Some(line.split_once("mount ")?.1.to_owned()))
         .collect();
-    assert_eq!(mounts, ["many:/ at /a of a", "many:/ at /b of b"]);
+    assert_eq!(mounts, ["many:/_data at /a of a", "many:/_data at /b of b"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -94,6 +94,7 @@ async fn services_start_after_their_dependencies() {
             "500 start other",
             "2500 exec db probe",
             "3000 start api",
+            "3402 exec db probe", // the seed shortens the first interval after a pass
             "3500 start web"
         ]
     );
@@ -522,6 +523,9 @@ async fn service_scales_up_and_down() {
     compose.scale("web", 2).await.unwrap();
     // The new container gets the lowest free address.
     assert_eq!(fake.resolves("web"), ["172.18.0.2", "172.18.0.4"]);
+    compose.kill("web-1").await.unwrap();
+    compose.scale("web", 2).await.unwrap();
+    assert_eq!(fake.resolves("web").len(), 2, "a stopped container is started");
     let error = compose.scale("one", 2).await.unwrap_err();
     assert!(error.contains("host port 80 is published twice"), "{error}");
     assert_eq!(compose.status().len(), 3);

@@ -49,29 +49,6 @@ fn unknown_keys_are_rejected() {
 }
 
 #[test]
-fn postgres_servers_cannot_share_data_directory() {
-    assert_errors(
-        "services:\n  a:\n    image: postgres:16\n    volumes: ['d:/var/lib/postgresql/data']\n  b:\n    image: postgres:16\n    volumes: ['d:/var/lib/postgresql/data']\nvolumes: {d: }\n",
-        &[(7, "shares its data directory with a")],
-    );
-    let harmless = [
-        "command: pg_dump -h a",
-        "environment: {PGDATA: /var/lib/postgresql/data/b}",
-        "entrypoint: /backup.sh",
-    ];
-    for keys in harmless {
-        let text = format!(
-            "services:\n  a:\n    image: postgres:16\n    volumes: ['d:/var/lib/postgresql/data']\n  b:\n    image: postgres:16\n    {keys}\n    volumes: ['d:/var/lib/postgresql/data']\nvolumes: {{d: }}\n"
-        );
-        let output = common::plan_text(&text, &[]).err().map(|all| all.to_string());
-        assert!(
-            !output.is_some_and(|output| output.contains("shares its data directory")),
-            "{keys}"
-        );
-    }
-}
-
-#[test]
 fn unsupported_keys_are_rejected() {
     assert_errors(
         "services:\n  a:\n    image: nginx\n    external_links: [b]\n    network_mode: none\n",
@@ -203,8 +180,9 @@ fn dangling_references_are_rejected() {
 
 #[test]
 fn unknown_programs_are_rejected() {
-    assert_errors(
+    assert_errors_with(
         "services:\n  a:\n    image: mine/a\n  b:\n    image: nginx\n    command: [envsubst, a]\n",
+        &[("nginx", "emulator")],
         &[
             (
                 3,
@@ -298,17 +276,6 @@ fn unsupported_or_missing_healthcheck_is_rejected() {
             (9, "services.b.depends_on: `c` has no healthcheck to wait for"),
         ],
     );
-}
-
-#[test]
-fn healthcheck_tool_missing_from_image_is_reported() {
-    let check = "healthcheck: {test: [CMD, curl, -f, 'http://localhost']}";
-    let text =
-        format!("services:\n  a: {{image: haproxy, {check}}}\n  b: {{image: nginx, {check}}}\n");
-    let plan = common::plan_text(&text, &[]).unwrap();
-    let reported: Vec<&str> = plan.ignored.iter().map(|(what, _)| &**what).collect();
-    let expected = "healthcheck: haproxy has no `curl`, so it always fails";
-    assert_eq!(reported, [expected]);
 }
 
 const WITH_CONF: &str = "services:\n  a:\n    image: nginx\n    networks: [x]\n    ports: [\"80:80\"]\n    configs: [{source: conf, target: /etc/nginx/nginx.conf}]\n  b: {image: nginx, networks: [y]}\nnetworks: {x: , y: }\nconfigs:\n  conf:\n    content: |\n";

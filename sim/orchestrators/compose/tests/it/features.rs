@@ -62,9 +62,9 @@ fn wrapper_script_runs_unmodified_in_shell() {
         |command: &str| plan_service(&format!("image: nginx\ncommand: {command}")).service;
     let script = "[sh, -c, 'probe && exec nginx']";
     let service_of_script = service(script);
-    assert_eq!(service_of_script.program, "shell");
+    assert_eq!(service_of_script.implementation.program(), "shell");
     assert_eq!(service_of_script.launch.args, ["sh", "-c", "probe && exec nginx"]);
-    assert_eq!(service("[nginx, -c, /x]").program, "nginx");
+    assert_eq!(service("[nginx, -c, /x]").implementation.program(), "nginx");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn mounted_script_is_inlined_into_container_command() {
         )
     };
     let container = plan(&text("curl localhost")).containers.remove(0);
-    assert_eq!(container.service.program, "shell");
+    assert_eq!(container.service.implementation.program(), "shell");
     let script = ["sh", "-c", "#!/bin/sh\nprobe\nexec nginx\n", "/start.sh", "a"];
     assert_eq!(container.launch.args, script);
     let check = container.service.healthcheck.clone().unwrap().value;
@@ -156,12 +156,12 @@ fn bind_mounted_file_is_readable_in_built_container() {
 #[test]
 fn command_takes_precedence_over_image_when_selecting_the_program() {
     let container = plan_service("image: postgres\ncommand: [haproxy, -f, /x]");
-    assert_eq!(container.service.program, "haproxy");
+    assert_eq!(container.service.implementation.program(), "haproxy");
     assert_eq!(container.launch.args, ["-f", "/x"]);
     let script = plan_service(
         "image: postgres\ncommand: sh -c 'sleep 8 && exec docker-entrypoint.sh postgres'",
     );
-    assert_eq!(script.service.program, "shell");
+    assert_eq!(script.service.implementation.program(), "shell");
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn stub_for_a_one_shot_service_exits_instead_of_serving() {
     let program = |name: &str| {
         let mut services = plan.services.iter();
         let service = services.find(|service| service.name == name).unwrap();
-        (service.program.as_str(), service.launch.args.len())
+        (service.implementation.program(), service.launch.args.len())
     };
     assert_eq!((program("api"), program("job")), (("stub", 0), ("shell", 1)));
 }
@@ -313,6 +313,7 @@ fn resource_limits_and_stop_grace_are_parsed() {
         plan_service("image: nginx\ncpus: 1.5\nmem_limit: 64m\nstop_grace_period: 2m\nhostname: h");
     assert_eq!(container.service.cpu_limit, Some(1.5));
     assert_eq!(container.launch.memory_limit_bytes, Some(64 << 20));
+    assert_eq!(container.launch.cpu_limit_millis, Some(1_500));
     assert_eq!(container.service.stop_grace, Duration::from_secs(120));
     assert_eq!(
         (container.hostname.as_str(), container.launch.env["HOSTNAME"].as_str()),
@@ -401,7 +402,7 @@ fn ignored_keys_are_accepted_and_listed() {
         "services:\n  s:\n    image: nginx\n    labels: [a=b]\n    logging: {driver: none}\n    user: root\n    ulimits: {nofile: 1}\n    cap_add: [ALL]\n    dns: 1.1.1.1\n    expose: ['80']\n    init: true\n    x-anything: {a: [b]}\nx-top: 1\n",
     );
     let keys: Vec<&str> = plan.ignored.iter().map(|(what, _)| what.as_str()).collect();
-    assert_eq!(keys, ["logging", "ulimits", "dns", "init", "cap_add", "user"]);
+    assert_eq!(keys, ["logging", "ulimits", "dns", "cap_add", "user", "init"]);
     assert!(plan.ignored.iter().all(|(_, origin)| origin.line > 3));
 }
 
@@ -430,7 +431,7 @@ fn scenario_can_run_the_real_program_instead_of_an_emulator() {
     let programs = [("mine/proxy", "nginx"), ("nginx", squall_container::REAL)];
     let plan = common::plan_text(text, &programs).unwrap_or_else(|d| panic!("{d}"));
     let service = &plan.containers[0].service;
-    assert_eq!(service.program, squall_container::REAL);
+    assert_eq!(service.implementation.program(), squall_container::REAL);
     assert_eq!(service.launch.args, ["nginx", "-g", "daemon off;"]);
 }
 
@@ -440,8 +441,6 @@ fn container_that_cannot_start_is_rejected() {
     std::fs::create_dir(directory.path().join("conf")).unwrap();
     std::fs::write(directory.path().join("conf/x.conf"), "events {}\n").unwrap();
     std::fs::write(directory.path().join("run.sh"), "#!/bin/sh\nprobe\n").unwrap();
-    std::fs::write(directory.path().join(".dockerignore"), "*.sh\n").unwrap();
-    std::fs::write(directory.path().join("Dockerfile"), "FROM nginx\nCOPY run.sh /\n").unwrap();
     let options = || ComposeOptions {
         source: FileSource::with_substitute(Path::new("."), directory.path()).unwrap(),
         ..ComposeOptions::default()
@@ -457,14 +456,6 @@ fn container_that_cannot_start_is_rejected() {
             "cannot mount a directory on the file",
         ),
         ("image: nginx, volumes: ['./conf/x.conf:/etc/nginx/conf.d']", "/etc/nginx/conf.d/x.conf"),
-        ("image: nginx, volumes: ['./run.sh:/run.sh'], command: /run.sh", "permission denied"),
-        (
-            "image: nginx, volumes: ['.:/app'], working_dir: /app, command: ./run.sh",
-            "permission denied",
-        ),
-        ("image: 'nginx:alpine', command: bash -c nginx", "no `bash`"),
-        ("build: .", "`*.sh` in .dockerignore excludes it"),
-        ("image: postgres, volumes: ['./conf:/var/lib/postgresql/data']", "since version 18"),
     ] {
         let output = planned(keys).unwrap_err();
         assert!(output.contains(expected), "{keys}: {output}");

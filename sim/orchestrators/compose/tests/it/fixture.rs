@@ -32,7 +32,8 @@ fn start_order_follows_dependencies_then_file_order() {
             "shop-web-1"
         ]
     );
-    let programs: Vec<&str> = plan.containers.iter().map(|c| c.service.program.as_str()).collect();
+    let programs: Vec<&str> =
+        plan.containers.iter().map(|c| c.service.implementation.program()).collect();
     assert_eq!(
         programs,
         ["postgres", "postgres", "haproxy", "users-api", "users-api", "users-api", "nginx"]
@@ -170,10 +171,13 @@ fn postgres_compose_example_project_loads_without_errors() {
             },
             check_command: &common::check_command,
             images: None,
+            stubs: Default::default(),
+            unsupported_step: None,
+            is_real_platform: false,
         };
         let plan = squall_compose::plan::plan(&project, &around).unwrap_or_else(|d| panic!("{d}"));
         let container = plan.containers.iter().find(|c| c.service.name == service.name);
-        programs.push(container.unwrap().service.program.clone());
+        programs.push(container.unwrap().service.implementation.program().to_owned());
     }
     programs.sort();
     assert_eq!(programs, ["haproxy", "nginx", "postgres", "postgres", "users-api", "users-api"]);

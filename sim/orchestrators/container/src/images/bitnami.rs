@@ -46,14 +46,9 @@ fn is_bitnami(image: &str) -> bool {
 }
 
 /// Translates a Bitnami container's environment to the official image's variables and options.
-/// Returns an error message and a help line if the container would exit at startup.
-pub fn translate(
-    image: &str,
-    env: &mut BTreeMap<String, String>,
-    args: &mut Vec<String>,
-) -> Result<(), (&'static str, &'static str)> {
+pub fn translate(image: &str, env: &mut BTreeMap<String, String>, args: &mut Vec<String>) {
     if !is_bitnami(image) {
-        return Ok(());
+        return;
     }
     for (theirs, official) in VARIABLES {
         for end in ["", "_FILE"] {
@@ -72,12 +67,6 @@ pub fn translate(
     let may_lack_it = env.get("ALLOW_EMPTY_PASSWORD").is_some_and(|it| is_yes(it));
     let is_open = may_lack_it && !has_password(["POSTGRES_PASSWORD", "POSTGRES_PASSWORD_FILE"]);
     let is_redis = known(image).is_some_and(|known| known.name() == "redis");
-    if is_redis && !may_lack_it && !has_password(["REDIS_PASSWORD", "REDIS_PASSWORD_FILE"]) {
-        return Err((
-            "Bitnami's Redis exits at startup without a password",
-            "set `REDIS_PASSWORD`, or `ALLOW_EMPTY_PASSWORD: \"yes\"`",
-        ));
-    }
     if may_lack_it {
         let name = "MARIADB_ALLOW_EMPTY_ROOT_PASSWORD";
         env.insert(name.to_owned(), "yes".to_owned());
@@ -92,7 +81,6 @@ pub fn translate(
             args.extend([*option, if is_on { "yes" } else { value }].map(str::to_owned));
         }
     }
-    Ok(())
 }
 
 fn is_yes(value: &str) -> bool {
@@ -124,7 +112,7 @@ mod tests {
         let env = env.iter();
         let mut env = env.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let mut args = vec!["program".to_owned()];
-        translate(image, &mut env, &mut args).unwrap();
+        translate(image, &mut env, &mut args);
         (env, args.join(" "))
     }
 
@@ -144,8 +132,6 @@ mod tests {
         assert_eq!(args, "program --appendonly yes --requirepass a b --port 6379");
         let (env, args) = translated("redis:7", &[("REDIS_PASSWORD", "x")]);
         assert_eq!((env.len(), &*args), (1, "program"));
-        let without = translate("bitnami/redis", &mut BTreeMap::new(), &mut Vec::new());
-        assert!(without.is_err(), "as the image does");
     }
 
     #[test]

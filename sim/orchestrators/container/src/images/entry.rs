@@ -4,19 +4,15 @@
 //! The script initializes only if its first argument is the image's own program. `sh -c 'exec
 //! postgres'` bypasses it, as does a manifest that overrides the entrypoint.
 
-use super::permissions::is_root;
-use super::{NGINX, file_name, is_script, is_wrapper, known, shell};
+use super::{NGINX, file_name, is_script, is_wrapper, shell};
 
 /// Options with which PostgreSQL only prints information and exits.
 const INFO_OPTIONS: [&str; 5] = ["-?", "-V", "--describe-config", "--help", "--version"];
 
-/// Words that indicate that the command creates the database without the entrypoint script.
-const INIT_WORDS: [&str; 4] = ["initdb", "pg_basebackup", "pg_ctl", "PGDATA"];
-
 /// Returns whether the image's entrypoint script runs its setup steps before `executable` starts,
 /// or `None` if `argv` does not start `executable`. `is_first` is true if `argv` is passed to that
 /// script.
-pub(super) fn initializes(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
+pub(crate) fn initializes(executable: &str, mut is_first: bool, argv: &[String]) -> Option<bool> {
     let mut argv = argv;
     while let [word, inner @ ..] = argv
         && is_wrapper(word)
@@ -47,32 +43,9 @@ pub(super) fn initializes(executable: &str, mut is_first: bool, argv: &[String])
 }
 
 /// Returns true if nginx configuration templates are rendered.
-pub fn renders_templates(program: &str, is_first: bool, argv: &[String]) -> bool {
+pub(crate) fn renders_templates(program: &str, is_first: bool, argv: &[String]) -> bool {
     let prepared = initializes(NGINX, is_first, argv);
     prepared.unwrap_or(is_first && program == NGINX)
-}
-
-/// Returns an error message and a help line if the official PostgreSQL image would fail to start
-/// with this command line.
-pub fn startup_error(
-    image: &str,
-    is_first: bool,
-    argv: &[String],
-    user: Option<&str>,
-) -> Option<(&'static str, &'static str)> {
-    let is_official = known(image).is_some_and(|known| known.program == "postgres");
-    if !is_official || initializes("postgres", is_first, argv) != Some(false) {
-        return None;
-    }
-    let is_made = || INIT_WORDS.iter().any(|one| argv.iter().any(|word| word.contains(one)));
-    let why = if is_root(user) {
-        "this command bypasses the image's entrypoint script and runs PostgreSQL as root, which it refuses"
-    } else if is_made() {
-        return None;
-    } else {
-        "this command bypasses the image's entrypoint script, so no database is initialized"
-    };
-    Some((why, "put `docker-entrypoint.sh` before `postgres`"))
 }
 
 #[cfg(test)]
@@ -102,20 +75,5 @@ mod tests {
             let argv = crate::values::split_args(line).unwrap();
             assert_eq!(initializes("postgres", is_first, &argv), expected, "{line}");
         }
-    }
-
-    #[test]
-    fn postgres_without_entrypoint_needs_non_root_user_and_database() {
-        let why = |image: &str, line: &str, user| {
-            let argv = ["sh", "-c", line].map(str::to_owned);
-            startup_error(image, true, &argv, user).map(|(why, _)| why.contains("as root"))
-        };
-        assert_eq!(why("postgres:16", "exec postgres", None), Some(true));
-        assert_eq!(why("postgres:16", "postgres", Some("0:0")), Some(true));
-        assert_eq!(why("postgres:16", "postgres", Some("postgres")), Some(false));
-        let copy = "pg_basebackup -D /data && postgres -D /data";
-        assert_eq!(why("postgres:16", copy, Some("999")), None);
-        assert_eq!(why("postgres:16", copy, None), Some(true));
-        assert_eq!(why("mine/postgres", "exec postgres", None), None);
     }
 }

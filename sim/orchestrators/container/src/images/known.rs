@@ -5,16 +5,15 @@
 
 use squall_host::diagnostic::is_typo;
 
-use super::{NGINX, REAL, SHELL_PROGRAM, SKIPPED, file_name, plain};
+use super::{NGINX, SHELL_PROGRAM, file_name, plain};
+use crate::ContainerImplementation;
 
 /// A well-known image and how its program is started.
 #[derive(Debug)]
 pub struct KnownImage {
     /// The image names without registry and tag, official name first.
     pub(super) names: &'static [&'static str],
-    /// The program that implements the image: an emulator's name, [`REAL`] if there is no emulator,
-    /// or [`SKIPPED`].
-    pub program: &'static str,
+    pub kind: ImageKind,
     /// The file names of the image's executables.
     pub executables: &'static [&'static str],
     /// The image's default arguments.
@@ -33,6 +32,19 @@ pub struct KnownImage {
     pub(super) extra_args: &'static [&'static str],
     /// The port that the program listens on, for images without an emulator.
     pub port: Option<u16>,
+}
+
+/// What a well-known image contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImageKind {
+    /// A server with the named emulator.
+    Emulated(&'static str),
+    /// A server without an emulator.
+    Server,
+    /// Only a shell and basic commands.
+    Base,
+    /// A tool that is not on any request path.
+    Tool,
 }
 
 /// Publishers that name images after the software in them, such as `bitnami/redis`.
@@ -81,7 +93,7 @@ pub(crate) fn match_mirror(image: &str, mounted: &[&str]) -> Option<&'static Kno
         let mut mounted = mounted.iter();
         mounted.any(|path| directories.iter().any(|directory| path.starts_with(directory)))
     };
-    (known.program != SHELL_PROGRAM && (directories.is_empty() || is_configured())).then_some(known)
+    (known.kind != ImageKind::Base && (directories.is_empty() || is_configured())).then_some(known)
 }
 
 /// Returns the well-known image that provides the executable in `argv[0]`.
@@ -109,7 +121,21 @@ impl KnownImage {
 
     /// Returns the name of the image's emulator, if it has one.
     pub fn emulator(&self) -> Option<&'static str> {
-        Some(self.program).filter(|program| ![REAL, SKIPPED].contains(program))
+        match self.kind {
+            ImageKind::Emulated(name) => Some(name),
+            ImageKind::Base => Some(SHELL_PROGRAM),
+            ImageKind::Server | ImageKind::Tool => None,
+        }
+    }
+
+    /// Returns the default implementation if the image is absent.
+    pub fn implementation(&self) -> ContainerImplementation {
+        match self.kind {
+            ImageKind::Emulated(name) => ContainerImplementation::Emulator(name),
+            ImageKind::Server => ContainerImplementation::Installed,
+            ImageKind::Base => ContainerImplementation::Shell,
+            ImageKind::Tool => ContainerImplementation::Skipped,
+        }
     }
 
     fn directories(&self) -> impl Iterator<Item = &'static str> {
@@ -127,7 +153,7 @@ const FOREGROUND_ARGS: &[&str] = &["-g", "daemon off;"];
 /// The default entry: an image with no service or files of its own.
 const BARE: KnownImage = KnownImage {
     names: &[],
-    program: SHELL_PROGRAM,
+    kind: ImageKind::Base,
     executables: &[],
     default_args: &[],
     takes_options: false,
@@ -149,7 +175,7 @@ const fn real(
 ) -> KnownImage {
     KnownImage {
         names,
-        program: REAL,
+        kind: ImageKind::Server,
         executables,
         default_args,
         takes_options: true,
@@ -180,7 +206,7 @@ const KNOWN: &[KnownImage] = &[
     // Images with an emulator.
     KnownImage {
         names: &["nginx", "openresty/openresty", "openresty"],
-        program: NGINX,
+        kind: ImageKind::Emulated(NGINX),
         executables: &["nginx", "openresty"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/default.conf"),
@@ -188,7 +214,7 @@ const KNOWN: &[KnownImage] = &[
     },
     KnownImage {
         names: &["nginxinc/nginx-unprivileged", "bitnami/nginx", "bitnamilegacy/nginx", "bitnamisecure/nginx", "chainguard/nginx"],
-        program: NGINX,
+        kind: ImageKind::Emulated(NGINX),
         executables: &["nginx"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/unprivileged.conf"),
@@ -197,7 +223,7 @@ const KNOWN: &[KnownImage] = &[
     // The image has no configuration file, and HAProxy exits without one.
     KnownImage {
         names: &["haproxy", "haproxytech/haproxy-alpine", "haproxytech/haproxy-debian", "haproxytech/haproxy-ubuntu"],
-        program: "haproxy",
+        kind: ImageKind::Emulated("haproxy"),
         executables: &["haproxy"],
         default_args: &["-f", "/usr/local/etc/haproxy/haproxy.cfg"],
         takes_options: true,
@@ -208,7 +234,7 @@ const KNOWN: &[KnownImage] = &[
             "postgres", "postgresql", "postgis/postgis", "timescale/timescaledb", "timescale/timescaledb-ha", "pgvector/pgvector",
             "ankane/pgvector", "citusdata/citus", "kartoza/postgis", "imresamu/postgis", "supabase/postgres",
         ],
-        program: "postgres",
+        kind: ImageKind::Emulated("postgres"),
         executables: &["postgres"],
         takes_options: true,
         volumes: &["/var/lib/postgresql"],
@@ -217,14 +243,14 @@ const KNOWN: &[KnownImage] = &[
     // No entrypoint, CMD `/usr/local/bin/etcd` (etcd's Dockerfile-release).
     KnownImage {
         names: &["etcd", "coreos/etcd", "etcd-development/etcd"],
-        program: "etcd",
+        kind: ImageKind::Emulated("etcd"),
         executables: &["etcd"],
         ..BARE
     },
     // Patroni has no official image. Custom images run `patroni FILE`.
     KnownImage {
         names: &["patroni"],
-        program: "patroni",
+        kind: ImageKind::Emulated("patroni"),
         executables: &["patroni"],
         default_args: &["/etc/patroni/patroni.yml"],
         ..BARE
@@ -286,7 +312,7 @@ const KNOWN: &[KnownImage] = &[
     ], &["kafka-server-start.sh"], &["server.properties"], 9092, &["/var/lib/kafka/data"]),
     real(&["redpandadata/redpanda", "vectorized/redpanda"], &["redpanda"], &["start"], 9092, &["/var/lib/redpanda/data"]),
     real(&["zookeeper", "confluentinc/cp-zookeeper", "wurstmeister/zookeeper"], &["zkServer.sh"], &["start-foreground"], 2181, &["/data"]),
-    real(&["nats", "nats-streaming"], &["nats-server"], &[], 4222, &[]),
+    KnownImage { workdir: Some("/"), ..real(&["nats", "nats-streaming"], &["nats-server"], &[], 4222, &[]) },
     real(&["eclipse-mosquitto", "mosquitto"], &["mosquitto"], &["-c", "/mosquitto/config/mosquitto.conf"], 1883, &["/mosquitto/data"]),
     real(&["emqx", "emqx/emqx", "emqx/nanomq"], &["emqx"], &["foreground"], 1883, &["/opt/emqx/data"]),
     real(&["apache/activemq-classic", "apache/activemq-artemis", "rmohr/activemq", "symptoma/activemq"], &["activemq"], &["console"], 61_616, &[]),
@@ -346,7 +372,7 @@ const KNOWN: &[KnownImage] = &[
             "logstash", "logstash/logstash", "beats/filebeat", "beats/metricbeat", "elastic/filebeat", "datalust/seq",
             "mailhog/mailhog", "axllent/mailpit", "maildev/maildev", "schickling/mailcatcher", "rnwood/smtp4dev", "minio/mc",
         ],
-        program: SKIPPED,
+        kind: ImageKind::Tool,
         ..BARE
     },
 ];
@@ -356,6 +382,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::{REAL, SKIPPED};
 
     #[test]
     fn well_known_images_are_recognized_from_any_registry() {
@@ -401,7 +428,7 @@ mod tests {
             ),
         ] {
             for image in images.split(' ') {
-                assert_eq!(known(image).map(|k| k.program), Some(program), "{image}");
+                assert_eq!(known(image).unwrap().implementation().program(), program, "{image}");
             }
         }
         for image in ["my-nginx", "mine/nginx", "python:3.12", "node", "golang", "shop/api"] {
@@ -426,12 +453,12 @@ mod tests {
     #[test]
     fn image_from_a_mirror_is_recognized_unless_its_config_is_missing() {
         let program =
-            |image: &str, mounted: &[&str]| match_mirror(image, mounted).map(|it| it.program);
-        assert_eq!(program("corp.example/mirror/redis:7", &[]), Some(REAL));
-        assert_eq!(program("corp/postgres", &[]), Some("postgres"));
+            |image: &str, mounted: &[&str]| match_mirror(image, mounted).map(|it| it.kind);
+        assert_eq!(program("corp.example/mirror/redis:7", &[]), Some(ImageKind::Server));
+        assert_eq!(program("corp/postgres", &[]), Some(ImageKind::Emulated("postgres")));
         assert_eq!(program("corp/nginx", &[]), None, "its configuration may be inside");
         let parts = ["/etc/nginx/conf.d/"];
-        assert_eq!(program("corp/nginx", &parts), Some("nginx"));
+        assert_eq!(program("corp/nginx", &parts), Some(ImageKind::Emulated("nginx")));
         assert_eq!(program("corp/alpine", &[]), None);
     }
 

@@ -39,7 +39,7 @@ pub struct ComposeBuild {
 }
 
 /// An image that is unpacked on the local machine.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocalImage {
     /// The directory that holds the image's root file system.
     pub root: PathBuf,
@@ -47,8 +47,17 @@ pub struct LocalImage {
     pub config: String,
 }
 
-/// Looks up an image on the local machine. The error is a hint on how to obtain it.
-pub type ImageSource<'a> = dyn Fn(&WantedImage) -> Result<LocalImage, String> + 'a;
+/// Why an image lookup returned no image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ImageUnavailable {
+    /// The image is not on the local machine. Contains a hint on how to obtain it.
+    Absent(String),
+    /// Building, reading or unpacking the image failed. Contains the error message.
+    Broken(String),
+}
+
+/// Looks up an image on the local machine.
+pub type ImageSource<'a> = dyn Fn(&WantedImage) -> Result<LocalImage, ImageUnavailable> + 'a;
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]

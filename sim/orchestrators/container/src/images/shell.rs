@@ -7,11 +7,11 @@
 use super::{file_name, plain};
 
 /// Shell keywords that can precede a command.
-pub(super) const COMMAND_PREFIXES: [&str; 10] =
+pub(crate) const COMMAND_PREFIXES: [&str; 10] =
     ["!", "do", "elif", "else", "exec", "if", "then", "time", "until", "while"];
 
 /// Official images based on Debian or Ubuntu, unless their tag contains `alpine`.
-pub(super) const ON_DEBIAN: [&str; 19] = [
+const ON_DEBIAN: [&str; 19] = [
     "debian",
     "eclipse-temurin",
     "golang",
@@ -39,19 +39,19 @@ fn has_dash(image: &str) -> bool {
 }
 
 /// The warning and help line for a shell that does not forward SIGTERM.
-pub const SIGNAL_NOT_FORWARDED: (&str, &str) = (
-    "its shell does not forward the stop signal, so the program is killed",
+pub(crate) const SIGNAL_NOT_FORWARDED: (&str, &str) = (
+    "its shell does not forward the stop signal, so the program is killed at the end of the grace period",
     "put `exec` before the program, or write the command as a list",
 );
 
 /// Returns true if the program in this command line is certain not to receive the stop signal.
-pub fn swallows_stop_signal(image: &str, written: &[String]) -> bool {
+pub(crate) fn swallows_stop_signal(image: &str, written: &[String]) -> bool {
     let mut words = written.iter().map(String::as_str);
     // Official entrypoint scripts exec their arguments.
     let shell = words.find(|word| !file_name(word).contains("entrypoint"));
     match (shell.map(file_name), words.next(), words.next()) {
         (Some("sh"), Some("-c"), Some(line)) => {
-            has_dash(image) && !line.trim_start().starts_with("exec ")
+            has_dash(image) && !line.split([' ', '\n', ';', '&']).any(|word| word == "exec")
         }
         _ => false,
     }
@@ -77,6 +77,7 @@ mod tests {
         for (image, line, expected) in [
             ("python:3.12-slim", "/bin/sh -c 'python app.py'", true),
             ("python:3.12-slim", "/bin/sh -c 'exec python app.py'", false),
+            ("python:3.12-slim", "/bin/sh -c 'migrate && exec python app.py'", false),
             ("python:3.12-alpine", "/bin/sh -c 'python app.py'", false),
             ("python:3.12-slim", "bash -c 'python app.py'", false),
             ("nginx", "/docker-entrypoint.sh sh -c nginx", true),

@@ -3,4 +3,7 @@
 
 #[path = "common/programs.rs"]
 mod common;
+mod fallback;
+mod lints;
 mod resolve;
+mod system;

@@ -11,7 +11,7 @@ use squall_kubernetes as kubernetes;
 use crate::common;
 
 /// Finds a program loader, assuming that only the `installed` real programs exist.
-fn find(name: &str, installed: &'static [&'static str]) -> Option<ProgramLoader> {
+pub(crate) fn find(name: &str, installed: &'static [&'static str]) -> Option<ProgramLoader> {
     if name != "run" {
         return common::find(name);
     }
@@ -46,6 +46,9 @@ fn with_context<T>(
             if command[0] == "nc" { Ok(()) } else { common::check_command(command) }
         },
         images: None,
+        stubs: Default::default(),
+        unsupported_step: None,
+        is_real_platform: false,
     })
 }
 
@@ -67,7 +70,7 @@ fn resolve_image(
     let text = format!("services: {{x: {{image: '{image}'}}}}");
     let by_compose = compose(&text, programs, installed).map(|plan| {
         let service = &plan.services[0];
-        format!("{} {}", service.program, service.launch.args.join(" "))
+        format!("{} {}", service.implementation.program(), service.launch.args.join(" "))
     });
     let text = format!(
         "apiVersion: v1\nkind: Pod\nmetadata: {{name: x}}\nspec: {{containers: [{{name: x, image: '{image}'}}]}}\n"
@@ -77,7 +80,7 @@ fn resolve_image(
         with_context(programs, installed, |around| kubernetes::plan::plan(&manifests, around, &[]));
     let by_kubernetes = by_kubernetes.map(|plan| {
         let container = &plan.workloads[0].template.containers[0];
-        format!("{} {}", container.program, container.args.join(" "))
+        format!("{} {}", container.implementation.program(), container.args.join(" "))
     });
     // Strip the source location, which differs between the two.
     let output = |problems: Diagnostics| {
@@ -147,28 +150,24 @@ services:
 configs:
   conf:
     content: |
-      connect api 3000
+      server a api:3000 check
       only-real
 ";
 
 #[test]
 fn unsupported_config_falls_back_to_real_program() {
     let plan = compose(ACL, &[], &["haproxy"]).unwrap_or_else(|bad| panic!("{bad}"));
-    assert_eq!(plan.services[0].program, "run");
+    assert_eq!(plan.services[0].implementation.program(), "run");
     let warning = plan.warnings[0].to_string();
     let output = "`only-real` is not supported, so lb falls back to the real program";
     assert!(warning.contains(":2: ") && warning.contains(output), "{warning}");
     let called = &plan.services[1].launch.topology.client_ports;
-    assert_eq!(called[0].0, 3000, "the emulator still parses the config for the topology");
+    assert_eq!(called[0].0, 3000, "the stub's port is read from the config");
 
     let missing = compose(ACL, &[], &[]).unwrap_err().to_string();
     assert!(missing.contains("INSTALL"), "{missing}");
     let chosen = compose(ACL, &[("lb", "haproxy")], &["haproxy"]).unwrap_err();
     assert!(chosen.to_string().contains("`real: [lb]`"), "{chosen}");
-    // A config that the real program would also reject remains an error.
-    let wrong = ACL.replace("only-real\n", "only-real\n      no-such-word\n");
-    let wrong = compose(&wrong, &[], &["haproxy"]).unwrap_err().to_string();
-    assert!(wrong.contains("unknown `no-such-word`"), "{wrong}");
 }
 
 #[test]
@@ -177,7 +176,7 @@ fn real_postgres_replaces_emulator_if_a_client_is_a_real_program() {
     let resolve = |programs: &[(&str, &str)], installed| {
         let plan = compose(text, programs, installed).unwrap_or_else(|bad| panic!("{bad}"));
         let output = plan.warnings.iter().map(ToString::to_string).collect::<String>();
-        (plan.services[0].program.clone(), output)
+        (plan.services[0].implementation.program().to_owned(), output)
     };
     let real_api = ("api", "run");
     let (program, output) = resolve(&[], &["redis-server", "postgres"]);

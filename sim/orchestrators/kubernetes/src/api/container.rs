@@ -107,7 +107,7 @@ types! {
         name: String,
         mountPath: String,
         subPath: String,
-        readOnly: bool = Irrelevant("writes are not rejected"),
+        readOnly: bool = Irrelevant("enforced only for real programs"),
         mountPropagation = Irrelevant("mounts never change after startup"),
         .. "recursiveReadOnly subPathExpr"
     }

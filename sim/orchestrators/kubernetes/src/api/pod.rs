@@ -5,7 +5,9 @@ use super::{Container, LabelMap, NO_API_SERVER, STATUS, Volume};
 use crate::fields::FieldHandling::{Ignored, Irrelevant, Only, Supported, Unsupported};
 use crate::fields::{FieldHandling, key, keys, types};
 
-pub(super) const USERS: FieldHandling = Ignored("users and privileges are not simulated");
+pub(super) const USERS: FieldHandling = Ignored(
+    "users and privileges are not simulated, except runAsUser, runAsGroup and readOnlyRootFilesystem for real programs",
+);
 pub(super) const NO_PREEMPTION: FieldHandling = Ignored("pods are never preempted");
 pub(super) const IMAGES: FieldHandling = Irrelevant("images are never pulled");
 const NODES: FieldHandling = Irrelevant("all nodes are identical");

@@ -36,6 +36,7 @@ impl Kube {
             for owner in 0..owners {
                 inner.rolled_out(owner).await?;
             }
+            *inner.probe_shifts.lock() = None;
             Ok(())
         };
         timeout(within, all).await.unwrap_or_else(|_| {

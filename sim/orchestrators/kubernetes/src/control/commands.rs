@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use itertools::Itertools;
+use squall_container::ProcessSignal;
 use squall_container::machine::{MachineSignal, NodeId};
 use squall_record::Event;
 use tokio::time::Instant;
@@ -139,6 +140,23 @@ impl Kube {
             let message = format!("{signal:?} sent by the scenario");
             self.inner.machine.note(machine, Event::Note(message));
             self.inner.machine.signal(machine, signal);
+        }
+        Ok(())
+    }
+
+    /// Sends a signal to the main process of the first container in each of a target's pods.
+    pub fn signal_main(&self, target: &str, signal: ProcessSignal) -> Result<(), String> {
+        let machines: Vec<NodeId> = {
+            let state = self.inner.lock();
+            let pods = state.targets(target)?.into_iter().filter_map(|id| state.pod(id));
+            let containers = pods.filter_map(|pod| pod.containers.get(pod.mains().start));
+            containers.filter(|it| it.process).filter_map(|it| it.machine).collect()
+        };
+        if machines.is_empty() {
+            return Err(format!("{target} is not running"));
+        }
+        for machine in machines {
+            self.inner.machine.signal(machine, MachineSignal::Main(signal));
         }
         Ok(())
     }

@@ -138,6 +138,7 @@ impl ControlPlane {
         // The volumes of the other containers are stored on the pod's host.
         let keep = if machine == host { pod.template.backing_dirs() } else { Vec::new() };
         let pod = state.pod_mut(id)?;
+        let is_first_main = index == pod.mains().start;
         let container = &mut pod.containers[index];
         container.machine = Some(machine);
         let (launch, loaded) = match launched {
@@ -151,7 +152,11 @@ impl ControlPlane {
         };
         container.process = true;
         self.machine.reset_disk(machine, &keep);
-        self.machine.start(machine, &loaded, &launch);
+        if is_first_main {
+            self.machine.start(machine, &loaded, &launch);
+        } else {
+            self.machine.start_auxiliary(machine, &loaded, &launch);
+        }
         drop(state);
         let node = identity.node;
         self.note(id, format!("Started: container started on {node}"));

@@ -4,6 +4,10 @@
 //! initial delay. The timer starts when the kubelet starts the pod, so the first probe can come up
 //! to one period after the container starts. A readiness probe restarts its timer when the
 //! container starts or its startup probe succeeds, and so runs immediately.
+//!
+//! A scenario begins when the last readiness probe succeeds. So that its faults do not have the same
+//! offset from the probes with every seed, the first period after a success is shortened at random
+//! in the initial pods.
 
 use std::net::Ipv4Addr;
 use std::pin::pin;
@@ -131,6 +135,7 @@ impl ControlPlane {
             run: 0,
         });
         let mut is_news = is_readiness && before.is_none();
+        let mut shift = self.probe_shift();
         loop {
             sleep_until(asked.next).await;
             let now = Instant::now();
@@ -156,6 +161,8 @@ impl ControlPlane {
             let is_ready = good && run >= threshold;
             let wait = if std::mem::take(&mut is_news) && !is_ready {
                 RELIST.min(probe.period)
+            } else if let Some(shift) = shift.take_if(|_| is_ready) {
+                probe.period.mul_f64(shift)
             } else {
                 probe.period
             };
@@ -164,6 +171,12 @@ impl ControlPlane {
                 pod.containers[index].readiness_progress = Some(asked);
             }
         }
+    }
+
+    /// Returns a random fraction for a probe of an initial pod, unless jitter is turned off.
+    fn probe_shift(&self) -> Option<f64> {
+        let random = self.probe_shifts.lock().as_mut()?.next();
+        (self.parameters.spread_percent > 0).then_some((random % 1_000 + 1) as f64 / 1_000.0)
     }
 
     async fn probe_once(&self, id: PodId, index: usize, probe: &ContainerProbe) -> Option<bool> {

@@ -6,13 +6,12 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use itertools::Itertools;
-use squall_container::PlanningContext;
-use squall_container::images::{self, WantedImage};
 use squall_container::notes::{PlanningNotes, distinct};
-use squall_container::resolve::{self, Fallbacks};
-use squall_host::ProgramInfo;
+use squall_container::{PlanningContext, images};
+use squall_host::{Diagnostics, ProgramInfo};
 use squall_record::ContainerInfo;
 
+use crate::api::LabelMap;
 use crate::plan::{
     KubePlan, KubeService, PodContainer, PodIdentity, PodTemplate, WorkloadKind, WorkloadPlan,
 };
@@ -26,30 +25,23 @@ const NAME_SERVER: &str = "kube-dns.kube-system.svc.cluster.local";
 pub(super) fn check(
     plan: &KubePlan,
     around: &PlanningContext<'_>,
-    handed: &Fallbacks,
     notes: &PlanningNotes,
 ) -> Vec<ContainerInfo> {
     let mut all = Vec::new();
     for workload in &plan.workloads {
         let templates = [&workload.template].into_iter();
         for template in templates.chain(workload.revisions.values()) {
-            let pod = first_pod(workload, template);
+            let pod = first_pod(
+                (&workload.namespace, &workload.name),
+                &workload.kind,
+                template.hostname.as_deref(),
+                (&template.labels, &template.annotations),
+            );
             let mut ports = BTreeSet::new();
             let mut all_known = true;
             for container in template.init.iter().chain(&template.containers) {
-                let (name, program) = (&container.name, &container.program);
-                let wanted = WantedImage { reference: container.image.clone(), build: None };
                 let (launch, facts) = match container.start(&pod) {
                     Ok((launch, loaded)) => {
-                        let names = [name.as_str(), &workload.name];
-                        handed.record_loaded(
-                            &names,
-                            program,
-                            &launch,
-                            &wanted,
-                            &container.origin,
-                            around,
-                        );
                         let facts = loaded.info;
                         check_facts(plan, workload, container, &pod, &facts, notes);
                         let (files, knows) = (&launch.files, around.check_command);
@@ -58,9 +50,7 @@ pub(super) fn check(
                         notes.ignored.borrow_mut().extend(ignored);
                         (launch, facts)
                     }
-                    Err(refused) => {
-                        let problems =
-                            handed.record_rejected(name, program, &wanted, refused, around);
+                    Err(Diagnostics(problems)) => {
                         notes.problems.borrow_mut().extend(problems);
                         Default::default()
                     }
@@ -79,7 +69,7 @@ pub(super) fn check(
                     workload => format!("{workload}/{}", container.name),
                 };
                 let of = (name, Some(container.image.clone()));
-                all.push(resolve::container_info(of, &container.program, &launch, &facts));
+                all.push(container.implementation.container_info(of, &launch, &facts));
             }
             if all_known {
                 check_ports(plan, workload, template, &ports, notes);
@@ -131,7 +121,7 @@ fn check_readiness(
         |service: &Arc<KubeService>| service.selects_pod(&workload.namespace, &template.labels);
     let is_asked = plan.services.iter().any(chooses);
     for container in &template.containers {
-        if is_asked && container.program == images::STUB && container.readiness.is_none() {
+        if is_asked && container.implementation.is_stub() && container.readiness.is_none() {
             let message = format!(
                 "{workload}: without a readinessProbe, this workload's pods receive requests \
                  while they start; the real program may start more slowly than the stub that \
@@ -145,21 +135,26 @@ fn check_readiness(
 }
 
 /// Returns a sample identity for a workload's first pod.
-fn first_pod(workload: &WorkloadPlan, template: &Arc<PodTemplate>) -> PodIdentity {
-    let name = match workload.kind {
-        WorkloadKind::Pod => workload.name.clone(),
-        _ => format!("{}-0", workload.name),
+pub(super) fn first_pod(
+    (namespace, workload): (&str, &str),
+    kind: &WorkloadKind,
+    hostname: Option<&str>,
+    (labels, annotations): (&LabelMap, &LabelMap),
+) -> PodIdentity {
+    let name = match kind {
+        WorkloadKind::Pod => workload.to_owned(),
+        _ => format!("{workload}-0"),
     };
     PodIdentity {
-        hostname: template.hostname.clone().unwrap_or_else(|| name.clone()),
+        hostname: hostname.unwrap_or(&name).to_owned(),
         name,
-        namespace: workload.namespace.clone(),
+        namespace: namespace.to_owned(),
         uid: String::new(),
         address: Ipv4Addr::new(10, 42, 0, 2),
         node: "node".to_owned(),
         node_address: Ipv4Addr::new(172, 18, 0, 2),
-        labels: template.labels.clone(),
-        annotations: template.annotations.clone(),
+        labels: labels.clone(),
+        annotations: annotations.clone(),
     }
 }
 

@@ -6,7 +6,6 @@ use squall_container::images::LocalImage;
 use squall_host::launch::ImageFiles;
 use squall_yaml::YamlNode;
 
-use super::template::PodContext;
 use crate::api;
 use crate::field_path::FieldPath;
 use crate::plan::{DeployedContainer, EnvValue};
@@ -19,7 +18,6 @@ pub(super) fn container(
     container: &api::Container,
     local: &LocalImage,
     place: &FieldPath<'_>,
-    seen: &PodContext<'_>,
 ) -> Option<ImageParts> {
     let image = match local.read(&place.origin()) {
         Ok(image) => image,
@@ -28,13 +26,6 @@ pub(super) fn container(
             return None;
         }
     };
-    let security = |name| seen.security(place, name).and_then(YamlNode::text);
-    let [user, group] = ["runAsUser", "runAsGroup"].map(security);
-    let user = user.map(str::to_owned);
-    let user = user.or(image.user.map(|user| user.value)).map(|user| match group {
-        Some(group) => format!("{}:{group}", user.split(':').next().unwrap_or_default()),
-        None => user,
-    });
     // `command` overrides both the entrypoint and the image's command. `args` overrides only the
     // latter.
     let (command, args) = (&container.command, &container.args);
@@ -47,12 +38,8 @@ pub(super) fn container(
     let env = image.env.into_iter().map(|(name, value)| (name, EnvValue::Literal(value)));
     let working_dir = place.key("workingDir").node().and_then(YamlNode::text);
     let deployed = DeployedContainer {
-        files: Arc::new(ImageFiles {
-            root: local.root.clone(),
-            user,
-            is_read_only: security("readOnlyRootFilesystem") == Some("true"),
-            ..ImageFiles::default()
-        }),
+        files: Arc::new(ImageFiles { root: local.root.clone() }),
+        user: image.user.map(|user| user.value),
         working_dir: working_dir.map_or(image.workdir, str::to_owned),
         stop_signal: image.stop_signal,
         volumes: image.volumes,

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use squall_container::images;
+use squall_container::commands;
 use squall_container::resolve::ResolvedContainer;
 use squall_container::scripts::{self, ScriptFile};
+use squall_container::values::normalize_shell;
 
 use super::template::PodContext;
 use super::values;
@@ -19,11 +20,8 @@ pub(super) type Ports<'a> = &'a [(Option<String>, u16)];
 /// The context for converting a probe or hook.
 pub(super) struct ProbeContext<'a> {
     pub(super) ports: Ports<'a>,
-    /// Returns true if a check would fail because Alpine's `wget` connects only over IPv6.
-    pub(super) misses: &'a dyn Fn(&[String]) -> bool,
     /// Looks up a manifest-provided file by its path in the container.
     pub(super) file: &'a dyn Fn(&str) -> Option<ScriptFile>,
-    pub(super) image: &'a str,
     pub(super) role: Option<&'a ResolvedContainer>,
     pub(super) seen: &'a PodContext<'a>,
 }
@@ -117,25 +115,20 @@ fn command(
     own: &ProbeContext<'_>,
     instead: impl Fn(&str) -> Option<(Vec<String>, String)>,
 ) -> Option<Vec<String>> {
-    let command = unfolded(exec, own).unwrap_or_else(|| exec.command.clone());
+    let command = unfolded(exec, own).unwrap_or_else(|| normalize_shell(&exec.command));
     let knows = own.seen.around.surroundings.check_command;
     let place = place.key("command");
     if command.is_empty() {
         place.report_error("a command is required");
         return None;
     }
-    if own.role.is_some_and(|role| role.deployed.is_some()) {
+    if own.role.is_some_and(|role| role.implementation.local_image().is_some()) {
         return Some(exec.command.clone()); // the image provides the command
     }
-    if let Some((why, _)) = scripts::refused(own.image, "", &exec.command, own.file) {
-        place.note_ignored(&format!("{why}, so this always fails"));
-        return Some(vec!["false".to_owned()]);
-    }
-    if (own.misses)(&command) {
-        place.note_ignored(&format!("{}; so it always fails", images::alpine::IPV6_ONLY_WARNING));
-        return Some(vec!["false".to_owned()]);
-    }
-    if let Err(reason) = knows(&command) {
+    let is_mounted = |path: &str| (own.file)(path).is_some();
+    let runs_in_guest = own.role.is_some_and(|role| role.implementation.is_real())
+        && commands::are_programs_available(&command, is_mounted, own.seen.around.surroundings);
+    if !runs_in_guest && let Err(reason) = knows(&command) {
         if let Some((command, skipped)) = scripts::partly(&command, knows) {
             let left = skipped.join("`, `");
             place.note_ignored(&format!("`{left}` is skipped and treated as successful"));
@@ -149,16 +142,11 @@ fn command(
         place.report_error_with(message, reason);
         return None;
     }
-    if let Some(tool) = images::find_missing_tool(own.image, "", &command) {
-        let image = own.image;
-        place.note_ignored(&format!("{image} has no `{tool}`, so this always fails"));
-        return Some(vec!["false".to_owned()]);
-    }
     Some(command)
 }
 
 fn unfolded(exec: &api::ExecAction, own: &ProbeContext<'_>) -> Option<Vec<String>> {
-    scripts::inline_scripts(&exec.command, |path| Some((own.file)(path)?.text))
+    scripts::inline_scripts(&normalize_shell(&exec.command), |path| Some((own.file)(path)?.text))
 }
 
 /// Converts a lifecycle hook.

@@ -7,7 +7,7 @@ use squall_yaml::{YamlNode, YamlValue};
 
 use super::volumes::PodVolumes;
 use super::workloads::required;
-use super::{ConversionContext, container, placement, references, sources, values};
+use super::{ConversionContext, container, placement, references, resolution, sources, values};
 use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec};
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -49,10 +49,27 @@ pub(super) struct PodContext<'a> {
     /// The pod's `securityContext`.
     pub(super) security: FieldPath<'a>,
     /// The container being converted, or `None` while converting the pod's volumes.
-    own: Option<&'a api::Container>,
+    pub(super) own: Option<&'a api::Container>,
 }
 
 impl<'a> PodContext<'a> {
+    /// Creates the context for the pod whose `spec` is at `place`.
+    pub(super) fn new(
+        object: &'a ManifestObject,
+        spec: &'a PodSpec,
+        place: &FieldPath<'a>,
+        around: &'a ConversionContext<'a>,
+    ) -> Self {
+        Self {
+            namespace: &object.namespace,
+            workload: &object.name,
+            spec,
+            around,
+            security: place.key("securityContext"),
+            own: None,
+        }
+    }
+
     /// Returns a `securityContext` field of the container at `place`, falling back to the pod's.
     pub(super) fn security(&self, place: &FieldPath<'a>, name: &str) -> Option<&'a YamlNode> {
         let own = place.key("securityContext").key(name).node();
@@ -90,13 +107,6 @@ impl<'a> PodContext<'a> {
         given.map_or("default", String::as_str)
     }
 
-    /// Returns true if the volume is backed by a PersistentVolumeClaim.
-    pub(super) fn is_claimed(&self, volume: &str) -> bool {
-        // Volumes from a StatefulSet's `volumeClaimTemplates` are not listed in the pod.
-        let named = self.spec.volumes.iter().find(|own| own.name == volume);
-        named.is_none_or(|own| own.persistentVolumeClaim.is_some())
-    }
-
     /// Returns true if the pod also mounts the volume with a `subPath` other than `part`.
     pub(super) fn shares(&self, volume: &str, part: &str) -> bool {
         self.all()
@@ -119,14 +129,7 @@ pub(super) fn template<'a>(
         place.key("containers").report_error("a container is required");
         return None;
     }
-    let mut seen = PodContext {
-        namespace: &object.namespace,
-        workload: &object.name,
-        spec,
-        around,
-        security: place.key("securityContext"),
-        own: None,
-    };
+    let mut seen = PodContext::new(object, spec, place, around);
     references::check(place, &seen);
     let volumes = PodVolumes::new(kind, place, &seen);
     let changed = image.map(|image| changed_by(&spec.containers, image));
@@ -156,7 +159,11 @@ pub(super) fn template<'a>(
             }
             seen.own = Some(container);
             let image = image.filter(|_| !is_init && changed == Some(index));
-            planned.extend(container::container(container, image, &place, &volumes, &seen));
+            let image = image.unwrap_or(&container.image);
+            let resolution = around.resolutions.get(&resolution::key(object, container, image));
+            planned.extend(container::container(
+                container, image, resolution, &place, &volumes, &seen,
+            ));
         }
         planned
     });
@@ -184,7 +191,7 @@ pub(super) fn template<'a>(
 
 /// Returns the container that `set image` changes: the one whose image has the same name, or else
 /// the first.
-fn changed_by(containers: &[api::Container], image: &str) -> usize {
+pub(super) fn changed_by(containers: &[api::Container], image: &str) -> usize {
     let same = |container: &api::Container| images::plain(&container.image) == images::plain(image);
     containers.iter().position(same).unwrap_or(0)
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_container::images::STUB;
+use squall_container::ContainerImplementation::Emulator;
 use squall_host::launch::{LOOPBACK, NeighbourService, ServiceTopology};
 
 use crate::plan::{
@@ -15,7 +15,7 @@ use crate::plan::{
 pub(super) fn attach_topology(plan: &mut KubePlan) {
     let templates = plan.workloads.iter().map(|workload| &workload.template);
     let mut containers = templates.flat_map(|template| &template.containers);
-    if !containers.any(|container| container.program == STUB) {
+    if !containers.any(|container| container.implementation.is_stub()) {
         return;
     }
     let system = plan.clone();
@@ -27,7 +27,7 @@ pub(super) fn attach_topology(plan: &mut KubePlan) {
             let template = Arc::make_mut(template);
             let all = template.clone();
             let mut containers = template.containers.iter_mut();
-            for container in containers.by_ref().filter(|it| it.program == STUB) {
+            for container in containers.by_ref().filter(|it| it.implementation.is_stub()) {
                 container.topology = Arc::new(topology(&system, &before, &all, container));
             }
         }
@@ -127,9 +127,9 @@ fn neighbour(
     }
     Some(NeighbourService {
         names,
-        program: container.program.clone(),
+        program: container.implementation.program().to_owned(),
         env,
-        is_in_front: ["nginx", "haproxy"].contains(&&*container.program),
+        is_in_front: matches!(container.implementation, Emulator("nginx" | "haproxy")),
         ports: service.ports.iter().map(|port| port.port).collect(),
         needed: (!is_used).then(|| "no service references it".to_owned()),
     })

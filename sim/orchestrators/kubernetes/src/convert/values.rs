@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use squall_container::limits::REPLICAS_MAX;
+
 use crate::api::IntOrString;
 use crate::field_path::FieldPath;
 use crate::plan::{CountOrPercent, TargetPort};
@@ -11,6 +13,16 @@ use crate::quantity::ResourceQuantity;
 /// Converts a non-negative integer, or returns `default` if it is unset.
 pub(super) fn count(value: Option<i32>, default: u32, place: &FieldPath<'_>) -> u32 {
     at_least(0, value, default, place)
+}
+
+/// Converts a number of pods that run at the same time. Default: 1.
+pub(super) fn replicas(value: Option<i32>, place: &FieldPath<'_>) -> u32 {
+    let replicas = count(value, 1, place);
+    if replicas > REPLICAS_MAX {
+        place.report_error(format!("{replicas} pods exceed the limit of {REPLICAS_MAX}"));
+        return 1;
+    }
+    replicas
 }
 
 /// Converts an integer that must be at least `least`, or returns `default` if it is unset.

@@ -26,6 +26,8 @@ pub(super) struct PodVolumes<'a> {
     volumes: BTreeMap<&'a str, Volume>,
     /// The volumes whose files are executable, which requires an explicit mode.
     executable: BTreeSet<&'a str>,
+    /// The volumes that any user can write to: an `emptyDir`, or a claim if `fsGroup` is set.
+    writable: BTreeSet<&'a str>,
     pub(super) claims: BTreeMap<String, String>,
 }
 
@@ -45,6 +47,9 @@ impl<'a> PodVolumes<'a> {
         let mut volumes = BTreeMap::new();
         let mut claims = BTreeMap::new();
         let mut executable = BTreeSet::new();
+        let mut writable = BTreeSet::new();
+        let fs_group = place.at("securityContext.fsGroup");
+        let has_fs_group = fs_group.node().and_then(YamlNode::text).is_some();
         // A claim template overrides a volume with the same name (StatefulSetSpec).
         let templates: &[String] = match kind {
             WorkloadKind::StatefulSet(set) => &set.claims,
@@ -62,13 +67,19 @@ impl<'a> PodVolumes<'a> {
             if let (Volume::Disk, Some(claim)) = (&read, &volume.persistentVolumeClaim) {
                 claims.insert(volume.name.clone(), claim.claimName.clone());
             }
+            let is_claim = volume.persistentVolumeClaim.is_some();
+            let is_empty_dir = !is_claim && matches!(read, Volume::Disk);
+            if is_empty_dir || is_claim && has_fs_group {
+                writable.insert(volume.name.as_str());
+            }
             if volumes.insert(volume.name.as_str(), read).is_some() {
                 let message = format!("duplicate volume name `{}`", volume.name);
                 place.key("name").report_error(message);
             }
         }
         volumes.extend(templates.iter().map(|name| (name.as_str(), Volume::Disk)));
-        Self { volumes, executable, claims }
+        writable.extend(templates.iter().filter(|_| has_fs_group).map(String::as_str));
+        Self { volumes, executable, writable, claims }
     }
 
     /// Looks up a manifest-provided file by its path in the container.
@@ -93,6 +104,12 @@ impl<'a> PodVolumes<'a> {
             matches!(self.volumes.get(mount.name.as_str()), Some(Volume::Files(_)))
         });
         of_files.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
+    }
+
+    /// Returns the mount points of the volumes that any user can write to.
+    pub(super) fn writable<'c>(&self, container: &'c api::Container) -> Vec<&'c str> {
+        let mounts = container.volumeMounts.iter().filter(|it| self.writable.contains(&*it.name));
+        mounts.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
     }
 
     /// Returns a container's mounted files and directories.
@@ -147,7 +164,7 @@ impl<'a> PodVolumes<'a> {
             };
             if mount.readOnly {
                 let place = place.key("readOnly");
-                place.note_ignored("writes are not rejected");
+                place.note_ignored("writes are not rejected in emulated containers");
             }
             mounts.push(PodMount { volume: name.clone(), directory: target.to_owned(), shared });
         }

@@ -32,21 +32,60 @@ pub(super) fn workload(
     around: &ConversionContext<'_>,
     notes: &PlanningNotes,
 ) -> Option<WorkloadPlan> {
+    let (kind, replicas, pods) = pods(object, notes)?;
+    let template =
+        |image: Option<&str>| template::template(object, &kind, &pods, image, around).map(Arc::new);
+    let first = template(None)?;
+    let mut revisions = BTreeMap::new();
+    // Setting the current image leaves the template unchanged, so no pod is replaced.
+    let is_new = |image: &str| !first.containers.iter().any(|one| one.image == image);
+    for image in later_images(object, around).filter(|image| is_new(image)) {
+        let changed = template(Some(image));
+        revisions.extend(changed.map(|template| (image.clone(), template)));
+    }
+    Some(WorkloadPlan {
+        namespace: object.namespace.clone(),
+        name: object.name.clone(),
+        origin: object.origin(),
+        replicas,
+        template: first,
+        revisions,
+        kind,
+    })
+}
+
+/// Returns the images that the scenario's `set_image` steps assign to a workload.
+pub(super) fn later_images<'a>(
+    object: &'a ManifestObject,
+    context: &ConversionContext<'a>,
+) -> impl Iterator<Item = &'a String> + use<'a> {
+    let full_name = format!("{}/{}", object.namespace, object.name);
+    let steps = context.images.iter();
+    steps
+        .filter(move |(name, _)| *name == object.name || *name == full_name)
+        .map(|(_, image)| image)
+}
+
+/// Returns a workload's kind, replica count and pod template.
+pub(super) fn pods<'a>(
+    object: &'a ManifestObject,
+    notes: &'a PlanningNotes,
+) -> Option<(WorkloadKind, u32, PodManifest<'a>)> {
     let place = object.place(notes).key("spec");
     let replicas = place.key("replicas");
-    let (kind, replicas, pods) = match &object.typed {
+    Some(match &object.typed {
         Typed::Deployment(it) => {
             let spec = required(&it.spec, &place)?;
             selector(&spec.selector, &spec.template, &place);
             let kind = WorkloadKind::Deployment(rollout(spec, &place));
-            let replicas = values::count(spec.replicas, 1, &replicas);
+            let replicas = values::replicas(spec.replicas, &replicas);
             (kind, replicas, PodManifest::from_template(&spec.template, &place))
         }
         Typed::StatefulSet(it) => {
             let spec = required(&it.spec, &place)?;
             selector(&spec.selector, &spec.template, &place);
             let kind = WorkloadKind::StatefulSet(stateful(spec, &place));
-            let replicas = values::count(spec.replicas, 1, &replicas);
+            let replicas = values::replicas(spec.replicas, &replicas);
             (kind, replicas, PodManifest::from_template(&spec.template, &place))
         }
         Typed::Job(it) => {
@@ -65,28 +104,6 @@ pub(super) fn workload(
             (WorkloadKind::Pod, 1, pods)
         }
         _ => return None,
-    };
-    let template =
-        |image: Option<&str>| template::template(object, &kind, &pods, image, around).map(Arc::new);
-    let first = template(None)?;
-    let mut revisions = BTreeMap::new();
-    let full = format!("{}/{}", object.namespace, object.name);
-    // Setting the current image leaves the template unchanged, so no pod is replaced.
-    let is_new = |image: &str| !first.containers.iter().any(|one| one.image == image);
-    for (workload, image) in around.images {
-        if (*workload == object.name || *workload == full) && is_new(image) {
-            let changed = template(Some(image));
-            revisions.extend(changed.map(|template| (image.clone(), template)));
-        }
-    }
-    Some(WorkloadPlan {
-        namespace: object.namespace.clone(),
-        name: object.name.clone(),
-        origin: object.origin(),
-        replicas,
-        template: first,
-        revisions,
-        kind,
     })
 }
 
@@ -177,7 +194,7 @@ fn job(spec: &JobSpec, place: &FieldPath<'_>) -> JobCompletion {
     JobCompletion {
         // Without `completions`, one success completes the Job (batch/v1 JobSpec).
         completions: count("completions", spec.completions, 1),
-        parallelism: count("parallelism", spec.parallelism, 1),
+        parallelism: values::replicas(spec.parallelism, &place.key("parallelism")),
         backoff_limit: count("backoffLimit", spec.backoffLimit, BACKOFF_DEFAULT),
         active_deadline: spec.activeDeadlineSeconds.map(|seconds| {
             let place = place.key("activeDeadlineSeconds");

@@ -52,6 +52,9 @@ impl Kustomization<'_> {
             let shown = self.directory.resolve(file);
             match self.reading.source.read_text(&shown) {
                 Ok(content) => {
+                    if !self.reading.charge(&shown, |budget| budget.charge_file(&content)) {
+                        return;
+                    }
                     data.insert(key.to_owned(), text(entry.line, &content));
                     files.insert(key.to_owned(), shown);
                 }

@@ -90,7 +90,7 @@ fn deployment_and_service_manifests_are_converted_to_a_plan() {
     assert_eq!(rollout.progress_deadline, Duration::from_secs(600));
     assert_eq!(web.template.grace, Duration::from_secs(5));
     let nginx = &web.template.containers[0];
-    assert_eq!(nginx.program, "nginx");
+    assert_eq!(nginx.implementation.program(), "nginx");
     assert_eq!(nginx.cpu_limit, Some(0.25));
     assert_eq!(nginx.memory_limit_bytes, Some(64 << 20));
     let cache =
@@ -305,7 +305,7 @@ fn config_map_script_is_inlined_into_container_command() {
         lifecycle: {preStop: {exec: {command: [sh, /s/x.sh, $(WHO)]}}}\n";
     let plan = plan_text(pod, &[]).unwrap_or_else(|bad| panic!("{bad}"));
     let container = &plan.workloads[0].template.containers[0];
-    assert_eq!(container.program, "shell");
+    assert_eq!(container.implementation.program(), "shell");
     let expanded = ["sh", "-c", text, "/s/x.sh", "me"];
     assert_eq!(container.start(&identity("p")).unwrap().0.args, expanded);
     let probe = container.readiness.as_ref().unwrap();
@@ -322,7 +322,7 @@ fn resolve_container(container: &str, programs: &[(&str, &str)]) -> (String, Str
     );
     let plan = plan_text(&text, programs).unwrap_or_else(|diagnostics| panic!("{diagnostics}"));
     let container = &plan.workloads[0].template.containers[0];
-    (container.program.clone(), container.args.join(" "))
+    (container.implementation.program().to_owned(), container.args.join(" "))
 }
 
 #[test]
@@ -362,7 +362,8 @@ fn stateful_set_manifest_with_volumes_is_converted_to_a_plan() {
     assert_eq!(template.node.as_deref(), Some("node-2"));
     // Pods do not wait for a ReadWriteMany claim, since any number of them can mount it.
     assert!(template.claims.is_empty());
-    let init: Vec<_> = template.init.iter().map(|it| (it.program.as_str(), it.sidecar)).collect();
+    let init: Vec<_> =
+        template.init.iter().map(|it| (it.implementation.program(), it.sidecar)).collect();
     assert_eq!(init, [("shell", false), ("worker", true)]);
     let loop_ = ["sh", "-c", "until curl db; do true; done"];
     assert_eq!(template.init[0].args, loop_);
@@ -450,7 +451,7 @@ fn each_image_that_the_scenario_rolls_out_gets_its_own_pod_template() {
     let revisions: Vec<_> = plan.workloads[0]
         .revisions
         .iter()
-        .map(|(image, template)| (image.as_str(), template.containers[0].program.as_str()))
+        .map(|(image, template)| (image.as_str(), template.containers[0].implementation.program()))
         .collect();
     assert_eq!(revisions, [("mine/nginx:2", "worker"), ("nginx:1.28", "nginx")]);
     let unknown = plan_manifests(&manifests, &[], &[("web", "mine/other")]);
@@ -503,12 +504,13 @@ fn stubs_of_init_containers_and_jobs_exit_instead_of_serving() {
     let text = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  initContainers:\n  - {name: migrate, image: mine/api, command: [./migrate]}\n  - {name: wait, image: mine/api, command: [sh, -c, probe]}\n  containers: [{name: c, image: mine/api}]\n---\n\
         apiVersion: batch/v1\nkind: Job\nmetadata: {name: j}\nspec: {template: {spec: {restartPolicy: Never, containers: [{name: j, image: mine/api}]}}}\n";
     let plan = plan_text(text, &[("mine/api", "stub")]).unwrap_or_else(|bad| panic!("{bad}"));
-    let describe =
-        |container: &PodContainer| format!("{} {}", container.program, container.args.join(" "));
+    let describe = |container: &PodContainer| {
+        format!("{} {}", container.implementation.program(), container.args.join(" "))
+    };
     let pod = &plan.workloads[0].template;
     let inits: Vec<String> = pod.init.iter().map(describe).collect();
     assert_eq!(inits, ["shell true", "shell sh -c probe"]);
-    assert_eq!(pod.containers[0].program, "stub");
+    assert_eq!(pod.containers[0].implementation.program(), "stub");
     assert_eq!(describe(&plan.workloads[1].template.containers[0]), "shell true");
     let output = plan.ignored.iter().filter(|(what, _)| what.contains("this job is skipped"));
     assert_eq!(output.count(), 2, "{:?}", plan.ignored);
@@ -524,14 +526,6 @@ fn pod_that_cannot_start_is_rejected() {
         (
             "image: nginx, volumeMounts: [{name: v, mountPath: /etc/nginx/conf.d, subPath: x.sh}]",
             "on the image's directory",
-        ),
-        (
-            "image: nginx, command: [/s/x.sh], volumeMounts: [{name: v, mountPath: /s}]",
-            "permission denied",
-        ),
-        (
-            "image: postgres, volumeMounts: [{name: d, mountPath: /var/lib/postgresql/data}]",
-            "since version 18",
         ),
     ] {
         let text = format!(

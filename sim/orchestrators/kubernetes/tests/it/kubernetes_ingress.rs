@@ -38,6 +38,9 @@ fn plan_with_noop_programs(text: &str) -> KubePlan {
         load: &|_| Some(load.into()),
         check_command: &|_| Ok(()),
         images: None,
+        stubs: Default::default(),
+        unsupported_step: None,
+        is_real_platform: false,
     };
     let manifests = read_text("demo/all.yaml", text).unwrap();
     plan::plan(&manifests, &around, &[]).unwrap()
@@ -50,7 +53,7 @@ fn configuration(text: &str) -> String {
     let controller = workloads.find(|w| w.name == "ingress-nginx-controller").unwrap();
     assert_eq!(controller.namespace, "ingress-nginx");
     let container = &controller.template.containers[0];
-    assert_eq!(container.program, "nginx");
+    assert_eq!(container.implementation.program(), "nginx");
     assert!(plan.services.iter().any(|service| service.name == controller.name));
     match &container.files["/etc/nginx/nginx.conf"] {
         FileValue::Text(file) => file.content.to_string(),

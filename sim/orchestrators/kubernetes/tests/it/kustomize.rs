@@ -98,7 +98,7 @@ fn kustomization_cycle_is_rejected() {
         ("b/kustomization.yaml", "resources: [../a]\n"),
     ]);
     let diagnostics = directory.errors("a");
-    assert!(diagnostics.contains("nested too deeply"), "{diagnostics}");
+    assert!(diagnostics.contains("is circular"), "{diagnostics}");
 }
 
 #[test]

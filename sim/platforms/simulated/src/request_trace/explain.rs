@@ -59,7 +59,9 @@ pub(super) fn explain_outcome(
         },
     };
     let reasons = if reasons.is_empty() {
-        "no packets were sent for it".to_owned()
+        let fault = super::fault::latest_active_fault(record, sample.sent_us);
+        let hint = fault.map(|fault| format!("; the latest fault was {fault}"));
+        format!("no packets were sent for it{}", hint.unwrap_or_default())
     } else {
         reasons.join("; then ")
     };

@@ -1,7 +1,7 @@
 //! Finds the faults that affected an exchange between two hosts.
 
 use squall_record::request_trace::FaultHit;
-use squall_record::{Event, Name, RequestTrace, RunRecord, State, StateChange, TimedEvent};
+use squall_record::{Event, Name, RequestTrace, RunRecord, TimedEvent};
 
 use super::capture::CapturedPacket;
 use super::exchange::{ExchangeEnd, TracedExchange};
@@ -28,9 +28,10 @@ impl<'a> MatchedFault<'a> {
         let mut packets = exchange.packets.iter();
         let is_held_up =
             packets.any(|packet| packet.arrived_us.is_none_or(|us| is_late(packet, us)));
-        let until = || fault_events(record).filter(|(_, one)| one.at_us <= end_us);
+        let faults = fault_events(record);
+        let until = || faults.iter().copied().filter(|(one, _)| one.at_us <= end_us);
         let mut met: Vec<Self> = Vec::new();
-        for (place, timed) in until() {
+        for (timed, to_us) in until() {
             let hosts = match timed.host.as_str() {
                 "network" if is_held_up && is_between(timed, from, to) => {
                     vec![from.clone(), to.clone()]
@@ -41,7 +42,6 @@ impl<'a> MatchedFault<'a> {
                 _ if exchange.is_dns() && targets_host(timed, from) => vec![from.clone()],
                 _ => continue,
             };
-            let to_us = end_time_us(record, place, to);
             if to_us.is_none_or(|to_us| to_us > exchange.began_us) {
                 met.push(Self { timed, to_us, hosts });
             }
@@ -52,10 +52,10 @@ impl<'a> MatchedFault<'a> {
             && !matches!(exchange.end, Some((_, ExchangeEnd::Responded)))
         {
             let mut ended =
-                until().filter(|(_, one)| one.event.ends_processes() && targets_host(one, to));
-            met.extend(ended.next_back().map(|(place, timed)| Self {
+                until().filter(|(one, _)| one.event.ends_processes() && targets_host(one, to));
+            met.extend(ended.next_back().map(|(timed, to_us)| Self {
                 timed,
-                to_us: end_time_us(record, place, to),
+                to_us,
                 hosts: vec![to.clone()],
             }));
         }
@@ -77,6 +77,8 @@ impl<'a> MatchedFault<'a> {
             Event::Killed
                 | Event::StopRequested
                 | Event::RestartRequested
+                | Event::Recreated
+                | Event::Signalled(_)
                 | Event::Deleted
                 | Event::Drained
                 | Event::Paused
@@ -110,8 +112,8 @@ pub(super) fn add_stopped(
     let answers = tree.iter().filter_map(TracedExchange::response);
     let unknown: Vec<Name> =
         answers.filter_map(|output| Some(output.unknown.as_deref()?.into())).collect();
-    let stops = fault_events(record).filter(|(_, one)| one.event.stops_processes());
-    for (place, timed) in stops.filter(|(_, one)| one.at_us <= sample.ended_us()) {
+    let stops = fault_events(record).into_iter().filter(|(one, _)| one.event.stops_processes());
+    for (timed, to_us) in stops.filter(|(one, _)| one.at_us <= sample.ended_us()) {
         let mut hosts: Vec<Name> = trace.hosts.clone();
         hosts.retain(|host| targets_host(timed, host));
         if hosts.is_empty() && unknown.iter().any(|name| targets_host(timed, name)) {
@@ -119,7 +121,6 @@ pub(super) fn add_stopped(
             hosts.push(host.clone());
         }
         for host in hosts {
-            let to_us = end_time_us(record, place, &host);
             if to_us.is_none_or(|to_us| to_us > sample.sent_us) {
                 if !trace.hosts.contains(&host) {
                     trace.hosts.push(host.clone());
@@ -132,29 +133,23 @@ pub(super) fn add_stopped(
 
 /// Returns true if a host's process was stopped or paused at any time in this interval.
 pub(super) fn is_stopped(record: &RunRecord, host: &Name, from_us: u64, to_us: u64) -> bool {
-    let mut stopped = fault_events(record)
-        .filter(|(_, one)| one.event.stops_processes() && targets_host(one, host));
-    stopped.any(|(place, timed)| {
-        timed.at_us <= to_us
-            && end_time_us(record, place, host).is_none_or(|over_us| over_us > from_us)
+    record.fault_intervals().iter().any(|fault| {
+        fault.is_outage()
+            && fault.overlaps(from_us, to_us)
+            && fault.events().any(|one| targets_host(one, host))
     })
 }
 
 /// Returns a short description of the latest fault that was active anywhere at `at_us`.
 pub(super) fn latest_active_fault(record: &RunRecord, at_us: u64) -> Option<String> {
-    let mut begun = fault_events(record).filter(|(_, one)| one.at_us <= at_us);
-    let (_, last) = begun.rfind(|(place, one)| {
-        let host = one.targets.last().unwrap_or(&one.host);
-        end_time_us(record, *place, host).is_none_or(|over_us| over_us > at_us)
-    })?;
-    let (host, what, at) = (&last.host, &last.event, format_time(last.at_us));
-    Some(format!("{host}: {what} at {at}"))
+    let last = record.fault_intervals().into_iter().rfind(|fault| fault.overlaps(at_us, at_us))?;
+    Some(format!("{}: {} at {}", last.host_list(), last.event.event, format_time(last.from_us)))
 }
 
-/// Returns the fault events of a record, with their indices.
-fn fault_events(record: &RunRecord) -> impl DoubleEndedIterator<Item = (usize, &TimedEvent)> {
-    let all = record.events.iter().enumerate();
-    all.filter(|(_, timed)| timed.is_fault() || timed.begins.is_some())
+/// Returns the event of each target of each fault, with the end of its interval.
+fn fault_events(record: &RunRecord) -> Vec<(&TimedEvent, Option<u64>)> {
+    let faults = record.fault_intervals();
+    faults.iter().flat_map(|fault| fault.events().map(|event| (event, fault.to_us))).collect()
 }
 
 fn targets_host(timed: &TimedEvent, host: &Name) -> bool {
@@ -167,23 +162,6 @@ fn is_between(timed: &TimedEvent, one: &Name, other: &Name) -> bool {
     let has = |names: &[Name], name: &Name| names.is_empty() || names.contains(name);
     let forth = has(&timed.targets, one) && has(&timed.peers, other);
     forth || (has(&timed.targets, other) && has(&timed.peers, one))
-}
-
-/// Returns a fault's end time: the time of the heal or, for a fault that terminated processes, the
-/// time at which the host was ready again.
-fn end_time_us(record: &RunRecord, place: usize, host: &Name) -> Option<u64> {
-    let fault = &record.events[place];
-    if let Some(number) = fault.begins.filter(|_| !fault.event.ends_processes()) {
-        let mut later = record.events[place..].iter();
-        let end = later.find(|timed| timed.ends.contains(&number));
-        return end.map(|timed| timed.at_us);
-    }
-    let is_ready = |change: &&StateChange| match &change.state {
-        State::Pod(pod) => pod.name == *host && pod.ready && change.at_us > fault.at_us,
-        State::PodGone { .. } | State::Endpoints { .. } => false,
-    };
-    let ready = record.changes.iter().find(is_ready);
-    ready.map(|change| change.at_us)
 }
 
 /// Formats a time as in the run report.

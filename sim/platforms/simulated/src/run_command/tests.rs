@@ -230,8 +230,9 @@ fn sdk_messages_are_kept_if_their_file_is_truncated_in_a_read_only_container() {
     symlink("/lib", root.path().join("usr/lib")).unwrap();
     fs::write(root.path().join("lib/libvoidstar.so"), "stub").unwrap();
     let (root, user) = (root.path().to_owned(), Some("1000".to_owned()));
-    let image = Some(Arc::new(ImageFiles { root, user, is_read_only: true, ..<_>::default() }));
-    let spec = ProcessSpec { has_sdk: true, image, ..spec(&["sh", "-c", "sleep 1000"]) };
+    let image = Some(Arc::new(ImageFiles { root }));
+    let spec = spec(&["sh", "-c", "sleep 1000"]);
+    let spec = ProcessSpec { has_sdk: true, image, user, has_read_only_root: true, ..spec };
     simulate_guest(1, spec, async |container| {
         let script = "set -e; grep -q ELF /usr/lib/libvoidstar.so; cd $ANTITHESIS_OUTPUT_DIR
             for n in 1 1 2; do echo [$n] > sdk.jsonl; done

@@ -6,4 +6,5 @@ mod kubernetes;
 mod networks;
 mod shared;
 mod simulated;
+mod timing;
 mod why;

@@ -14,7 +14,7 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
 /// A web server that returns its name.
-fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+pub(crate) fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
     let name = launch.env.get("NAME").cloned().unwrap_or_default();
     Ok(Program::new(ProgramInfo::default(), move |host: Host, shutdown: Shutdown| {
         let body = format!("{{\"name\":\"{name}\"}}");
@@ -181,7 +181,7 @@ phases:
     assert_eq!(
         ineffective_faults(&record),
         [
-            "http on port 80: 1s later: one received no HTTP request that matches the fault",
+            "http /other on port 80: 1s later: one received no HTTP request that matches the fault",
             "disk 1ms slower: one made no disk operation that matches the fault",
             "dns fails: load made no DNS lookup that matches the fault",
             "partition: one and two: no packets were sent on these links",

@@ -193,7 +193,7 @@ class Charts {
       }],
       click: ({dataIndex}) => {
         const one = all[dataIndex];
-        const around = (one.to - one.from) / 20;
+        const around = (one.to - one.from) / 20 || 1e6; // 1 s around an instant
         this.zoom(this.at(run, one.from - around), this.at(run, one.to + around));
       },
     });

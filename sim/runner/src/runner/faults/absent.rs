@@ -40,7 +40,10 @@ fn has_finished(pod: &PodHosts, events: &[TimedEvent]) -> bool {
 /// Returns true if the pod has exited and a step has requested its restart.
 fn is_restarting(pod: &PodHosts, events: &[TimedEvent]) -> bool {
     let starts = |event: &Event| {
-        matches!(event, Event::Started | Event::PowerRestored | Event::RestartRequested)
+        matches!(
+            event,
+            Event::Started | Event::PowerRestored | Event::RestartRequested | Event::Recreated
+        )
     };
     let since_start =
         || latest_first(pod, events).take_while(|event| **event != Event::ContainerStarted);

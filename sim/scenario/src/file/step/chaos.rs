@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_chaos::{ChaosDocument, ChaosExperiment, expand};
+use squall_container::FileSource;
 use squall_yaml::{FileProblems, YamlNode};
 
 use crate::file::Located;
@@ -42,13 +43,18 @@ impl AppliedDocuments {
     }
 
     /// Reads the document file relative to `directory`, unless it is already loaded.
-    pub(crate) fn load(&mut self, directory: &Path, problems: &mut FileProblems) {
+    pub(crate) fn load(
+        &mut self,
+        directory: &Path,
+        source: &FileSource,
+        problems: &mut FileProblems,
+    ) {
         let (DocumentSource::File(name), None) = (&self.source, &self.documents) else {
             return;
         };
         let path = directory.join(&name.value);
         let shown: Arc<str> = path.display().to_string().into();
-        match std::fs::read_to_string(&path) {
+        match source.read_text(&shown) {
             Ok(text) => self.documents = problems.take(squall_chaos::read(&shown, &text)),
             Err(error) => {
                 let message = format!("cannot read `{shown}`: {error}");

@@ -162,6 +162,7 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     });
     system.images.iter_mut().chain(&mut system.exclude).for_each(nowhere);
     system.scale.values_mut().for_each(|replicas| replicas.line = 0);
+    system.startup.values_mut().for_each(|time| time.line = 0);
     for client in &mut scenario.clients {
         client.name.line = 0;
         client.requests_mut().for_each(|request| request.url.line = 0);
@@ -251,6 +252,10 @@ fn system() -> impl Strategy<Value = SystemSpec> {
                     images,
                     start: if is_warm { StartMode::Warm } else { StartMode::Cold },
                     startup_timeout,
+                    startup: scale
+                        .keys()
+                        .map(|name| (name.clone(), startup_timeout.into()))
+                        .collect(),
                     exclude: without,
                     scale,
                     preemptions: is_warm.then(|| vec![12, 40]),

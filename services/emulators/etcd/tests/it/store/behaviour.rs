@@ -8,6 +8,8 @@ use super::generate::{Step, actions, range, steps};
 use super::model::Model;
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     #[test]
     fn store_responds_to_random_requests_like_a_reference_model(steps in steps(60)) {
         let mut store = EtcdStore::new();

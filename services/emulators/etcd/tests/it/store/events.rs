@@ -18,6 +18,8 @@ enum From {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     /// The store's watch events match the model's for any start revision, key range and batch size.
     #[test]
     fn store_emits_the_same_watch_events_as_a_reference_model(

@@ -75,6 +75,8 @@ fn seal(snapshot: &mut [u8]) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
     #[test]
     fn restored_store_equals_original(before in actions(60), after in steps(30)) {
         let mut one = store(&before);

@@ -37,6 +37,9 @@ pub(crate) fn plan_project(
         load: &find,
         check_command: &check_command,
         images: None,
+        stubs: Default::default(),
+        unsupported_step: None,
+        is_real_platform: false,
     };
     plan::plan(project, &around)
 }

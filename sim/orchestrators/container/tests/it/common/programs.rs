@@ -42,7 +42,7 @@ fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
                 (word, _) => problems.push(Diagnostic::at(origin, format!("unknown `{word}`"))),
             }
         }
-        launch.check(problems)?;
+        Diagnostics::check(problems)?;
     }
     if launch.env.contains_key("LISTENS_AS_TOLD") {
         let reported = launch.topology.published.iter();

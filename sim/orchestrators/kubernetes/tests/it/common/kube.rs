@@ -38,7 +38,8 @@ pub(crate) fn container(name: &str) -> PodContainer {
         name: name.to_owned(),
         origin: Origin::new("app.yaml", 1),
         image: "app:1".to_owned(),
-        program: "app".to_owned(),
+        implementation: squall_container::ContainerImplementation::from_name("app"),
+        emulator: None,
         args: Vec::new(),
         command: String::new(),
         fills_templates: true,
@@ -62,6 +63,7 @@ pub(crate) fn container(name: &str) -> PodContainer {
         .into(),
         settings: None,
         topology: Default::default(),
+        access: Default::default(),
         deployed: None,
     }
 }

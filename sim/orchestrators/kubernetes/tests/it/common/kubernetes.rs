@@ -31,6 +31,9 @@ pub(crate) fn plan_manifests(
         load: &super::find,
         check_command: &super::check_command,
         images: None,
+        stubs: Default::default(),
+        unsupported_step: None,
+        is_real_platform: false,
     };
     plan::plan(manifests, &around, &owned(images))
 }

@@ -1,0 +1,116 @@
+//! The environment fingerprint of a plan: everything other than the seed and the options that
+//! determines a run.
+//!
+//! Fingerprints are published with records, so they contain no absolute paths, and their hashes
+//! are too short to confirm a guessed secret. A change can therefore go unnoticed here. The trace
+//! hash, not the fingerprint, decides whether a run was reproduced.
+
+mod files;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use squall_image::ImageStore;
+use squall_platform_simulated::{GuestInputs, machine_fingerprint, with_versions};
+use squall_record::Implementation;
+use squall_report::untrusted::one_line;
+use squall_scenario::ScenarioPlan;
+
+use files::FileHasher;
+
+/// Versions and hashes by name.
+pub(crate) type Fingerprint = BTreeMap<String, String>;
+
+/// The prefixes of the names whose values are hashes.
+const HASHED: [&str; 5] = ["directory ", "file ", "image ", "program ", "variable "];
+
+/// Maximum number of differences that are listed.
+const DIFFERENCES_MAX: usize = 20;
+
+/// Maximum length of a difference, in characters.
+const DIFFERENCE_CHARS_MAX: usize = 300;
+
+/// Computes a plan's fingerprint. Call it before the run, while the files are as they were planned.
+pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
+    let inputs = &plan.inputs;
+    let mut hasher = FileHasher::new(&inputs.directory);
+    hasher.add_scenario(Path::new(&*plan.scenario.file));
+    let mut fingerprint = Fingerprint::from([
+        ("Squall version".to_owned(), env!("SQUALL_VERSION").to_owned()),
+        ("architecture".to_owned(), std::env::consts::ARCH.to_owned()),
+    ]);
+    let containers = with_versions(&plan.outline.containers);
+    for container in &containers {
+        let (implementation, program) = (container.implementation, &container.program);
+        let description = match (implementation, &container.version) {
+            (Implementation::Image, _) => "image".to_owned(),
+            (Implementation::RealProgram, version) => {
+                let name = program.rsplit('/').next().unwrap_or(program);
+                format!("installed {name} {}", version.as_deref().unwrap_or_default())
+            }
+            _ => format!("built-in {program}"),
+        };
+        fingerprint.insert(format!("container {}", container.name), description.trim().to_owned());
+    }
+    for (name, root) in &inputs.images {
+        let digest = ImageStore::digest_of_root(root).unwrap_or_default();
+        fingerprint.insert(format!("image {name}"), digest);
+    }
+    for client in &plan.scenario.clients {
+        for name in client.environment_names() {
+            // Other values come from files, which have their own hashes.
+            let value = std::env::var(&name).ok();
+            if let Some(value) = value.filter(|it| client.environment.get(&name) == Some(it)) {
+                fingerprint.insert(format!("variable {name}"), files::secret_hash(&name, &value));
+            }
+        }
+    }
+    let mut paths = inputs.files.clone();
+    let mut implementations = containers.iter().map(|container| container.implementation);
+    if implementations.any(|it| matches!(it, Implementation::Image | Implementation::RealProgram)) {
+        fingerprint.extend(machine_fingerprint());
+        for guest in inputs.guests.iter().filter_map(GuestInputs::new) {
+            hasher.add_program(&guest.executables);
+            paths.extend(guest.paths);
+        }
+    }
+    hasher.add_paths(&paths);
+    fingerprint.extend(hasher.finish());
+    fingerprint
+}
+
+/// Describes each difference between two fingerprints on one printable line.
+pub(crate) fn differences(old: &Fingerprint, new: &Fingerprint) -> Vec<String> {
+    let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+    let mut lines: Vec<(bool, String)> = Vec::new();
+    for name in names {
+        let line = match (old.get(name), new.get(name)) {
+            (old, new) if old == new => continue,
+            (Some(old), Some(new)) => describe_change(name, old, new),
+            (Some(_), None) => format!("{name} is missing or no longer used"),
+            (None, _) => format!("{name} is new"),
+        };
+        // List files last, because there may be many.
+        lines.push((name.starts_with("file "), one_line(&line, DIFFERENCE_CHARS_MAX)));
+    }
+    lines.sort();
+    let omitted = lines.len().saturating_sub(DIFFERENCES_MAX);
+    let lines = lines.into_iter().take(DIFFERENCES_MAX).map(|(_, line)| line);
+    lines.chain((omitted > 0).then(|| format!("and {omitted} more differences"))).collect()
+}
+
+fn describe_change(name: &str, old: &str, new: &str) -> String {
+    if HASHED.iter().any(|prefix| name.starts_with(prefix)) {
+        return format!("{name} changed");
+    }
+    if !name.ends_with("features") && !name.ends_with("flags") {
+        return format!("{name} changed from {old} to {new}");
+    }
+    let [old, new] = [old, new].map(|list| {
+        list.split([' ', ',']).filter(|word| !word.is_empty()).collect::<BTreeSet<&str>>()
+    });
+    let changes = [(&old - &new, "missing"), (&new - &old, "added")].into_iter();
+    let changes = changes.filter(|(words, _)| !words.is_empty());
+    let changes = changes.map(|(words, how)| format!("{} {how}", Vec::from_iter(words).join(", ")));
+    format!("{name}: {}", changes.collect::<Vec<_>>().join("; "))
+}

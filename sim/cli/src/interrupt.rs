@@ -1,0 +1,76 @@
+//! Turns termination signals into a pollable file descriptor, so that an interrupted command can
+//! stop its children and print partial results.
+
+use std::io::{self, Read};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use rustix::process::{Signal, getppid, set_parent_process_death_signal};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::{flag, low_level};
+use squall_platform_common::is_hangup_ignored;
+
+/// A socket that becomes readable on SIGINT, SIGTERM or SIGHUP. While it exists, those signals do
+/// not terminate the process.
+pub(crate) struct InterruptSignal {
+    socket: UnixStream,
+    received: Arc<AtomicUsize>,
+    /// Whether the signals have their default effect again.
+    is_released: Arc<AtomicBool>,
+}
+
+impl InterruptSignal {
+    pub(crate) fn new() -> io::Result<Self> {
+        let (socket, writer) = UnixStream::pair()?;
+        let this = Self { socket, received: Arc::default(), is_released: Arc::default() };
+        let hangup = (!is_hangup_ignored()).then_some(SIGHUP);
+        for signal in [SIGINT, SIGTERM].into_iter().chain(hangup) {
+            flag::register_conditional_default(signal, this.is_released.clone())?;
+            flag::register_usize(signal, this.received.clone(), signal as usize)?;
+            low_level::pipe::register(signal, writer.try_clone()?)?;
+        }
+        Ok(this)
+    }
+
+    /// Blocks until a signal arrives or [`Self::release`] is called. After a signal, calls `finish`
+    /// and terminates the process with that signal. A second signal terminates it immediately.
+    pub(crate) fn wait(&self, finish: impl FnOnce()) {
+        // An error means that the socket was shut down.
+        drop((&self.socket).read_exact(&mut [0]));
+        self.is_released.store(true, Ordering::SeqCst);
+        if let signal @ 1.. = self.received.load(Ordering::SeqCst) {
+            finish();
+            drop(low_level::emulate_default_handler(signal as i32));
+        }
+    }
+
+    /// Restores the default effect of the signals.
+    pub(crate) fn release(&self) {
+        self.is_released.store(true, Ordering::SeqCst);
+        // This fails only if the socket is already shut down.
+        drop(self.socket.shutdown(std::net::Shutdown::Read));
+    }
+}
+
+impl Drop for InterruptSignal {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+impl AsFd for InterruptSignal {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}
+
+/// Makes this process end when its parent does. Fails if the parent, `pid`, has already exited.
+pub(crate) fn exit_with_parent(pid: i32) -> io::Result<()> {
+    set_parent_process_death_signal(Some(Signal::KILL))?;
+    if getppid().is_none_or(|parent| parent.as_raw_nonzero().get() != pid) {
+        return Err(io::Error::other("the parent process has exited"));
+    }
+    Ok(())
+}

@@ -1,0 +1,199 @@
+//! `squall replay` and `--expect-trace`: checks that a run reproduces an earlier one.
+//!
+//! A record is untrusted. It selects a scenario file below the current directory or its own, and
+//! the options of [`RunSelection`] and `--no-build`. All other options come from the command line.
+
+mod recorded;
+
+use std::path::{Path, PathBuf};
+
+use squall_record::Summary;
+use squall_report::untrusted::one_line;
+use squall_scenario::ScenarioPlan;
+
+use crate::args::{RunArgs, RunPlatform};
+use crate::exit::{CommandExit, bad_input, print_stderr};
+use crate::explore;
+use crate::fingerprint::{self, Fingerprint};
+use crate::options::RunSelection;
+use crate::permissions::PermissionArgs;
+use crate::scenarios::ResolvedFile;
+
+/// Maximum length of text from a record in a message, in characters.
+const TEXT_CHARS_MAX: usize = 500;
+
+const EXAMPLES: &str = "\
+Examples:
+  squall replay run.json                             replay a run that was saved with --record
+  squall replay sweep.jsonl --seed 17                replay one run of a sweep
+  squall replay run.json --scenario shop/kill.yaml   use a scenario that has moved
+
+Exit status:
+  3 the run was not reproduced; otherwise the status of `squall run`";
+
+/// Repeat a recorded run, and report what has changed since
+///
+/// Runs the recorded scenario with the recorded options and seed. Names the inputs that differ from
+/// the record's fingerprint, and checks the trace hash and the verdict. A record grants no
+/// permissions: repeat `--allow-path` and `--allow-env`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = EXAMPLES,
+    mut_arg("file", |arg| arg.value_name("RECORD").help("A record from `squall run --record`, or results from `squall sweep --output`")),
+    mut_arg("seed", |arg| arg.help("The seed of the run in a sweep's results")),
+    mut_arg("variant", |arg| arg.help("The variant of the run in a sweep's results")),
+    mut_args(|arg| {
+        let hidden = ["default_program", "real", "explore", "test", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
+        let is_hidden = hidden.contains(&arg.get_id().as_str());
+        arg.hide(is_hidden)
+    }),
+)]
+pub(crate) struct ReplayArgs {
+    /// Run this scenario file instead of the recorded path. Also selects a scenario in a sweep's
+    /// results
+    #[arg(long, value_name = "FILE")]
+    scenario: Option<PathBuf>,
+    #[command(flatten)]
+    run: RunArgs,
+}
+
+/// What a record says about the run that is replayed.
+#[derive(Clone, Debug)]
+pub(crate) struct ExpectedRun {
+    trace_hash: String,
+    /// The verdict, as [`Verdict::as_str`](squall_record::Verdict::as_str) returns it.
+    verdict: &'static str,
+    nondeterminism: Vec<String>,
+    /// Empty if the record has none.
+    fingerprint: Fingerprint,
+}
+
+/// Reads the record and returns the arguments of the equivalent `squall run`. Prints any error.
+/// Adds a recorded `--no-build` to `permissions`.
+pub(crate) fn run_args(
+    args: ReplayArgs,
+    permissions: &mut PermissionArgs,
+) -> Result<RunArgs, CommandExit> {
+    let ReplayArgs { run, scenario } = args;
+    let (record, given) = (&run.file.path, &run.selection);
+    if run.on != RunPlatform::Simulation
+        || run.shell.is_some()
+        || run.check_determinism
+        || run.expect_trace.is_some()
+        || given.explore
+        || !given.real.is_empty()
+        || given.test.is_some()
+        || given.default_program.is_some()
+    {
+        return Err(bad_input(
+            "a replay uses the recorded options; use `squall run` to change them",
+        ));
+    }
+    let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
+    let recorded = recorded::read(record, given, scenario.as_deref()).map_err(reject)?;
+    let path = scenario.map_or_else(|| locate(&recorded.file, record), Ok).map_err(reject)?;
+    permissions.no_build |= recorded.forbids_builds;
+    let selection = RunSelection {
+        variant: recorded.variant,
+        default_program: recorded.default_program,
+        real: recorded.real,
+        seed: Some(recorded.seed),
+        explore: recorded.explore,
+        test: recorded.test,
+    };
+    let command = one_line(&explore::command("run", &path, &selection), TEXT_CHARS_MAX);
+    let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
+    Ok(RunArgs { file, selection, expected: Some(recorded.expected), ..run })
+}
+
+/// Validates the value of `--expect-trace`.
+pub(crate) fn parse_trace_hash(text: &str) -> Result<String, String> {
+    if !(4..=16).contains(&text.len()) || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        return Err("expected the first 4 to 16 hexadecimal digits of a trace hash".to_owned());
+    }
+    Ok(text.to_ascii_lowercase())
+}
+
+/// Computes a plan's fingerprint if the run needs one. For a replay, prints how it differs from the
+/// recorded one; this precedes the run, which may not finish.
+pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerprint {
+    let is_saved = args.record.is_some() || args.format == crate::options::Format::Json;
+    if args.on != RunPlatform::Simulation || (!is_saved && args.expected.is_none()) {
+        return Fingerprint::new();
+    }
+    let current = fingerprint::compute(plan);
+    for difference in args.expected.iter().flat_map(|expected| expected.differences(&current)) {
+        print_stderr(format_args!("warning: {difference}"));
+    }
+    current
+}
+
+/// Compares a run with the expected one, if there is one. Prints the result.
+pub(crate) fn check_run(
+    args: &RunArgs,
+    summary: &Summary,
+    current: &Fingerprint,
+) -> Result<(), CommandExit> {
+    let (trace, verdict) = (&summary.trace_hash, summary.verdict.as_str());
+    let Some(expected) = &args.expected else {
+        let Some(prefix) = &args.expect_trace else { return Ok(()) };
+        if trace.starts_with(prefix) {
+            args.output.print_note(format_args!("reproduced: trace {trace}"));
+            return Ok(());
+        }
+        print_stderr(format_args!(
+            "not reproduced: the trace is {trace}, not {prefix}\n  help: if you changed the system \
+             on purpose, omit `--expect-trace`; otherwise `squall replay RECORD` names what differs"
+        ));
+        return Err(CommandExit::NotReproduced);
+    };
+    if (trace, verdict) == (&expected.trace_hash, expected.verdict) {
+        print_stderr(format_args!("reproduced: {verdict} with trace {trace}"));
+        return Ok(());
+    }
+    print_stderr(format_args!(
+        "not reproduced: {verdict} with trace {trace}, but the recorded run {} with trace {}",
+        if expected.verdict == "inconclusive" { "was inconclusive" } else { expected.verdict },
+        one_line(&expected.trace_hash, TEXT_CHARS_MAX)
+    ));
+    let differences = expected.differences(current);
+    differences.iter().for_each(|difference| print_stderr(format_args!("  {difference}")));
+    for source in &expected.nondeterminism {
+        print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
+    }
+    if differences.is_empty() {
+        let command = explore::command("run", &args.file.path, &args.selection);
+        print_stderr(format_args!(
+            "  the fingerprint is unchanged, but a change to a secret or a short file can go \
+             undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",
+            one_line(&command, TEXT_CHARS_MAX)
+        ));
+    }
+    Err(CommandExit::NotReproduced)
+}
+
+impl ExpectedRun {
+    fn differences(&self, current: &Fingerprint) -> Vec<String> {
+        if self.fingerprint.is_empty() {
+            return vec!["the record has no fingerprint, so changed inputs are unknown".to_owned()];
+        }
+        fingerprint::differences(&self.fingerprint, current)
+    }
+}
+
+/// Finds a recorded scenario path from the current directory or from the record's directory.
+fn locate(file: &str, record: &Path) -> Result<PathBuf, String> {
+    let bases = [Path::new(""), record.parent().unwrap_or(Path::new(""))];
+    let canonical = |path: &Path| Path::new(".").join(path).canonicalize().ok();
+    let is_inside = |path: &PathBuf| {
+        let mut bases = bases.iter().filter_map(|base| canonical(base));
+        canonical(path).is_some_and(|path| bases.any(|base| path.starts_with(base)))
+    };
+    bases.iter().map(|base| base.join(file)).find(is_inside).ok_or_else(|| {
+        format!(
+            "the scenario `{}` is not below the current directory or the record's\n  \
+             help: name it with `--scenario FILE`",
+            one_line(file, TEXT_CHARS_MAX)
+        )
+    })
+}

@@ -1,0 +1,81 @@
+//! Repeats a sample of a sweep's runs, and reports the runs that are not deterministic.
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use squall_explore::isolated::ChildLimits;
+use squall_explore::sweep::{
+    DivergedRun, ReplaySample, SampledReplays, SweepOutcome, SweepSummary, label,
+};
+use squall_report::page::sweep::run_count;
+use squall_report::untrusted::printable;
+
+use super::Scenario;
+use super::args::SweepArgs;
+use super::print::{BAD, OPEN};
+use crate::exit::CommandExit;
+use crate::options::RunSelection;
+use crate::{explore, parallel};
+
+/// Maximum number of diverged runs in a report. JSON output includes all of them.
+const DIVERGED_MAX: usize = 3;
+
+/// Repeats the sampled runs, each in a new process. Fails if that is interrupted.
+pub(super) fn run(
+    args: &SweepArgs,
+    scenarios: &[Scenario],
+    sample: &ReplaySample,
+) -> Result<SampledReplays, CommandExit> {
+    let runs = sample.runs().iter().filter_map(|first| {
+        Some((first, scenarios.iter().find(|scenario| scenario.file == first.file)?))
+    });
+    let runs: Vec<(&SweepOutcome, &Scenario)> = runs.collect();
+    let repeat = |(first, scenario): &(&SweepOutcome, &Scenario)| {
+        explore::child_result(explore::simulate_seed(&scenario.generator, first.seed, args.explore))
+    };
+    let limits = ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 };
+    let results = parallel::run_all(&runs, parallel::jobs(args.jobs), limits, repeat, |_| false)?;
+    let mut replays = SampledReplays::default();
+    for ((first, _), result) in runs.iter().zip(&results) {
+        replays.add(first, &SweepOutcome::new("", "", first.seed, result, Duration::ZERO));
+    }
+    Ok(replays)
+}
+
+/// Describes a diverged run, with the command that locates the difference on a second line.
+pub(super) fn describe(run: &DivergedRun) -> String {
+    let selection = RunSelection::new(&run.variant, run.seed, run.explored).with_test(&run.test);
+    let DivergedRun { seed, first, second, .. } = run;
+    printable(&format!(
+        "{} with seed {seed}: first {first}, then {second}\n    locate: {} --check-determinism",
+        label(&run.file, run.variant.as_deref()),
+        explore::command("run", Path::new(&run.file), &selection)
+    ))
+}
+
+/// Returns the warnings about nondeterminism for an HTML report.
+pub(super) fn warnings(summary: &SweepSummary) -> Vec<String> {
+    let diverged = summary.replays.diverged.iter().take(DIVERGED_MAX);
+    let diverged = diverged.map(|run| format!("not reproduced: {}", describe(run)));
+    diverged.chain(known_sources(summary)).collect()
+}
+
+/// Prints the diverged runs, and the numbers of runs with known sources of nondeterminism.
+pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+    for text in known_sources(summary) {
+        writeln!(out, "\n  {OPEN}nondeterministic{OPEN:#} {text}")?;
+    }
+    for run in summary.replays.diverged.iter().take(DIVERGED_MAX) {
+        writeln!(out, "\n  {BAD}not reproduced{BAD:#} {}", describe(run))?;
+    }
+    Ok(())
+}
+
+fn known_sources(summary: &SweepSummary) -> impl Iterator<Item = String> {
+    let scenarios = summary.scenarios.iter().filter(|(_, counts)| counts.nondeterministic > 0);
+    scenarios.map(|(label, counts)| {
+        let (count, runs) = (counts.nondeterministic, run_count(counts.runs));
+        format!("{label}: {count} of {runs} used a source of nondeterminism and may not replay")
+    })
+}

@@ -1,0 +1,396 @@
+//! Tests that a project can use neither files, variables nor builds that the user has not allowed.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::PathBuf;
+use std::process::Output;
+
+use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+
+const SECRET: &str = "hunter2hunter2";
+const PHASES: &str = "phases: [{phase: all, for: 1s}]\n";
+const IDLE: &str = "services: {a: {image: busybox, command: [sleep, '100']}}";
+
+/// A container engine without images. It logs its builds, and prints `merged` for `compose config`.
+const ENGINE: &str = r#"#!/bin/sh
+case "$*" in
+  image*) echo no such image >&2; exit 1;;
+  *' config') cat "$HOME/merged";;
+  *' build '*) env >>"$HOME/builds";;
+esac
+"#;
+
+/// A repository in a home directory that has a private key.
+struct Project {
+    home: PathBuf,
+    root: PathBuf,
+}
+
+impl Project {
+    fn new(name: &str) -> Self {
+        let home = directory(name).canonicalize().unwrap();
+        let project = Self { root: home.join("src/shop"), home };
+        project.write(".git/config", SECRET);
+        project.write("../../.ssh/id", &format!("{SECRET} {SECRET};"));
+        project.write("Dockerfile", "FROM acme/base\nCMD [\"server\"]\n");
+        project.write("compose.yaml", IDLE);
+        project.link("keys", "../../.ssh");
+        project
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        let path = self.root.join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, text).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn link(&self, path: &str, target: &str) {
+        symlink(target, self.root.join(path)).unwrap();
+    }
+
+    fn scenario(&self, system: &str, rest: &str) {
+        self.write("s.yaml", &format!("scenario: s\nsystem: {{{system}}}\n{rest}"));
+    }
+
+    fn squall(&self, args: &str) -> Output {
+        let mut squall = command(&self.root, &args.split(' ').collect::<Vec<_>>());
+        squall.env("HOME", &self.home).env("TOKEN", SECRET).env("DOCKER_PASSWORD", SECRET);
+        let engine = self.home.join("docker");
+        squall.envs(engine.exists().then_some(("SQUALL_ENGINES", &engine))).output().unwrap()
+    }
+
+    #[track_caller]
+    fn assert_rejected(&self, args: &str, case: &str) {
+        let output = self.squall(args);
+        let text = out(&output) + &err(&output);
+        assert_eq!(output.status.code(), Some(254), "{case}: {text}");
+        assert!(text.contains("pass `--allow-path /") && !text.contains(SECRET), "{case}: {text}");
+    }
+
+    /// Installs the fake engine and a service that must be built.
+    fn with_build(self) -> Self {
+        let compose = "services: {a: {build: ., ports: ['80:80']}}";
+        self.write("../../docker", ENGINE);
+        self.write("../../merged", compose);
+        self.write("compose.yaml", compose);
+        self.scenario("compose: compose.yaml", PHASES);
+        self
+    }
+
+    /// Returns the environments of the builds so far.
+    fn builds(&self) -> Option<String> {
+        fs::read_to_string(self.home.join("builds")).ok()
+    }
+}
+
+#[test]
+fn compose_paths_outside_the_project_are_rejected() {
+    let project = Project::new("confine-compose");
+    project.link("inner", "a/b/c");
+    project.write("a/b/c/file", "");
+    project.write("a/base.yaml", "services: {b: {image: busybox, volumes: ['../keys:/h']}}");
+    let absolute = format!("volumes: ['{}/.ssh:/h']", project.home.display());
+    for (service, top) in [
+        ("volumes: ['../../.ssh:/h']", ""),
+        ("volumes: ['/.:/h']", ""),
+        ("volumes: ['/proc/../etc:/h']", ""),
+        ("volumes: ['~/.ssh:/h']", ""),
+        ("volumes: ['./keys/id:/h']", ""),
+        ("volumes: ['./inner/../../../.ssh:/h']", ""),
+        ("volumes: ['./.git:/h']", ""),
+        (&absolute, ""),
+        ("volumes: [{type: bind, source: keys, target: /h}]", "volumes: {keys: {}}"),
+        ("volumes: ['v:/h']", "volumes: {v: {driver_opts: {o: bind, device: ./keys}}}"),
+        ("env_file: ../../.ssh/id", ""),
+        ("env_file: [{path: keys/id, required: false}]", ""),
+        ("label_file: keys/id", ""),
+        ("secrets: [k]", "secrets: {k: {file: keys/id}}"),
+        ("configs: [{source: k}]", "configs: {k: {file: .git/config}}"),
+        ("extends: {file: keys/id, service: b}", ""),
+        ("extends: {file: a/base.yaml, service: b}", ""),
+        ("", "include: [keys/id]"),
+        ("", "include: [{path: a/base.yaml, project_directory: keys}]"),
+        ("build: keys", ""),
+        ("build: {dockerfile: keys/id}", ""),
+        ("build: {additional_contexts: {k: keys}}", ""),
+        ("build: {additional_contexts: ['k=oci-layout://keys']}", ""),
+        ("build: {secrets: [k]}", "secrets: {k: {file: keys/id}}"),
+        ("build: {ssh: ['k=~/.ssh/id']}", ""),
+        ("build: {cache_to: ['type=local,dest=../new']}", ""),
+    ] {
+        let compose = format!("services: {{a: {{image: busybox, {service}}}}}\n{top}");
+        project.write("compose.yaml", &compose);
+        project.assert_rejected("run compose.yaml", &compose);
+    }
+    project.write("compose.yaml", IDLE);
+    project.link(".env", "keys/id");
+    project.assert_rejected("validate compose.yaml", ".env");
+}
+
+#[test]
+fn scenario_paths_outside_the_project_are_rejected() {
+    let project = Project::new("confine-scenario");
+    project.write("resources/kustomization.yaml", "resources: [../keys/id]");
+    let generator = "secretGenerator: [{name: k, files: [../keys/id]}]";
+    project.write("generator/kustomization.yaml", generator);
+    project.write("script", &format!("#!{}/.ssh/id\n", project.home.display()));
+    project.write(".local/bin/python", "");
+    project.write("../../.ssh/python3/file", "");
+    project.link(".local/lib", "../keys");
+    let run =
+        |settings: &str| format!("compose: compose.yaml, programs: {{a: {{run: {settings}}}}}");
+    for system in [
+        "compose: keys/id",
+        "compose: compose.yaml, images: [keys/id]",
+        "compose: compose.yaml, override: {services: {a: {volumes: ['./keys:/h']}}}",
+        "kubernetes: keys/id",
+        "kubernetes: resources",
+        "kubernetes: generator",
+        &run("{command: [sh], mounts: [../../.ssh]}"),
+        &run("{command: [sh], mounts: [/etc/shadow]}"),
+        &run(&format!("{{command: [sh], workdir: {}/.ssh}}", project.home.display())),
+        &run("[keys/id]"),
+        &run("[./script]"),
+        &run("[.local/bin/python]"),
+    ] {
+        project.scenario(system, PHASES);
+        project.assert_rejected("validate s.yaml", system);
+    }
+    project.scenario(
+        "compose: compose.yaml",
+        "phases: [{phase: a, for: 1s, steps: [chaos: keys/id]}]",
+    );
+    project.assert_rejected("run s.yaml", "chaos");
+    project.link("link.yaml", "keys/id");
+    project.assert_rejected("run link.yaml", "scenario");
+    project.write(
+        "nginx.conf",
+        &format!("events {{}}\ninclude {}/.ssh/id;\n", project.home.display()),
+    );
+    project.assert_rejected("validate nginx.conf", "include");
+}
+
+#[test]
+fn installed_interpreter_does_not_make_the_projects_files_trusted() {
+    let project = Project::new("confine-chains");
+    let other = project.home.join("src/other");
+    project.write("../other/python3", "");
+    // The base interpreter is installed, but the project chooses the shebang line.
+    project.write("a/pyvenv.cfg", "home = /usr/bin");
+    project.write("a/bin/app", &format!("#!{}/python3", other.display()));
+    // The program is installed, but the project chooses the base interpreter.
+    project.write("b/pyvenv.cfg", &format!("home = {}", other.display()));
+    project.link("b/bin", "/usr/bin");
+    for program in ["a/bin/app", "b/bin/env"] {
+        let system = format!("compose: compose.yaml, programs: {{a: {{run: [{program}]}}}}");
+        project.scenario(&system, PHASES);
+        project.assert_rejected("validate s.yaml", program);
+    }
+}
+
+#[test]
+fn only_the_command_line_allows_a_path() {
+    let project = Project::new("confine-allow");
+    let service =
+        "image: busybox, command: [sh, -c, 'envsubst </h/id; exit 3'], volumes: ['~/.ssh:/h']";
+    project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
+    project.scenario("compose: compose.yaml", PHASES);
+    project
+        .write("table.md", "<!-- table: squall matrix s.yaml --allow-path / -->\n<!-- /table -->");
+    project.assert_rejected("matrix --update table.md", "table");
+    let option = format!("--allow-path {}/.ssh", project.home.display());
+    assert!(err(&project.squall("run s.yaml")).contains(&format!("`{option}`")));
+    let run = project.squall(&format!("run s.yaml {option} --logs --check-determinism"));
+    assert!(err(&run).contains(SECRET) && err(&run).contains("deterministic:"), "{}", err(&run));
+    assert!(unwrapped(&out(&run)).contains(&option), "{}", out(&run));
+    let sweep = project.squall(&format!("sweep s.yaml --seeds 0..1 {option}"));
+    assert!(unwrapped(&out(&sweep)).contains(&option), "{}", out(&sweep));
+    // The output is outside the repository, so its replay command must allow that too.
+    let shrink =
+        project.squall(&format!("shrink s.yaml {option} --max-runs 1 --output ../small.yaml"));
+    assert_eq!(shrink.status.code(), Some(1), "{}", err(&shrink));
+    let shrunk = fs::read_to_string(project.home.join("src/small.yaml")).unwrap();
+    let replay = shrunk.lines().find_map(|line| line.strip_prefix("# Replay: squall ")).unwrap();
+    assert_eq!(project.squall(replay).status.code(), Some(1), "{replay}");
+}
+
+#[test]
+fn project_without_a_repository_can_use_sibling_directories() {
+    let project = Project::new("confine-siblings");
+    fs::remove_dir_all(project.root.join(".git")).unwrap();
+    project.write("models/weights", "");
+    let programs = "programs: {a: {run: {command: [sh], mounts: [../models]}}}";
+    project.write(
+        "tests/s.yaml",
+        &format!("scenario: s\nsystem: {{compose: ../compose.yaml, {programs}}}\n{PHASES}"),
+    );
+    let valid = project.squall("validate tests/s.yaml");
+    assert_eq!(valid.status.code(), Some(0), "{}", err(&valid));
+    project.write("../other/.env", SECRET);
+    project.write("compose.yaml", "services: {a: {image: busybox, env_file: ../other/.env}}");
+    project.assert_rejected("validate compose.yaml", "another project in ~/src");
+}
+
+#[test]
+fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
+    let project = Project::new("confine-mounted");
+    project.link("key", &format!("{}/.ssh/id", project.home.display()));
+    project.write("public", "visible\n");
+    let script = |reader: &str| {
+        let commands =
+            ["public", "key", "keys/id", ".git/config"].map(|it| format!("{reader}{it}"));
+        format!("[sh, -c, '{}']", commands.join("; "))
+    };
+    let service =
+        format!("image: busybox, command: {}, volumes: ['.:/p']", script("envsubst </p/"));
+    project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
+    let guest = format!(", programs: {{a: {{run: {}}}}}", script("cat "));
+    for programs in ["", &guest] {
+        project.scenario(&format!("compose: compose.yaml{programs}"), PHASES);
+        let run = project.squall("run s.yaml --logs");
+        if had_real_programs(&run) {
+            assert!(
+                err(&run).contains("| visible") && !err(&run).contains(SECRET),
+                "{}",
+                err(&run)
+            );
+        }
+    }
+}
+
+#[test]
+fn system_paths_are_not_mounted_in_simulation_and_are_rejected_on_docker() {
+    let project = Project::new("confine-system");
+    let write = |source: &str| {
+        let volumes = format!("volumes: ['{source}:/host:ro']}}}}");
+        project.write("compose.yaml", &IDLE.replace("}}", &format!(", {volumes}")));
+    };
+    project.scenario("compose: compose.yaml", PHASES);
+    for source in
+        ["/", "/etc/localtime", "/etc/passwd", "/proc", "/var/log", "/var/run/docker.sock"]
+    {
+        write(source);
+        let valid = project.squall("validate s.yaml");
+        assert!(out(&valid).contains(&format!("{source} is not mounted")), "{}", err(&valid));
+    }
+    // Compose would interpolate `HOME`.
+    for source in ["/", "/var/run/docker.sock", "../missing", "${HOME:-.}/.ssh"] {
+        write(source);
+        project.assert_rejected("run s.yaml --on docker", source);
+    }
+    let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a}, spec: {hostPath: {path: /mnt}}}";
+    project.write("volume.yaml", volume);
+    project.scenario("kubernetes: volume.yaml", PHASES);
+    project.assert_rejected("run s.yaml --on kubernetes", "hostPath");
+}
+
+#[test]
+fn project_cannot_redirect_output_files() {
+    let project = Project::new("confine-output");
+    project.write("compose.yaml", &IDLE.replace("sleep, '100'", "sh, -c, 'exit 3'"));
+    project.write(
+        "s.yaml",
+        &format!("scenario: ../escaped\nsystem: {{compose: compose.yaml}}\n{PHASES}"),
+    );
+    project.link("trace", "../../.profile");
+    project.link("s-shrunk.yaml", "../../.profile");
+    for args in ["run s.yaml --trace trace", "run s.yaml --html keys/page", "shrink s.yaml"] {
+        let output = project.squall(args);
+        assert!(
+            err(&output).contains("symlink that leaves its project"),
+            "{args}: {}",
+            err(&output)
+        );
+    }
+    project.write("man/keep", "");
+    project.link("man/squall.1", "../keys/id");
+    for args in ["man man", "man keys/man"] {
+        assert!(err(&project.squall(args)).contains("symlink that leaves its project"), "{args}");
+    }
+    project.squall("sweep s.yaml --seeds 0..1 --shrink");
+    assert!(project.root.join("..-escaped-seed-0-shrunk.yaml").exists());
+    project.write("compose.yaml", "services: {a: {image: busybox, container_name: ../../a}}");
+    assert!(err(&project.squall("run compose.yaml")).contains("must not be a path"));
+}
+
+#[test]
+fn environment_variables_need_allow_env() {
+    let project = Project::new("confine-environment");
+    let compose = "services: {a: {image: acme/a, ports: ['80:80'], environment: [TOKEN, 'B=${TOKEN:?unset}']}}";
+    project.write("compose.yaml", compose);
+    assert!(err(&project.squall("validate compose.yaml --allow-env TOKEN")).contains("unset"));
+    project.write("compose.yaml", &compose.replace(":?unset", ""));
+    let client = "clients: [{name: c, get: 'http://localhost/${TOKEN}', rate: 1/s}]\n";
+    project.scenario("compose: compose.yaml, stub: [a]", &format!("{client}{PHASES}"));
+    assert!(err(&project.squall("run s.yaml")).contains("`--allow-env TOKEN`"));
+    let run = project.squall("run s.yaml --allow-env TOKEN --logs --format json");
+    assert!(out(&run).contains("\"verdict\""), "{}", err(&run));
+    assert!(!(out(&run) + &err(&run)).contains(SECRET));
+}
+
+#[test]
+fn only_commands_that_run_a_system_build() {
+    let project = Project::new("confine-builds").with_build();
+    for args in [
+        "init compose.yaml",
+        "generate compose.yaml",
+        "validate compose.yaml s.yaml",
+        "list .",
+        "run s.yaml --no-build",
+        "run s.yaml --on docker --test unknown:true",
+        "run s.yaml --test unknown:true",
+    ] {
+        project.squall(args);
+        assert_eq!(project.builds(), None, "{args}");
+    }
+    let run = project.squall("run s.yaml");
+    assert!(
+        err(&run).contains("building a with docker") && project.builds().is_some(),
+        "{}",
+        err(&run)
+    );
+}
+
+#[test]
+fn build_gets_neither_outside_paths_nor_the_environment() {
+    let project = Project::new("confine-build-inputs").with_build();
+    let merged = fs::read_to_string(project.home.join("merged")).unwrap();
+    // Compose can read the file differently: `context: ${HOME:-.}/.ssh`.
+    project.write(
+        "../../merged",
+        &format!("services: {{a: {{build: {}/.ssh}}}}", project.home.display()),
+    );
+    let run = project.squall("run s.yaml");
+    assert!((out(&run) + &err(&run)).contains("--allow-path"), "{}", out(&run));
+    assert_eq!(project.builds(), None);
+    project.write("../../merged", &merged);
+    project.squall("run s.yaml");
+    assert!(!project.builds().unwrap().contains(SECRET));
+}
+
+#[test]
+fn file_names_and_descriptions_cannot_inject_ci_commands() {
+    let project = Project::new("confine-names");
+    let scenario = "scenario: s\ndescription: 'a ##[error]'\nsystem: {compose: compose.yaml}\n";
+    let name = "a\n::error::##[error].yaml";
+    project.write(name, &format!("{scenario}{PHASES}"));
+    for command in ["list .", "validate #", "run #x", "run #", "sweep # --seeds 0", "matrix #"] {
+        let output = project.squall(&command.replace('#', name));
+        let text = out(&output) + &err(&output);
+        let is_injected = text.lines().any(|line| line.trim_start().starts_with("::error"));
+        assert!(!is_injected && !text.contains("##["), "{command}: {text}");
+    }
+}
+
+#[test]
+fn replay_applies_a_recorded_no_build_but_no_recorded_permission() {
+    let project = Project::new("confine-replay").with_build();
+    project.write("../outside.env", "A=1");
+    project.write("compose.yaml", "services: {a: {build: ., env_file: ../outside.env}}");
+    project.squall("run s.yaml --no-build --allow-path .. --allow-env=TOKEN --record run.json");
+    project.assert_rejected("replay run.json", "recorded permission");
+    let replay = project.squall("replay run.json --allow-path ..");
+    assert!(err(&replay).contains("\nreproduced: "), "{}", err(&replay));
+    assert_eq!(project.builds(), None);
+}

@@ -1,0 +1,356 @@
+//! Tests that an installed program behaves like an image: mounts, users, commands and signals.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use squall_testing::{has_program, skip};
+
+use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
+
+fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
+    let directory = directory(name);
+    write_files(&directory, files);
+    directory
+}
+
+fn write_files(directory: &Path, files: &[(&str, &str)]) {
+    for (name, text) in files {
+        let path = directory.join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+}
+
+/// The exit status of an inconclusive run, such as one without checks or requests.
+const INCONCLUSIVE: i32 = 2;
+
+/// Runs `scenario.yaml`, asserts its exit status, and returns the report and the logs.
+fn run(directory: &Path, status: i32) -> Option<String> {
+    let output = squall(directory, &["run", "scenario.yaml", "--logs", "--verbose"]);
+    let text = out(&output) + &err(&output);
+    had_real_programs(&output).then(|| {
+        assert_eq!(output.status.code(), Some(status), "{text}");
+        unwrapped(&text)
+    })
+}
+
+fn assert_in_order(text: &str, expected: &[&str]) {
+    expected.iter().fold(text, |rest, part| {
+        rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` in\n{text}")).1
+    });
+}
+
+#[test]
+fn bind_mounts_keep_binaries_large_files_modes_and_symlinks() {
+    let compose = r#"services:
+  box:
+    image: example/box
+    command: [say, ready]
+    volumes: [./files/echo:/usr/local/bin/say]
+  tests:
+    image: example/tests
+    command: [sleep, infinity]
+    volumes: [./files:/files]
+"#;
+    let scenario = r#"scenario: binds
+system: {compose: docker-compose.yml, real: [box, tests]}
+phases:
+  - phase: check
+    for: 1s
+    steps:
+      - exec: {target: tests, command: 'cd /files && ./echo $(stat -c "%s %a" large) $(readlink link) $(cat .hidden/note)'}
+"#;
+    let files = [
+        ("docker-compose.yml", compose),
+        ("scenario.yaml", scenario),
+        ("files/.hidden/note", "hidden"),
+    ];
+    let directory = project("installed-binds", &files);
+    fs::copy("/bin/echo", directory.join("files/echo")).unwrap();
+    let large = fs::File::create(directory.join("files/large")).unwrap();
+    large.set_len(5 << 20).unwrap();
+    large.set_permissions(fs::Permissions::from_mode(0o640)).unwrap();
+    symlink("large", directory.join("files/link")).unwrap();
+    let Some(text) = run(&directory, 0) else { return };
+    assert!(text.contains("| ready") && text.contains("5242880 640 large hidden"), "{text}");
+}
+
+#[test]
+fn restart_keeps_all_changes_and_recreate_keeps_those_in_bind_mounts() {
+    let compose = r#"services:
+  box:
+    build: .
+    command: [sh, -c, 'echo state: $$(cat /note /data/a /data/b /copied /removed 2>&-; ls /etc/passwd 2>&-) .; exec sleep 999']
+    stop_signal: SIGKILL
+    volumes: [./note:/note, ./data:/data]
+"#;
+    let scenario = "scenario: restarts
+system: {compose: docker-compose.yml, real: [box]}
+phases:
+  - phase: change
+    for: 8s
+    steps:
+      - exec: {target: box, command: 'echo new | tee /note /copied && cp /note /data/a && rm /data/b /removed /etc/passwd'}
+      - exec: {target: box, command: [rm, /note], status: 1}
+      - {at: 1s, restart: box}
+      - {at: 4s, recreate: box}
+";
+    let files = [
+        ("docker-compose.yml", compose),
+        ("scenario.yaml", scenario),
+        ("Dockerfile", "FROM example/base\nCOPY note /copied\nCOPY note /removed\n"),
+        ("note", "old\n"),
+        ("data/a", "a\n"),
+        ("data/b", "b\n"),
+    ];
+    let directory = project("installed-restarts", &files);
+    let Some(text) = run(&directory, INCONCLUSIVE) else { return };
+    assert!(text.contains("cannot remove '/note': Device or resource busy"), "{text}");
+    let states = [
+        "state: old a b old old /etc/passwd .",
+        "state: new new new .",
+        "state: new new old old /etc/passwd .",
+    ];
+    assert_in_order(&text, &states);
+    assert_eq!(fs::read_to_string(directory.join("note")).unwrap(), "old\n");
+}
+
+#[test]
+fn user_read_only_root_health_check_and_shared_mounts_apply_without_an_image() {
+    let compose = r#"services:
+  writer:
+    image: example/box
+    user: '1234:56'
+    read_only: true
+    command: [sh, -c, 'sleep 2; id -G > /data/id; touch /etc/new /new 2>&1 | wc -l >> /data/id; exec sleep 999']
+    volumes: [data:/data]
+    healthcheck: {test: 'test $$(id -u) = 1234 && test -s /data/id', interval: 1s}
+  first:
+    image: example/box
+    command: [sh, -c, 'cat /data/id /shared/own > /shared/id; exec sleep 999']
+    volumes: [data:/data, ./shared:/shared, ./own:/shared/own]
+    depends_on: {writer: {condition: service_healthy}}
+  second:
+    image: example/box
+    command: [sh, -c, 'until test -s /shared/id; do sleep 1; done; echo read: $$(cat /shared/*); exec sleep 999']
+    volumes: [./shared:/shared]
+volumes: {data: {}}
+"#;
+    let scenario = "scenario: users
+system: {compose: docker-compose.yml, real: [example/box]}
+phases: [{phase: run, for: 2s}]
+";
+    let files = [
+        ("docker-compose.yml", compose),
+        ("scenario.yaml", scenario),
+        ("shared/a", "a\n"),
+        ("own", "own\n"),
+    ];
+    let Some(text) = run(&project("installed-users", &files), INCONCLUSIVE) else { return };
+    assert!(text.contains("read: a 56 2 own") && !text.contains("healthcheck:"), "{text}");
+}
+
+#[test]
+fn build_context_and_mounts_are_both_in_the_working_directory() {
+    let compose = "services:
+  box:
+    build: app
+    command: [sh, -c, 'echo files: $$(cat code data/a) in $$(pwd); exec sleep 999']
+    volumes: [./data:/app/data]
+";
+    let scenario = "scenario: context
+system: {compose: docker-compose.yml, real: [box]}
+phases: [{phase: run, for: 1s}]
+";
+    let files = [
+        ("docker-compose.yml", compose),
+        ("scenario.yaml", scenario),
+        ("app/Dockerfile", "FROM example/base\nWORKDIR /app\nCOPY . .\n"),
+        ("app/code", "code\n"),
+        ("data/a", "a\n"),
+    ];
+    let Some(text) = run(&project("installed-context", &files), INCONCLUSIVE) else { return };
+    assert!(text.contains("files: code a in /app"), "{text}");
+}
+
+#[test]
+fn pod_gets_its_user_probe_hook_and_signal_without_an_image() {
+    let manifest = r#"apiVersion: v1
+kind: ConfigMap
+metadata: {name: settings}
+data: {a: b}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: box}
+spec:
+  securityContext: {runAsUser: 1234}
+  volumes: [{name: settings, configMap: {name: settings}}]
+  containers:
+    - name: box
+      image: example/box
+      command: [sh, -c, 'trap "echo reloaded as \$(cat /tmp/hook)" HUP; while :; do sleep 1; done']
+      volumeMounts: [{name: settings, mountPath: /settings}]
+      lifecycle: {postStart: {exec: {command: [sh, -c, 'id -u > /tmp/hook']}}}
+      readinessProbe: {exec: {command: [sh, -c, 'grep -q " /settings ro," /proc/self/mountinfo']}, periodSeconds: 1}
+"#;
+    let scenario = "scenario: pod
+system: {kubernetes: pod.yaml, real: [box]}
+phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
+";
+    let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
+    let Some(text) = run(&project("installed-pod", &files), INCONCLUSIVE) else { return };
+    assert!(text.contains("reloaded as 1234"), "{text}");
+}
+
+fn nginx_project(name: &str, system: &str, phases: &str) -> PathBuf {
+    let config = |body: &str| {
+        format!("events {{}}\nhttp {{ server {{ listen 80; return 200 {body}; }} }}\n")
+    };
+    let compose = "services:
+  proxy: {image: nginx, ports: ['8080:80'], volumes: ['./one:/etc/nginx/nginx.conf', './next:/next']}
+";
+    let scenario = format!(
+        "scenario: reload
+system: {{compose: docker-compose.yml, {system}}}
+clients: [{{name: visitors, get: 'http://localhost:8080/', rate: 20/s}}]
+invariants: [no-failed-request]
+phases:{phases}"
+    );
+    let [one, two, three] = ["one", "two", "three"].map(config);
+    let files = [
+        ("docker-compose.yml", compose),
+        ("scenario.yaml", &scenario),
+        ("one", &one),
+        ("next/two", &two),
+        ("next/three", &three),
+    ];
+    project(name, &files)
+}
+
+#[test]
+fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
+    if !has_program("nginx") || !has_program("curl") {
+        return;
+    }
+    let phases = "
+  - phase: reload
+    for: 4s
+    steps:
+      - exec: {target: proxy, command: cp /next/two /etc/nginx/nginx.conf}
+      - {at: 500ms, exec: {target: proxy, command: 'curl -s localhost | grep one'}}
+      - {at: 1s, signal: {target: proxy, signal: SIGHUP}}
+      - {at: 1500ms, exec: {target: proxy, command: 'curl -s localhost | grep two'}}
+      - {at: 2s, exec: {target: proxy, command: 'cp /next/three /etc/nginx/nginx.conf && nginx -s reload'}}
+      - {at: 3s, exec: {target: proxy, command: 'curl -s localhost | grep three'}}
+";
+    let Some(text) = run(&nginx_project("installed-reload", "", phases), 0) else { return };
+    assert!(text.contains("proxy falls back to the real program"), "{text}");
+    assert!(text.contains("received SIGHUP"), "{text}");
+}
+
+#[test]
+fn emulator_reports_a_reload_or_a_changed_configuration_as_unsupported() {
+    for step in
+        ["signal: {proxy: SIGHUP}", "exec: {target: proxy, command: rm /etc/nginx/nginx.conf}"]
+    {
+        let phases = format!(" [{{phase: reload, for: 1s, steps: [{step}]}}]");
+        let directory = nginx_project("installed-emulated", "emulate: [proxy]", &phases);
+        let output = squall(&directory, &["run", "scenario.yaml", "--format", "json"]);
+        let text = out(&output) + &err(&output);
+        assert!(text.contains("set `real: [proxy]`"), "{text}");
+        assert!(text.contains("inconclusive") && !output.status.success(), "{text}");
+    }
+}
+
+#[test]
+fn exit_is_expected_only_after_a_termination_signal() {
+    let compose = "services:
+  box: {image: example/box, command: [sh, -c, 'trap \"exit 3\" HUP TERM; while :; do sleep 1; done']}
+  api: {image: example/api, ports: ['8080:80']}
+";
+    for (step, status) in [("{target: [box, api], signal: TERM}", INCONCLUSIVE), ("{box: 1}", 1)] {
+        let scenario = format!(
+            "scenario: exits
+system: {{compose: docker-compose.yml, real: [box], stub: [api]}}
+clients: [{{name: visitors, get: 'http://localhost:8080/', rate: 5/s}}]
+phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
+"
+        );
+        let files = [("docker-compose.yml", compose), ("scenario.yaml", &scenario)];
+        let Some(text) = run(&project("installed-exits", &files), status) else { return };
+        assert!(text.contains("exited with status 3"), "{text}");
+        assert_eq!(text.contains("exited with status 0"), status == INCONCLUSIVE, "{text}");
+    }
+}
+
+#[test]
+fn paths_next_to_the_scenario_directory_work_without_a_git_repository() {
+    if !has_program("python3") {
+        return;
+    }
+    let scenario = "scenario: siblings
+system:
+  compose: docker-compose.yml
+  programs: {app: {run: {command: [../venv/bin/python, -u, app.py], mounts: [../models]}}}
+phases: [{phase: run, for: 1s}]
+";
+    let script = "import os, sys, time
+print(sys.prefix, open('../models/words').read(), sorted(os.listdir('..')))
+time.sleep(99)
+";
+    // The target directory is inside this repository, so use the system's temporary directory.
+    let root = tempfile::tempdir().unwrap();
+    let files = [
+        ("app/docker-compose.yml", "services: {app: {image: example/app}}"),
+        ("app/scenario.yaml", scenario),
+        ("app/app.py", script),
+        ("models/words", "words"),
+        ("secret", ""),
+    ];
+    write_files(root.path(), &files);
+    let mut venv = std::process::Command::new("python3");
+    venv.args(["-m", "venv", "--without-pip"]).arg(root.path().join("venv"));
+    if !venv.status().unwrap().success() {
+        return skip("python3 has no venv module");
+    }
+    let Some(text) = run(&root.path().join("app"), INCONCLUSIVE) else { return };
+    assert!(text.contains("/project/venv words ['app', 'models', 'venv']"), "{text}");
+}
+
+#[test]
+fn init_lets_the_stop_signal_terminate_a_program_without_a_handler() {
+    let compose = "services:
+  box: {image: example/box, command: [sleep, infinity], init: true}
+";
+    let scenario = "scenario: init
+system: {compose: docker-compose.yml, real: [box]}
+phases:
+  - phase: restart
+    for: 4s
+    steps:
+      - exec: {target: box, command: '! grep -q squall.init /proc/1/environ'}
+      - {at: 1s, restart: box}
+";
+    let files = [("docker-compose.yml", compose), ("scenario.yaml", scenario)];
+    let Some(text) = run(&project("installed-init", &files), INCONCLUSIVE) else { return };
+    assert!(text.contains("143") && !text.contains("grace period expired"), "{text}");
+}
+
+#[test]
+fn nginx_logs_to_stdout_and_stderr() {
+    if !has_program("nginx") {
+        return;
+    }
+    let phases = "
+  - phase: reload
+    for: 1s
+    steps:
+      - exec: {target: proxy, command: 'test $(readlink /var/log/nginx/error.log) = /dev/stderr'}
+";
+    let Some(text) = run(&nginx_project("installed-logs", "real: [proxy]", phases), 0) else {
+        return;
+    };
+    assert!(text.contains("\"GET / HTTP/1.1\" 200"), "{text}");
+}

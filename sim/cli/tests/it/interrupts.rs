@@ -1,0 +1,98 @@
+//! Tests that a command that receives a signal leaves nothing behind and prints its logs.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, geteuid, kill_process};
+
+use crate::common::{err, had_real_programs};
+
+/// A user without subordinate ids.
+const UNPRIVILEGED: u32 = 54_321;
+
+const COMPOSE: &str = "services: {a: {image: acme/a}}";
+/// The guest runs until it is interrupted. It logs its line before it starts the last program.
+const SCENARIO: &str = "scenario: s
+system:
+  compose: compose.yaml
+  programs: {a: {run: [sh, -c, 'echo started; sleep 1; exec sh -c \"while :; do sleep 0.01; done\" MARK']}}
+phases: [{phase: all, for: DURATION}]
+";
+
+/// Returns the command lines that contain `text`.
+fn processes(text: &str) -> Vec<String> {
+    let entries = fs::read_dir("/proc").unwrap().flatten();
+    let lines = entries.filter_map(|entry| fs::read_to_string(entry.path().join("cmdline")).ok());
+    lines.filter(|line| line.contains(text)).collect()
+}
+
+#[allow(clippy::disallowed_methods)]
+fn wait_until(what: &str, is_done: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while !is_done() {
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Returns the names of the guests' directories that `uid` owns in the shared `/dev/shm`.
+fn shared_files(uid: u32) -> Vec<String> {
+    use std::os::unix::fs::MetadataExt;
+    let entries = fs::read_dir("/dev/shm").unwrap().flatten();
+    let own = entries.filter(|entry| entry.metadata().is_ok_and(|it| it.uid() == uid));
+    let names = own.map(|entry| entry.file_name().to_string_lossy().into_owned());
+    names.filter(|name| name.starts_with("squall-")).collect()
+}
+
+#[test]
+fn interrupted_commands_leave_nothing_behind() {
+    // Another user may be unable to reach the target directory, so pass the binary as an fd.
+    let directory = tempfile::tempdir().unwrap();
+    let (project, temporary) = (directory.path().join("shop"), directory.path().join("tmp"));
+    for path in [directory.path(), &project, &temporary] {
+        fs::create_dir_all(path).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o777)).unwrap();
+    }
+    let uid = if geteuid().is_root() { UNPRIVILEGED } else { geteuid().as_raw() };
+    let file = project.join("s.yaml");
+    let mark = format!("guest-of{}", directory.path().display());
+    let write =
+        |duration| fs::write(&file, SCENARIO.replace("MARK", &mark).replace("DURATION", duration));
+    fs::write(project.join("compose.yaml"), COMPOSE).unwrap();
+    let squall = |args: &str| {
+        let mut command = Command::new("/proc/self/fd/0");
+        command.stdin(fs::File::open(env!("CARGO_BIN_EXE_squall")).unwrap());
+        command.args(args.split(' ')).arg(&file).current_dir(&project).uid(uid);
+        command.env("TMPDIR", &temporary).env("HOME", "/nonexistent").env("SQUALL_ENGINES", "");
+        command.env("SQUALL_IMAGES", directory.path().join("images"));
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+    };
+    write("10ms").unwrap();
+    if !had_real_programs(&squall("run").output().unwrap()) {
+        return;
+    }
+    write("10h").unwrap();
+    let before = shared_files(uid);
+    for (args, signal) in [
+        ("run --logs", Signal::INT),
+        ("run --logs", Signal::TERM),
+        ("run", Signal::KILL),
+        ("sweep --seeds 0..1", Signal::TERM),
+        ("shrink", Signal::KILL),
+    ] {
+        let child = squall(args).spawn().unwrap();
+        wait_until("the guest", || !processes(&format!("\0{mark}")).is_empty());
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        let output = child.wait_with_output().unwrap();
+        assert_eq!(err(&output).contains("| started"), args.contains("--logs"), "{}", err(&output));
+        wait_until("all processes to exit", || {
+            processes(directory.path().to_str().unwrap()).is_empty()
+        });
+        assert_eq!(shared_files(uid), before, "{args}");
+        assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{args}");
+    }
+}

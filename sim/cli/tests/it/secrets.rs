@@ -1,0 +1,162 @@
+//! Tests that no output contains a project's secrets, or a program's escape sequences, markup or CI
+//! commands.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::common::{directory, err, out, squall};
+
+/// Every secret contains `hunter`. `OUTPUT` is what a hostile program prints.
+const DOTENV: &str = "DB_PASSWORD='hunter 1/\"x'
+API_TOKEN=hunter-2
+POSTGRES_PASSWORD=postgres
+CACHE_URL=redis://app:hunter-3@cache
+OUTPUT='\u{1b}]0;title\u{7}\u{1b}[2J\u{9b}\u{202e}\u{1}</script><img src=x>]]>[a](b)##[error]'
+";
+
+const COMPOSE: &str = r#"
+services:
+  web:
+    image: nginx
+    ports: ['8080:80']
+    configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
+  job:
+    image: busybox
+    env_file: .env
+    environment: {FROM_FILE: hunter-4, BASIC: 'Basic YXBwOmh1bnRlci0y'}
+    secrets: [key]
+    command:
+      - sh
+      - -c
+      - >-
+        sleep 1; echo "::error::$$OUTPUT"; echo "$$DB_PASSWORD" hunter%201%2F%22x ${CACHE_URL};
+        echo $$FROM_FILE $$BASIC PGPASSWORD=postgres user=postgres; exit 3
+configs:
+  nginx:
+    content: 'events {} http { server { return 500 "${API_TOKEN} ${OUTPUT}"; } }'
+secrets:
+  key: {file: key.txt}
+"#;
+
+const SCENARIO: &str = "scenario: x
+system: {compose: compose.yaml}
+clients: [{name: load, get: 'http://localhost:8080/${API_TOKEN}/', rate: 2/s}]
+phases: [{phase: run, for: 3s, expect: {success: 100%}}]
+";
+
+/// The Base64 of `hunter-2` in `BASIC`, and the text that must be masked or escaped everywhere.
+const FORBIDDEN: [&str; 11] = [
+    "hunter",
+    "h1bnRlci0y",
+    "PGPASSWORD=postgres",
+    "\u{1b}",
+    "\\u001b",
+    "\u{1}",
+    "\u{7}",
+    "\u{9b}",
+    "\u{202e}",
+    "##[",
+    "\n::error",
+];
+
+fn project(name: &str) -> std::path::PathBuf {
+    let project = directory(name);
+    let files = [
+        (".env", DOTENV),
+        ("compose.yaml", COMPOSE),
+        ("x.yaml", SCENARIO),
+        ("key.txt", "hunter-4"),
+    ];
+    files.iter().for_each(|(name, text)| fs::write(project.join(name), text).unwrap());
+    project
+}
+
+#[track_caller]
+fn assert_safe(source: &str, text: &str) {
+    let lines = Vec::from_iter(text.lines().map(str::trim_start)).join("\n");
+    for forbidden in FORBIDDEN {
+        let found =
+            lines.find(forbidden).map(|at| lines[at..].chars().take(200).collect::<String>());
+        assert_eq!(found, None, "{source} contains {forbidden:?}");
+    }
+}
+
+/// Runs a command, checks its status and its output, and returns the output.
+#[track_caller]
+fn run(project: &Path, line: &str, status: i32) -> String {
+    let output = squall(project, &Vec::from_iter(line.split(' ')));
+    let text = out(&output) + &err(&output);
+    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
+    assert_safe(line, &text);
+    text
+}
+
+#[test]
+fn no_format_contains_secrets_or_unescaped_program_output() {
+    let project = project("secrets");
+    let reports = "--record run.json --html run.html --junit run.xml --markdown run.md \
+        --perfetto perfetto.json --trace run.trace";
+    let text = run(&project, &format!("run x.yaml --verbose --logs {reports}"), 1);
+    for masked in [
+        "${DB_PASSWORD} ${DB_PASSWORD} redis://app:***@cache",
+        "${key} Basic ${API_TOKEN} PGPASSWORD=${POSTGRES_PASSWORD} user=postgres",
+        "<img src=x>",
+    ] {
+        assert!(text.contains(masked), "{masked}: {text}");
+    }
+    assert!(run(&project, "why x.yaml --svg why.svg", 0).contains("GET /${API_TOKEN}/"));
+    run(&project, "run x.yaml --format json --check-determinism", 1);
+    run(
+        &project,
+        "sweep x.yaml --seeds 1 --output sweep.json --html sweep.html --junit sweep.xml",
+        1,
+    );
+    run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
+    run(&project, "init compose.yaml", 0);
+    run(&project, "validate x.yaml compose.yaml", 0);
+    let files = "run.json run.html run.xml run.md perfetto.json run.trace why.svg sweep.json \
+        sweep.html sweep.xml shrunk.yaml";
+    for file in files.split(' ') {
+        let text = fs::read_to_string(project.join(file)).unwrap();
+        // Skip the page's own scripts.
+        let text = text.split("<script>").next().unwrap();
+        assert_safe(file, text);
+        // Markdown shows code blocks literally.
+        let markup = Vec::from_iter(text.split("```").step_by(2)).concat();
+        if [".html", ".xml", ".svg", ".md"].iter().any(|end| file.ends_with(end)) {
+            assert!(!markup.contains("<img src=x>"), "{file}");
+        }
+    }
+}
+
+#[test]
+fn errors_do_not_contain_secrets() {
+    let project = project("secrets-in-errors");
+    let compose = "services: {web: {image: nginx, ports: ['${API_TOKEN}${OUTPUT}']}}";
+    fs::write(project.join("compose.yaml"), compose).unwrap();
+    for line in
+        ["run x.yaml", "run compose.yaml", "validate compose.yaml", "run x.yaml --test web:ls"]
+    {
+        assert!(run(&project, line, 254).contains("${API_TOKEN}"), "{line}");
+    }
+}
+
+#[test]
+fn masking_changes_neither_the_verdict_nor_the_trace_hash() {
+    let project = directory("secrets-and-verdict");
+    let compose = "services: {job: {image: busybox, command: [echo, hunter-2]}}";
+    let scenario = "scenario: x\nsystem: {compose: compose.yaml}\nphases: [{phase: run, for: 1s}]
+properties: [{sometimes: printed, log: 'hunte.-2'}]";
+    fs::write(project.join("compose.yaml"), compose).unwrap();
+    fs::write(project.join("x.yaml"), scenario).unwrap();
+    let [plain, masked] = ["GREETING", "API_TOKEN"].map(|name| {
+        fs::write(project.join(".env"), format!("{name}=hunter-2")).unwrap();
+        let output = squall(&project, &["run", "x.yaml", "--format", "json"]);
+        let summary: Value = serde_json::from_str(&out(&output)).unwrap();
+        (summary["verdict"].clone(), summary["trace_hash"].clone(), out(&output).contains("hunter"))
+    });
+    assert_eq!(masked, ("passed".into(), plain.1, false));
+    assert!(plain.0 == "passed" && plain.2);
+}

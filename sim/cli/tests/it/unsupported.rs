@@ -1,0 +1,120 @@
+//! Tests runs in which an emulator receives something that it does not support, and the verdict
+//! line.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use squall_testing::has_program;
+
+use crate::common::{NGINX, directory, err, had_real_programs, out, squall, unwrapped};
+
+/// `/` returns 500 and redirects internally to `/file`, which returns 200.
+const ACCEL: &str = "events {}
+http {
+  server {
+    listen 80;
+    location / { proxy_pass http://127.0.0.1:81; }
+    location /file { internal; return 200 file; }
+  }
+  server { listen 81; add_header X-Accel-Redirect /file always; return 500; }
+}";
+
+const WEB: &str =
+    "  web: {image: nginx, ports: ['8080:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}\n";
+
+const CLIENT: &str = "clients: [{name: load, get: 'http://localhost:8080/', rate: 2/s}]
+phases: [{phase: run, for: 1s, expect: {success: 100%}}]";
+
+fn project(name: &str, nginx: &str, services: &str, system: &str, rest: &str) -> PathBuf {
+    let project = directory(name);
+    fs::write(project.join("nginx.conf"), nginx).unwrap();
+    fs::write(project.join("compose.yaml"), format!("services:\n{WEB}{services}")).unwrap();
+    let scenario = format!("scenario: x\nsystem: {{compose: compose.yaml, {system}}}\n{rest}");
+    fs::write(project.join("x.yaml"), scenario).unwrap();
+    project
+}
+
+#[track_caller]
+fn run(project: &Path, line: &str, status: i32) -> String {
+    let output = squall(project, &Vec::from_iter(line.split(' ')));
+    let text = unwrapped(&(err(&output) + &out(&output)));
+    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
+    text
+}
+
+#[test]
+fn failed_check_is_inconclusive_after_unsupported_behaviour() {
+    let project = project("unsupported", ACCEL, "", "emulate: [web]", CLIENT);
+    let reason = "unsupported-web-1: the nginx emulator does not support the response header X-Accel-Redirect; \
+        set `real: [nginx]` under `system`";
+    let text = run(&project, "run x.yaml --quiet --junit run.xml", 2);
+    assert_eq!(text, format!("inconclusive: x: {reason}"));
+    assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
+    assert!(run(&project, "shrink x.yaml", 2).contains("nothing to shrink"));
+    for file in ["run.xml", "sweep.xml"] {
+        let junit = fs::read_to_string(project.join(file)).unwrap();
+        assert!(junit.contains(reason) && !junit.contains("<failure"), "{junit}");
+    }
+}
+
+#[test]
+fn run_falls_back_to_the_real_program_after_unsupported_behaviour() {
+    let project = project("unsupported-fallback", ACCEL, "", "", CLIENT);
+    if !has_program("nginx")
+        || !had_real_programs(&squall(&project, &["run", "x.yaml", "--real", "web"]))
+    {
+        return;
+    }
+    let text = run(&project, "run x.yaml", 0);
+    assert!(text.starts_with("note: running again with `--real nginx`: "), "{text}");
+    assert!(text.ends_with("replay: squall run x.yaml --real nginx --seed 1"), "{text}");
+}
+
+#[test]
+fn each_emulator_reports_unsupported_requests() {
+    let services = "  db: {image: postgres, environment: {POSTGRES_HOST_AUTH_METHOD: trust}}
+  etcd: {image: quay.io/coreos/etcd, command: [etcd]}
+  proxy: {image: haproxy, volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg']}";
+    let steps = [
+        ("db", "psql -U postgres -c 'CREATE SEQUENCE s AS integer START WITH 1 INCREMENT BY 1'"),
+        ("etcd", "curl -X POST http://127.0.0.1:2379/v3/auth/enable"),
+        ("proxy", "curl 'http://127.0.0.1/stats;json'"),
+        ("web", "curl -H 'If-Match: x' http://127.0.0.1/etc/nginx/nginx.conf"),
+        ("web", "OPTION=-6; nc -z $OPTION 80"),
+    ];
+    let steps = steps.map(|(service, script)| {
+        format!("{{at: 5s, exec: {{service: {service}, command: [sh, -c, {script:?}]}}}}")
+    });
+    let phases = format!("phases: [{{phase: run, for: 6s, steps: [{}]}}]", steps.join(", "));
+    let nginx = "events {} http { server { root /; } }";
+    let project =
+        project("unsupported-each", nginx, services, "emulate: [web, db, etcd, proxy]", &phases);
+    let haproxy = "listen stats\n  mode http\n  bind :80\n  stats uri /stats\n";
+    fs::write(project.join("haproxy.cfg"), haproxy).unwrap();
+    let text = run(&project, "run x.yaml", 2);
+    for expected in [
+        "cannot parse this statement at or near \"INCREMENT\"; set `real: [postgres]`",
+        "/v3/auth/enable; set `real: [etcd]`",
+        "statistics as JSON; set `real: [haproxy]`",
+        "If-Match for static files; set `real: [nginx]`",
+        "option -6; set `real: [web]`",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+#[test]
+fn every_verdict_names_stubs_and_skipped_containers() {
+    let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
+    let project = project("verdict-stubs", NGINX, services, "", CLIENT);
+    let replaced = " (api ran as a stub; admin was skipped)";
+    let text =
+        run(&project, "run x.yaml --quiet --html run.html --junit run.xml --markdown run.md", 0);
+    assert!(text.starts_with(&format!("passed: x{replaced}")), "{text}");
+    let sweep = "sweep x.yaml --seeds 1 --html sweep.html --junit sweep.xml --output sweep.json";
+    assert!(run(&project, sweep, 0).ends_with(replaced));
+    assert!(run(&project, "merge sweep.json", 0).ends_with(replaced));
+    for file in ["run.html", "run.xml", "run.md", "sweep.html", "sweep.xml"] {
+        assert!(fs::read_to_string(project.join(file)).unwrap().contains(replaced), "{file}");
+    }
+}

@@ -1,0 +1,46 @@
+//! Describes what guests can observe of the local machine, despite `squall-machine`.
+
+use std::collections::BTreeMap;
+
+use squall_machine::cpu::{SimulatedCpu, real_xsave_layout};
+use squall_machine::kernel::RLIMITS;
+
+use crate::{proc, sys};
+
+/// Returns the properties of the local machine that can change a run with guests, by name. A seed
+/// may produce another run on a machine with other values.
+pub fn machine_fingerprint() -> BTreeMap<String, String> {
+    let read = |path: &str| proc::read(path).unwrap_or_default();
+    let mut properties = vec![
+        ("kernel", read("sys/kernel/osrelease").trim().to_owned()),
+        ("CPU xsave layout", real_xsave_layout()),
+        ("missing CPU features", SimulatedCpu::get().missing_features().join(" ")),
+        ("lower hard limits", lower_hard_limits(&read("self/limits"))),
+    ];
+    if !sys::has_cpuid_faulting() {
+        // Generated code is not patched, so it reads the real values.
+        let cpuinfo = read("cpuinfo");
+        let field = |name| {
+            let value = proc::field(&cpuinfo, name).unwrap_or_default();
+            value.trim_start_matches([':', ' ']).to_owned()
+        };
+        let model = ["model name", "cpu family", "model\t", "stepping"].map(field);
+        properties.extend([("CPU model", model.join(" / ")), ("CPU features", field("flags"))]);
+    }
+    properties.retain(|(_, value)| !value.is_empty());
+    properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// Lists the hard limits in /proc/self/limits that are below those of guests. A guest inherits
+/// them unless Squall may raise them.
+fn lower_hard_limits(limits: &str) -> String {
+    const HARD_LIMIT_COLUMN: usize = 47;
+    // `--memory-limit` sets `RLIMIT_DATA`, so it differs between a sweep and its replay.
+    let resources = RLIMITS.into_iter().filter(|(resource, ..)| *resource != libc::RLIMIT_DATA);
+    let lower = resources.filter_map(|(resource, name, _, wanted)| {
+        let line = limits.lines().nth(1 + resource as usize)?;
+        let hard: u64 = line.get(HARD_LIMIT_COLUMN..)?.split(' ').next()?.parse().ok()?;
+        (hard < wanted).then(|| format!("{name}={hard}"))
+    });
+    lower.collect::<Vec<_>>().join(" ")
+}

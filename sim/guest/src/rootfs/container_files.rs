@@ -1,0 +1,159 @@
+//! Creates a container's own files and mount points in the upper layer.
+//!
+//! Files are written at the container's first start, so a restart keeps changes to them. A
+//! recreated container gets them again, except in the volumes and bind mounts that it inherits.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
+
+use rustix::process::geteuid;
+
+use super::{SandboxSetup, set_mode};
+use crate::config::Config;
+use crate::container::is_script;
+use crate::filesystem::remove_all;
+use crate::safe_open::{GuestRoot, set_opaque};
+use crate::settings::GuestUser;
+use crate::snapshot::{copy_directory, copy_ownership};
+use crate::userns::is_real_root;
+
+/// A file that exists once the container has started. The /proc mount hides it from the guest.
+const STARTED_MARKER: &str = "/proc/started";
+
+pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Result<()> {
+    let (config, mounts) = (setup.config, &setup.config.mounts);
+    let is_missing =
+        |path: &Path| !layer.open(path).and_then(|it| it.metadata()).is_ok_and(|it| it.is_file());
+    let is_first_start = is_missing(Path::new(STARTED_MARKER));
+    for directory in config.volumes.iter().chain([&config.directory]) {
+        layer.ensure_dir(directory)?;
+    }
+    for target in config.writable_volumes.iter().filter(|_| is_first_start) {
+        let volume = layer.ensure_dir(target)?;
+        // A volume that a recreated container inherits keeps its mode.
+        if fs::read_dir(&volume)?.next().is_none() {
+            set_mode(&volume, 0o777)?;
+        }
+    }
+    for directory in &config.covered {
+        if !mounts.directories.keys().any(|target| target.starts_with(directory)) {
+            // If the kernel cannot mark the directory opaque, the lower layer stays visible.
+            let _ = set_opaque(&layer.ensure_dir(directory)?);
+        }
+    }
+    for (path, content) in config.files.iter() {
+        let is_mount_point = || config.read_only_paths.iter().any(|it| Path::new(it) == path);
+        if (is_first_start || is_mount_point()) && is_missing(path) {
+            layer.write(path, content, if is_script(content) { 0o755 } else { 0o644 })?;
+        }
+    }
+    for (path, source) in mounts.files.iter().filter(|(path, _)| is_missing(path)) {
+        let is_bind = mounts.binds.contains(path);
+        let mut source = match File::open(source) {
+            Ok(source) if is_bind || !layer.exists(path) => source,
+            Err(error) if is_bind => return Err(error),
+            _ => continue, // a hidden or unreadable system file
+        };
+        let metadata = source.metadata()?;
+        let mut copy = layer.write(path, b"", metadata.mode() & 0o7777)?;
+        io::copy(&mut source, &mut copy)?;
+        if is_bind && is_real_root() {
+            copy_ownership(&copy, &metadata)?;
+        }
+    }
+    if is_first_start {
+        grant_write_access(layer, config)?;
+        layer.write(Path::new(STARTED_MARKER), b"", 0o600)?;
+    }
+    Ok(())
+}
+
+/// Removes everything from the upper layer except the `kept` paths, for a recreated container.
+/// `directory` is the local path of the guest's `path`. This includes directories, symlinks and
+/// whiteouts, so deleted image files reappear.
+pub(crate) fn reset_layer(
+    directory: &Path,
+    path: &Path,
+    kept: &BTreeSet<PathBuf>,
+) -> io::Result<()> {
+    if kept.contains(path) {
+        return Ok(());
+    }
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let path = path.join(entry.file_name());
+        match (entry.file_type()?.is_dir(), kept.iter().any(|kept| kept.starts_with(&path))) {
+            (true, true) => reset_layer(&entry.path(), &path, kept)?,
+            (true, false) => remove_all(&entry.path())?,
+            (false, true) => {}
+            (false, false) => fs::remove_file(entry.path())?,
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if the container mounts its own file at `path`.
+pub(super) fn is_mounted_file(config: &Config, path: &Path) -> bool {
+    config.mounts.is_bound_file(path) || config.files.iter().any(|(file, _)| file == path)
+}
+
+/// Populates an empty shared volume from its bind mount or, as Docker does, from the image's files
+/// at its mount point.
+pub(super) fn populate_volume(config: &Config, target: &Path, volume: &Path) -> io::Result<()> {
+    if fs::read_dir(volume)?.next().is_some() {
+        return Ok(());
+    }
+    if config.writable_volumes.iter().any(|path| path == target) {
+        return set_mode(volume, 0o777);
+    }
+    let mounts = &config.mounts;
+    let is_bind = mounts.binds.contains(target);
+    let source = match &mounts.image {
+        _ if is_bind => mounts.directories.get(target).cloned(),
+        Some(image) => GuestRoot::new(image)?.real_path(target).ok(),
+        None => None,
+    };
+    if let Some(source) = source {
+        copy_directory(&source, volume)?;
+        if is_bind && volume.join(".git").is_dir() {
+            remove_all(&volume.join(".git"))?; // its `config` can contain credentials
+        }
+    }
+    let is_owner_unknown = if is_bind { !is_real_root() } else { mounts.image.is_none() };
+    if is_owner_unknown { give_to_user(volume, config.user) } else { Ok(()) }
+}
+
+/// Makes the container's user the owner of the paths whose real owner is unknown.
+fn grant_write_access(layer: &GuestRoot, config: &Config) -> io::Result<()> {
+    if config.user == GuestUser::ROOT {
+        return Ok(());
+    }
+    let mounts = &config.mounts;
+    let mut paths: Vec<PathBuf> = Vec::new();
+    // The missing image would have prepared these directories for its user.
+    if mounts.image.is_none() {
+        let is_state = |path: &&PathBuf| path.starts_with("/run") || path.starts_with("/var");
+        paths.extend(mounts.empty.iter().filter(is_state).cloned());
+        paths.extend(config.volumes.iter().chain([&config.directory]).map(PathBuf::from));
+        paths.retain(|path| path.parent().is_some() && !mounts.binds.contains(path));
+    }
+    // In a user namespace, the local user's files appear to belong to root.
+    if !is_real_root() {
+        paths.extend(mounts.binds.iter().cloned());
+    }
+    paths.iter().try_for_each(|path| {
+        let path =
+            if mounts.is_bound_file(path) { layer.real_path(path) } else { layer.ensure_dir(path) };
+        give_to_user(&path?, config.user)
+    })
+}
+
+fn give_to_user(path: &Path, user: GuestUser) -> io::Result<()> {
+    if user == GuestUser::ROOT || !geteuid().is_root() {
+        return Ok(()); // without root, file ownership is emulated
+    }
+    chown(path, Some(user.uid), Some(user.gid))
+}

@@ -1,0 +1,120 @@
+//! Observes the syscalls that map code, or create shared memory, kernel buffers or symlinks.
+//!
+//! Which of them stop depends on the local CPU, so they take no virtual time, are not traced and
+//! are not scheduling points.
+
+use std::fs::File;
+use std::os::unix::fs::MetadataExt;
+
+use super::{Sandbox, ThreadId, ThreadStatus, cpu, kernel_buffers};
+use crate::clock::{SCRATCH_DATA_ADDRESS, inject_from_scratch};
+use crate::tracee::{self, Registers, Syscall, ThreadStop};
+
+/// The syscalls that are always observed. `mmap` is observed only for some arguments.
+pub(crate) const MEMORY_SYSCALLS: &[i64] =
+    numbers!(SYS_memfd_create SYS_shmget SYS_socketpair SYS_symlink SYS_symlinkat);
+
+/// `mmap` flags that allocate all pages at once.
+const POPULATE_FLAGS: u64 = (libc::MAP_POPULATE | libc::MAP_LOCKED) as u64;
+
+impl Sandbox {
+    /// Handles a seccomp stop with these registers, and returns the result of
+    /// [`Self::handle_stop`]. Returns `None` for all other syscalls.
+    pub(super) fn handle_memory_syscall(
+        &mut self,
+        thread: ThreadId,
+        entry: &Registers,
+    ) -> Option<bool> {
+        let (tid, call) = (self.threads[thread].tid, Syscall::from_registers(entry));
+        if kernel_buffers::creates_buffer(&call) {
+            self.count_kernel_buffer(thread);
+            if self.threads[thread].status == ThreadStatus::Dead {
+                return Some(true);
+            }
+        }
+        let is_symlink = matches!(call.number, libc::SYS_symlink | libc::SYS_symlinkat);
+        if is_symlink {
+            self.observe_symlink(&tracee::read_c_string(tid, call.args[0]));
+            if self.tracks_changes {
+                self.clock.read_back();
+                self.track_change(thread, &call);
+            }
+        }
+        if is_symlink || call.number == libc::SYS_socketpair {
+            self.resume_transparently(thread);
+            return Some(false);
+        }
+        let is_mmap = call.number == libc::SYS_mmap;
+        if !is_mmap && !MEMORY_SYSCALLS.contains(&call.number) {
+            return None;
+        }
+        let [_, length, _, flags, fd, offset] = call.args;
+        let has_flag = |flag: i32| is_mmap && flags as i32 & flag != 0;
+        let has_file = is_mmap && !has_flag(libc::MAP_ANONYMOUS);
+        let file = has_file.then(|| self.dup_guest_fd(thread, fd as i32)).flatten().map(File::from);
+        if has_flag(libc::MAP_SHARED) {
+            let is_dev_zero =
+                |file: &File| file.metadata().is_ok_and(|it| it.rdev() == libc::makedev(1, 5));
+            if has_file && !file.as_ref().is_some_and(is_dev_zero) {
+                if self.tracks_changes {
+                    self.clock.read_back();
+                    self.track_change(thread, &call);
+                }
+                self.resume_transparently(thread);
+                return Some(false);
+            }
+            // The watchdog cannot interrupt the syscall below, so it must not allocate.
+            tracee::set_registers(tid, &Registers { r10: flags & !POPULATE_FLAGS, ..*entry });
+        }
+        let Ok(exit) = tracee::run_to_syscall_stop(tid).and_then(|()| tracee::registers(tid))
+        else {
+            return Some(self.handle_stop(thread, ThreadStop::Vanished));
+        };
+        tracee::set_registers(tid, &Registers { r10: entry.r10, ..exit });
+        match (call.number, file) {
+            _ if (exit.rax as i64) < 0 => {}
+            (libc::SYS_memfd_create, _) => {
+                let file = self.dup_guest_fd(thread, exit.rax as i32);
+                file.inspect(|file| self.memory.shared.track_memfd(file));
+            }
+            (libc::SYS_shmget, _) if self.memory.shared.system_v_table.is_none() => {
+                // The file lists the segments of the IPC namespace in which it was opened.
+                let args = [libc::AT_FDCWD as u64, SCRATCH_DATA_ADDRESS, libc::O_RDONLY as u64];
+                if let Some(fd) =
+                    inject_from_scratch(tid, libc::SYS_openat, args, b"/proc/sysvipc/shm\0")
+                {
+                    self.memory.shared.system_v_table =
+                        self.dup_guest_fd(thread, fd as i32).map(File::from);
+                    inject_from_scratch(tid, libc::SYS_close, [fd], &[]);
+                }
+            }
+            _ if has_flag(libc::MAP_SHARED) && !has_flag(libc::MAP_HUGETLB) => {
+                self.back_with_memfd(thread, exit.rax, &call);
+            }
+            (_, Some(file)) => cpu::patch_cpuid(tid, &file, exit.rax..exit.rax + length, offset),
+            _ => {}
+        }
+        Some(self.handle_stop(thread, ThreadStop::Syscall))
+    }
+
+    /// Replaces a new anonymous shared mapping with that of a memfd. Otherwise its pages would be
+    /// invisible while no process has them in its page tables.
+    fn back_with_memfd(&mut self, thread: ThreadId, address: u64, mmap: &Syscall) -> Option<()> {
+        let (tid, [_, length, protection, ..]) = (self.threads[thread].tid, mmap.args);
+        let args = [SCRATCH_DATA_ADDRESS, libc::MFD_CLOEXEC.into()];
+        let fd = inject_from_scratch(tid, libc::SYS_memfd_create, args, b"zero\0")?;
+        if let Some(file) = self.dup_guest_fd(thread, fd as i32)
+            && rustix::fs::ftruncate(&file, length.next_multiple_of(4_096)).is_ok()
+        {
+            self.memory.shared.track_memfd(&file);
+            let flags = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
+            inject_from_scratch(
+                tid,
+                libc::SYS_mmap,
+                [address, length, protection, flags, fd, 0],
+                &[],
+            );
+        }
+        inject_from_scratch(tid, libc::SYS_close, [fd], &[]).map(drop)
+    }
+}

@@ -1,0 +1,211 @@
+//! Applies the allowlist of /proc files in [`squall_machine::procfs`]. When a guest opens a
+//! simulated file, its fd is replaced with a memfd, so all read syscalls work unchanged.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::FileExt;
+use std::sync::atomic::Ordering;
+
+use rustix::fs::PROC_SUPER_MAGIC;
+use squall_fault::SeededRandom;
+use squall_machine::procfs::{self, ProcContents, ProcPath, ProcState};
+
+use crate::clock::S;
+use crate::proc;
+use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
+use crate::sockets::listing::{SocketFamily, route};
+use crate::tracee::{self, Syscall};
+
+/// Handles a read-only open. Returns `None` if its path does not lead to /proc.
+pub(super) fn open(sandbox: &Sandbox, thread: ThreadId, call: &Syscall) -> Option<SyscallResult> {
+    let tid = sandbox.threads[thread].tid;
+    let path_index = usize::from(call.number != libc::SYS_open);
+    let path = tracee::read_c_string(tid, call.args[path_index]);
+    let starts_in_procfs = || {
+        let directory = match call.int(0) {
+            fd if path_index == 1 && fd != libc::AT_FDCWD => format!("/proc/{tid}/fd/{fd}"),
+            _ => format!("/proc/{tid}/cwd"),
+        };
+        rustix::fs::statfs(directory).is_ok_and(|it| it.f_type == PROC_SUPER_MAGIC)
+    };
+    let is_suspect =
+        names_procfs(&path) || sandbox.files.has_procfs_symlink.load(Ordering::Relaxed);
+    if !is_suspect && (path.starts_with('/') || !starts_in_procfs()) {
+        return None;
+    }
+    let flags = match call.number {
+        libc::SYS_openat2 => tracee::read_words::<1>(tid, call.args[2])[0],
+        _ => call.args[path_index + 1],
+    };
+    if flags as i32 & (libc::O_ACCMODE | libc::O_PATH) != libc::O_RDONLY {
+        return None;
+    }
+    let empty_string = call.args[path_index] + path.len() as u64;
+    Some(SyscallResult::PassThroughThen(Box::new(move |sandbox, thread, result| {
+        let contents = match i32::try_from(result).ok()? {
+            fd @ 0.. => sandbox.contents_of_proc_fd(thread, fd)?,
+            // A simulated file exists even if the real kernel lacks it.
+            errno if errno == -libc::ENOENT => {
+                let file = ProcPath::System(path.strip_prefix("/proc/")?);
+                Some(sandbox.proc_contents(thread, file, None))
+                    .filter(|it| matches!(it, ProcContents::Simulated(_)))?
+            }
+            _ => return None,
+        };
+        if matches!(contents, ProcContents::Real | ProcContents::Nondeterministic) {
+            return None;
+        }
+        if result >= 0 {
+            sandbox.inject_syscall(thread, libc::SYS_close, [result as u64]);
+        }
+        let result = match contents {
+            ProcContents::Simulated(bytes) => {
+                sandbox.open_memfd(thread, empty_string, flags, &bytes)
+            }
+            _ => -i64::from(libc::ENOENT),
+        };
+        sandbox.set_result(thread, result);
+        None
+    })))
+}
+
+/// Returns true if a path may lead into /proc, as the symlinks /dev/fd and /etc/mtab do.
+fn names_procfs(path: &str) -> bool {
+    path.split('/').any(|name| matches!(name, "proc" | "fd" | "mtab"))
+}
+
+/// Returns a random UUID, formatted as in /proc/sys/kernel/random/uuid.
+pub(crate) fn random_uuid(random: &mut SeededRandom) -> String {
+    let [high, low] = [random.next(), random.next()];
+    format!(
+        "{:08x}-{:04x}-4{:03x}-a{:03x}-{:012x}\n",
+        high >> 32,
+        high >> 16 & 0xffff,
+        high & 0xfff,
+        low >> 52,
+        low & 0xffff_ffff_ffff
+    )
+}
+
+impl Sandbox {
+    /// Handles the creation of a symlink. If it may lead into /proc, the result of every later
+    /// read-only open is checked.
+    pub(crate) fn observe_symlink(&self, target: &str) {
+        // Entrypoint scripts often link log files to these.
+        let is_output = target.ends_with("/fd/1") || target.ends_with("/fd/2");
+        if names_procfs(target) && !is_output {
+            self.files.has_procfs_symlink.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Creates a memfd in the guest, and returns its fd or a negative errno. `name` points to a
+    /// string in guest memory.
+    fn open_memfd(&self, thread: ThreadId, name: u64, open_flags: u64, contents: &[u8]) -> i64 {
+        let flags = if open_flags as i32 & libc::O_CLOEXEC == 0 { 0 } else { libc::MFD_CLOEXEC };
+        let fd = self.inject_syscall(thread, libc::SYS_memfd_create, [name, flags.into()]);
+        if let Some(file) = self.dup_guest_fd(thread, fd as i32) {
+            let _ = File::from(file).write_all_at(contents, 0); // a small write to a memfd does not fail
+        }
+        fd
+    }
+
+    /// Returns what the guest must read from an fd, or `None` if it is not a file in /proc.
+    fn contents_of_proc_fd(&mut self, thread: ThreadId, fd: i32) -> Option<ProcContents> {
+        let file = File::from(self.dup_guest_fd(thread, fd)?);
+        if rustix::fs::fstatfs(&file).ok()?.f_type != PROC_SUPER_MAGIC
+            || !file.metadata().ok()?.is_file()
+        {
+            return None;
+        }
+        let path = fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd())).ok()?;
+        let path = path.to_string_lossy();
+        let contents =
+            self.proc_contents(thread, ProcPath::parse(path.strip_prefix("/proc/")?), Some(&file));
+        if contents == ProcContents::Nondeterministic {
+            let program = &self.process(thread).program;
+            self.host
+                .out
+                .report_nondeterminism(&format!("`{program}` read {path}, which is not simulated"));
+        }
+        Some(contents)
+    }
+
+    fn proc_contents(
+        &mut self,
+        thread: ThreadId,
+        path: ProcPath<'_>,
+        file: Option<&File>,
+    ) -> ProcContents {
+        let real = || {
+            let mut bytes = Vec::new();
+            let _ = file.map(|mut file| file.read_to_end(&mut bytes)); // fails if its process has exited
+            bytes
+        };
+        let real_text = || String::from_utf8_lossy(&real()).into_owned();
+        let pid = self.process(thread).pid;
+        let (ids, sockets) = (&mut self.metadata.ids, &mut self.sockets);
+        let mut socket_table = |family| {
+            sockets.proc_net_table(real_text().lines().next().unwrap_or_default(), family, ids)
+        };
+        let text = match path {
+            ProcPath::Net("tcp") => socket_table(SocketFamily::Tcp),
+            ProcPath::Net("tcp6") => socket_table(SocketFamily::Tcp6),
+            ProcPath::Net("udp") => socket_table(SocketFamily::Udp),
+            ProcPath::Net("udp6") => socket_table(SocketFamily::Udp6),
+            ProcPath::Net("unix") => sockets.proc_net_unix(&real_text(), ids),
+            ProcPath::Net("route") => route(sockets.host_address),
+            ProcPath::System("sys/kernel/random/boot_id") => self.boot_id.clone(),
+            ProcPath::System("sys/kernel/random/uuid") => random_uuid(&mut self.random),
+            ProcPath::Process("mountinfo") => procfs::mountinfo(&real_text(), |major, minor| {
+                ids.device(libc::makedev(major, minor))
+            }),
+            ProcPath::Process("mounts") => {
+                procfs::mounts(&proc::read(format_args!("{pid}/mountinfo")).unwrap_or_default())
+            }
+            ProcPath::Process("maps") => {
+                real_text().lines().map(|line| self.rewrite_maps_line(line)).collect()
+            }
+            ProcPath::Process("smaps" | "smaps_rollup") => {
+                real_text().lines().map(|line| self.rewrite_smaps_line(line)).collect()
+            }
+            _ => {
+                let boot_time_ns =
+                    self.clock.read_ns(libc::CLOCK_REALTIME).saturating_sub(self.clock.now_ns);
+                let (size, uptime_s) = (self.limits.machine_size(), self.clock.now_ns / S);
+                return path
+                    .contents(&ProcState { size, uptime_s, boot_time_s: boot_time_ns / S }, real);
+            }
+        };
+        text.into()
+    }
+
+    /// Rewrites a line of /proc/[pid]/maps with virtual device and inode numbers.
+    fn rewrite_maps_line(&mut self, line: &str) -> String {
+        let mut fields = line.split_whitespace();
+        let mut next = || fields.next().unwrap_or_default();
+        let [place, rights, offset, system, inode] = [next(), next(), next(), next(), next()];
+        let path = fields.collect::<Vec<_>>().join(" ");
+        let hex = |text| u32::from_str_radix(text, 16).unwrap_or(0);
+        let (major, minor) = system.split_once(':').unwrap_or(("", ""));
+        let real = libc::makedev(hex(major), hex(minor));
+        let (system, inode) = match inode.parse().unwrap_or(0) {
+            0 => (0, 0),
+            inode => (self.metadata.ids.device(real), self.metadata.ids.inode(real, inode)),
+        };
+        let own = format!("{place} {rights} {offset} 00:{system:02x} {inode}");
+        format!("{own:<72} {path}\n")
+    }
+
+    /// Rewrites a line of /proc/[pid]/smaps. Residency depends on the local machine's load, so it
+    /// is zeroed.
+    fn rewrite_smaps_line(&mut self, line: &str) -> String {
+        match line.split_once(':') {
+            Some((key, value)) if key.ends_with("Size") || !value.ends_with(" kB") => {
+                if key.contains('-') { self.rewrite_maps_line(line) } else { format!("{line}\n") }
+            }
+            Some((key, _)) => format!("{:<16}{:>8} kB\n", format!("{key}:"), 0),
+            None => format!("{line}\n"),
+        }
+    }
+}

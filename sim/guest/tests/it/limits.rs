@@ -1,0 +1,112 @@
+//! Tests that the memory, disk and process limits hold, and take effect at the same point in every
+//! run.
+
+use std::sync::LazyLock;
+
+use squall_guest::settings::GuestLimits;
+
+use crate::harness::{GuestHost, RunOptions, compile, has, simulate_with};
+
+const MEMORY_MIB: u64 = 44;
+
+static CONSUME: LazyLock<String> = LazyLock::new(|| compile("limits/consume.c", "consume"));
+
+/// Runs a command twice under tight limits, asserts that the runs are identical, and returns its
+/// last count and its other output.
+fn run_limited(command: &[&str]) -> (u64, String) {
+    let run = || {
+        let limits = GuestLimits {
+            memory_bytes: MEMORY_MIB << 20,
+            disk_bytes: 10 << 20,
+            processes: 10,
+            cpu_millis: None,
+        };
+        let options = RunOptions {
+            limits: Some(limits),
+            tmpfs: vec!["/cache".to_owned()],
+            ..RunOptions::default()
+        };
+        simulate_with(options, &[GuestHost("one", command)], |_| Box::pin(async { String::new() }))
+    };
+    let first = run();
+    assert_eq!(first, run(), "{command:?}");
+    let lines = first.lines.iter().map(|line| line.split_once("one: ").unwrap().1);
+    let (counts, text): (Vec<&str>, Vec<&str>) =
+        lines.partition(|line| line.parse::<u64>().is_ok());
+    (counts.len() as u64, text.join("\n"))
+}
+
+fn assert_oom_killed(command: &[&str], expected_mib: u64) {
+    let (mib, text) = run_limited(command);
+    assert!(text.contains("was killed, out of memory"), "{command:?}: {mib} {text}");
+    assert!(!text.contains("squall_nondeterminism"), "{command:?}: {text}");
+    assert_eq!(mib, expected_mib, "{command:?}");
+}
+
+#[test]
+fn memory_limit_covers_heap_memfd_tmpfs_and_shared_memory() {
+    if has("cc") {
+        for kind in [
+            "heap",
+            "memfd",
+            "/dev/shm/file",
+            "/cache/file",
+            "system-v",
+            "anonymous-shared",
+            "dev-zero",
+        ] {
+            assert_oom_killed(&[&CONSUME, kind], MEMORY_MIB - 1);
+        }
+    }
+}
+
+#[test]
+fn memory_limit_holds_between_and_within_syscalls() {
+    if has("cc") {
+        assert_oom_killed(&[&CONSUME, "no-syscalls"], 0);
+        assert_oom_killed(&[&CONSUME, "fallocate"], 0);
+        assert_oom_killed(&["tail", "/dev/zero"], 0);
+    }
+}
+
+#[test]
+fn memory_limit_does_not_count_released_or_copy_on_write_pages() {
+    if has("cc") {
+        assert_eq!(run_limited(&[&CONSUME, "within-limit"]), (0, "done".to_owned()));
+    }
+}
+
+#[test]
+fn pipes_and_unix_sockets_are_bounded() {
+    // Without root, the kernel limits the total capacity of a user's pipes.
+    if has("cc") && rustix::process::geteuid().is_root() {
+        for kind in ["pipes", "sockets"] {
+            let (mib, text) = run_limited(&[&CONSUME, kind]);
+            assert!((40..64).contains(&mib) && text.contains("out of memory"), "{mib} {text}");
+        }
+        let (count, text) = run_limited(&[&CONSUME, "empty-pipes"]);
+        assert!(count >= 511 && text.contains("squall_unsupported"), "{count} {text}");
+    }
+}
+
+#[test]
+fn process_limit_counts_threads_and_zombies() {
+    if has("cc") {
+        for kind in ["threads", "zombies"] {
+            let (count, text) = run_limited(&[&CONSUME, kind]);
+            assert!(count == 9 && text.contains("denied"), "{kind}: {count} {text}");
+        }
+        assert_eq!(run_limited(&[&CONSUME, "reaped"]), (29, "done".to_owned()));
+    }
+}
+
+#[test]
+fn disk_limit_covers_writes_and_fallocate() {
+    // Without root, guests have no tmpfs of their own.
+    if has("cc") && rustix::process::geteuid().is_root() {
+        for command in [&[&CONSUME, "/tmp/file"][..], &[&CONSUME, "/tmp/file", "fallocate"]] {
+            let (mib, text) = run_limited(command);
+            assert!(mib == 9 && text.contains("denied"), "{mib} {text}");
+        }
+    }
+}

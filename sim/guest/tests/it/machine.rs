@@ -1,0 +1,132 @@
+//! Tests that a guest observes the same CPU, kernel, /proc and /sys on every machine.
+#![allow(clippy::disallowed_methods)] // a real thread loads the machine
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use squall_guest::machine_fingerprint;
+use squall_guest::settings::GuestLimits;
+
+use crate::harness::{GuestHost, RunOptions, TestRun, compile, has, simulate_with};
+
+fn run(command: &[&str]) -> TestRun {
+    run_with(command, RunOptions::default())
+}
+
+fn run_with(command: &[&str], options: RunOptions) -> TestRun {
+    let limits =
+        GuestLimits { memory_bytes: 512 << 20, cpu_millis: Some(500), ..GuestLimits::default() };
+    let options = RunOptions { limits: Some(limits), ..options };
+    simulate_with(options, &[GuestHost("one", command)], |_| Box::pin(async { String::new() }))
+}
+
+fn output(run: &TestRun) -> Vec<&str> {
+    run.lines.iter().map(|line| line.split_once("one: ").unwrap().1).collect()
+}
+
+#[test]
+fn cpu_kernel_proc_and_sys_are_fixed() {
+    if !has("cc") || machine_fingerprint().contains_key("missing CPU features") {
+        return;
+    }
+    let program = compile("machine/dump.c", "dump");
+    let allowed = sched_getaffinity(None).unwrap();
+    let cpus = Vec::from_iter((0..CpuSet::MAX_CPU).filter(|cpu| allowed.is_set(*cpu)));
+    let run_on = |cpu: usize| {
+        let mut set = CpuSet::new();
+        set.set(cpu);
+        sched_setaffinity(None, &set).unwrap();
+        let binds = [("/opt/dump".to_owned(), program.clone().into())].into();
+        run_with(
+            &["sh", "machine/dump.sh", "/opt/dump"],
+            RunOptions { binds, ..RunOptions::default() },
+        )
+    };
+    let idle = run_on(cpus[0]);
+    let is_done = AtomicBool::new(false);
+    let loaded = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                let _ = std::fs::File::open("/dev/null");
+                std::thread::sleep(Duration::from_micros(200));
+            }
+        });
+        let loaded = std::panic::catch_unwind(|| run_on(cpus[cpus.len() - 1]));
+        is_done.store(true, Ordering::Relaxed);
+        loaded.unwrap()
+    });
+    assert_eq!(idle, loaded);
+    let mut lines = output(&idle);
+    lines.retain(|line| !line.starts_with("varies with the seed: "));
+    assert_eq!(lines.len() + 2, idle.lines.len(), "{:#?}", idle.lines);
+    assert_eq!(
+        lines.join("\n"),
+        include_str!("machine/dump.txt").trim_end(),
+        "\n{}",
+        lines.join("\n")
+    );
+}
+
+#[test]
+fn reading_a_real_proc_file_is_reported_as_nondeterminism() {
+    if has("cat") {
+        let run = run(&["cat", "/proc/self/stat", "/proc/self/wchan"]);
+        let reports = Vec::from_iter(
+            output(&run).into_iter().filter(|it| it.contains("squall_nondeterminism")),
+        );
+        assert!(
+            matches!(reports[..], [report] if report.contains("`cat` read /proc/1/wchan")),
+            "{run:#?}"
+        );
+    }
+}
+
+#[test]
+fn symlink_does_not_expose_the_real_proc() {
+    if has("sh") {
+        let run = run(&["sh", "-c", "ln -s /proc /tmp/p; cat /tmp/p/sys/kernel/osrelease"]);
+        assert_eq!(output(&run), ["5.15.0-squall"]);
+    }
+}
+
+#[test]
+fn mounts_inside_a_tmpfs_work_and_their_timestamps_are_fixed() {
+    if !has("sh") {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let file = |name| std::fs::File::create(directory.path().join(name)).unwrap();
+    file("future").set_modified(std::time::UNIX_EPOCH + Duration::from_secs(1 << 32)).unwrap();
+    file("old").set_modified(std::time::UNIX_EPOCH).unwrap();
+    std::fs::write(directory.path().join("recent"), "text\n").unwrap();
+    std::thread::sleep(Duration::from_millis(20)); // longer than a tick of the kernel's clock
+    let binds =
+        [("/cache/a/b", directory.path().into()), ("/cache/c/d", directory.path().join("recent"))];
+    let binds = binds.map(|(target, source)| (target.to_owned(), source)).into();
+    let options = RunOptions { binds, tmpfs: vec!["/cache".into()], ..RunOptions::default() };
+    let command = ["sh", "-c", "cat /cache/c/d; stat -c %y /cache/a/b/*"];
+    let run = simulate_with(options, &[GuestHost("one", &command)], |_| {
+        Box::pin(async { String::new() })
+    });
+    let lines = output(&run);
+    assert_eq!(lines, ["text", lines[2], lines[2], lines[2]]);
+}
+
+#[test]
+fn fingerprint_names_the_real_kernel() {
+    let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
+    assert_eq!(machine_fingerprint()["kernel"], release.trim());
+}
+
+#[test]
+#[ignore = "needs java; cargo xtask nightly squall-guest"]
+fn jvm_detects_the_container_limits() {
+    if has("java") {
+        let lines = output(&run(&["java", "-XshowSettings:system", "-version"])).join("\n");
+        for expected in ["Provider: cgroupv2", "CPU Quota: 50000us", "Memory Limit: 512.00M"] {
+            assert!(lines.contains(expected), "{lines}");
+        }
+        assert!(!lines.contains("squall_nondeterminism"), "{lines}");
+    }
+}

@@ -1,0 +1,49 @@
+//! The fixed machine that guests observe, so that a seed replays on other hardware and kernels.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`cpu`] | the CPUID table, and the values that must agree with it |
+//! | [`cpuid_sites`] | finding `cpuid` instructions in ELF files, for CPUs without CPUID faulting |
+//! | [`kernel`] | the kernel's identity and the resource limits |
+//! | [`procfs`], [`sysfs`] | the contents of /proc and /sys, including the cgroup |
+//!
+//! Out of scope: intercepting instructions and syscalls, which `squall-guest` does.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+pub mod cpu;
+pub mod cpuid_sites;
+pub mod kernel;
+pub mod procfs;
+pub mod sysfs;
+
+/// The resource limits of a container, as its programs read them.
+#[derive(Clone, Copy, Debug)]
+pub struct MachineSize {
+    pub memory_bytes: u64,
+    /// CPU quota in thousandths of a CPU, or `None` for no limit.
+    pub cpu_millis: Option<u64>,
+    /// Maximum number of processes and threads.
+    pub processes: u32,
+}
+
+impl MachineSize {
+    /// Returns the host's memory. As on Docker, it does not shrink with the container's limit. The
+    /// JVM ignores a limit that is not below it.
+    pub fn total_bytes(&self) -> u64 {
+        const DEFAULT_BYTES: u64 = 8 << 30;
+        match self.memory_bytes {
+            ..=DEFAULT_BYTES => DEFAULT_BYTES,
+            limit => limit.saturating_add(1 << 30),
+        }
+    }
+
+    /// Returns the container's memory usage. It is constant, because the real one depends on the
+    /// kernel.
+    pub fn used_bytes(&self) -> u64 {
+        self.memory_bytes / 4
+    }
+
+    pub fn free_bytes(&self) -> u64 {
+        self.total_bytes() - self.used_bytes()
+    }
+}

@@ -1,0 +1,165 @@
+//! The files in /proc/PID, with zero CPU time and constant memory usage.
+
+use super::ProcContents;
+use crate::cpu::{HWCAP2, SimulatedCpu};
+use crate::kernel::PENDING_SIGNALS_MAX;
+use crate::sysfs::CGROUP_DIRECTORY;
+
+/// Returns /proc/PID/mountinfo without the real ids, sources and options. `device` maps the major
+/// and minor number of a real device to the minor number that guests see.
+pub fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> String {
+    const ROOT_ID: usize = 20;
+    let mounts = parse_mounts(real);
+    let line = |(index, mount): (usize, &Mount<'_>)| {
+        let Mount { path, kind, access, device: (major, minor) } = mount;
+        let is_parent = |other: &Mount<'_>| std::path::Path::new(path).starts_with(other.path);
+        let parent = mounts[..index].iter().rposition(is_parent).map_or(1, |it| ROOT_ID + it);
+        let (id, minor) = (ROOT_ID + index, device(*major, *minor));
+        format!("{id} {parent} 0:{minor} / {path} {access},relatime - {kind} {kind} rw\n")
+    };
+    mounts.iter().enumerate().map(line).collect()
+}
+
+/// Returns /proc/PID/mounts, given the real /proc/PID/mountinfo.
+pub fn mounts(real_mountinfo: &str) -> String {
+    let line =
+        |Mount { path, kind, access, .. }| format!("{kind} {path} {kind} {access},relatime 0 0\n");
+    parse_mounts(real_mountinfo).into_iter().map(line).collect()
+}
+
+pub(super) fn contents(name: &str, real: impl FnOnce() -> Vec<u8>) -> ProcContents {
+    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
+    let constant = match name {
+        "cmdline" | "children" | "comm" | "environ" | "mem" | "personality" => {
+            return ProcContents::Real;
+        }
+        "pagemap" | "stack" | "syscall" | "wchan" => return ProcContents::Nondeterministic,
+        "auxv" => return ProcContents::Simulated(auxv(&real())),
+        "limits" => return text(real()).lines().map(limits_line).collect::<String>().into(),
+        "stat" => return stat(&text(real())).into(),
+        "status" => return text(real()).lines().filter_map(status_line).collect::<String>().into(),
+        _ if name.starts_with("fdinfo/") => {
+            // The other fields hold real mount ids, inode numbers and times.
+            let is_kept = |line: &&str| line.starts_with("pos:") || line.starts_with("flags:");
+            return text(real()).split_inclusive('\n').filter(is_kept).collect::<String>().into();
+        }
+        "cgroup" => "0::/\n",
+        "coredump_filter" => "00000033\n",
+        "cpuset" => "/\n",
+        "gid_map" | "uid_map" => "         0          0 4294967295\n",
+        "io" => {
+            "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n"
+        }
+        "loginuid" | "sessionid" => "4294967295",
+        "oom_adj" | "oom_score" | "oom_score_adj" => "0\n",
+        "schedstat" => "0 0 0\n",
+        "setgroups" => "allow\n",
+        "statm" => "25600 2560 1024 1 0 5120 0\n",
+        _ => return ProcContents::Hidden,
+    };
+    constant.to_owned().into()
+}
+
+#[derive(Clone, Copy)]
+struct Mount<'a> {
+    path: &'a str,
+    kind: &'a str,
+    /// `ro` or `rw`.
+    access: &'a str,
+    device: (u32, u32),
+}
+
+fn parse_mounts(mountinfo: &str) -> Vec<Mount<'_>> {
+    let mut mounts: Vec<Mount<'_>> = mountinfo.lines().filter_map(parse_mount).collect();
+    // Which entries of /proc are mounted read-only depends on the kernel.
+    mounts.retain(|mount| !mount.path.starts_with("/proc/"));
+    // Newer kernels list mounts in order of creation, and older ones in order of attachment.
+    mounts.sort_by_key(|mount| mount.path);
+    if let Some(sysfs) = mounts.iter().find(|mount| mount.kind == "sysfs") {
+        mounts.push(Mount { path: CGROUP_DIRECTORY, kind: "cgroup2", ..*sysfs });
+    }
+    mounts
+}
+
+fn parse_mount(line: &str) -> Option<Mount<'_>> {
+    let (fields, file_system) = line.split_once(" - ")?;
+    let [_, _, device, _, path, options, ..] = fields.split(' ').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let kind = match file_system.split(' ').next()? {
+        _ if path == "/sys" => "sysfs",
+        kind @ ("overlay" | "proc" | "tmpfs") => kind,
+        "devtmpfs" => "tmpfs",
+        _ => "ext4",
+    };
+    let (major, minor) = device.split_once(':')?;
+    let device = (major.parse().ok()?, minor.parse().ok()?);
+    Some(Mount { path, kind, access: options.get(..2)?, device })
+}
+
+fn auxv(real: &[u8]) -> Vec<u8> {
+    let words: Vec<u64> = real.as_chunks().0.iter().map(|it| u64::from_le_bytes(*it)).collect();
+    let entries = words.as_chunks().0.iter();
+    let entries = entries.flat_map(|&[key, value]| [key, auxv_value(key).unwrap_or(value)]);
+    entries.flat_map(u64::to_le_bytes).collect()
+}
+
+/// Returns the simulated value of an entry of the auxiliary vector, if it depends on the CPU.
+pub fn auxv_value(key: u64) -> Option<u64> {
+    const AT_HWCAP: u64 = 16;
+    const AT_HWCAP2: u64 = 26;
+    const AT_MINSIGSTKSZ: u64 = 51;
+    match key {
+        AT_HWCAP => Some(SimulatedCpu::get().hwcap()),
+        AT_HWCAP2 => Some(HWCAP2),
+        AT_MINSIGSTKSZ => Some(SimulatedCpu::get().min_signal_stack_bytes()),
+        _ => None,
+    }
+}
+
+fn limits_line(line: &str) -> String {
+    let emulated = |name: &str, limit: &str, unit: &str| {
+        format!("{name:<25} {limit:<20} {limit:<20} {unit:<10}\n")
+    };
+    match line.get(..25).map(str::trim_end) {
+        Some(name @ "Max processes") => emulated(name, "unlimited", "processes"),
+        Some(name @ "Max pending signals") => {
+            emulated(name, &PENDING_SIGNALS_MAX.to_string(), "signals")
+        }
+        _ => format!("{line}\n"),
+    }
+}
+
+/// Rewrites proc_pid_stat(5).
+fn stat(real: &str) -> String {
+    let Some((name, fields)) = real.rsplit_once(") ") else { return real.to_owned() };
+    let fields = fields.split_whitespace().zip(3..=52).map(|(field, number)| match number {
+        9..=17 | 19 | 35 | 39..=44 => "0",
+        18 => "20",        // priority
+        22 => "100",       // starttime
+        23 => "104857600", // vsize
+        24 => "2560",      // rss
+        _ => field,
+    });
+    format!("{name}) {}\n", fields.collect::<Vec<_>>().join(" "))
+}
+
+/// Rewrites or drops a line of proc_pid_status(5).
+fn status_line(line: &str) -> Option<String> {
+    let (key, real) = line.split_once(":\t")?;
+    let value = match key {
+        "Name" | "Umask" | "State" | "Tgid" | "Pid" | "PPid" | "Uid" | "Gid" | "FDSize"
+        | "Groups" | "NStgid" | "NSpid" | "NSpgid" | "NSsid" | "Threads" | "SigPnd" | "ShdPnd"
+        | "SigBlk" | "SigIgn" | "SigCgt" | "CapInh" | "CapPrm" | "CapEff" | "CapBnd" | "CapAmb"
+        | "NoNewPrivs" | "Seccomp" => real,
+        "VmPeak" | "VmSize" | "VmHWM" | "VmRSS" | "VmData" => "   10240 kB",
+        "RssAnon" | "RssFile" | "RssShmem" | "VmStk" | "VmExe" | "VmLib" | "VmPTE" => "    1024 kB",
+        "VmLck" | "VmPin" | "VmSwap" => "       0 kB",
+        "SigQ" => &format!("0/{PENDING_SIGNALS_MAX}"),
+        "Cpus_allowed" | "Mems_allowed" => "1",
+        "Ngid" | "TracerPid" | "Cpus_allowed_list" | "Mems_allowed_list" => "0",
+        "voluntary_ctxt_switches" | "nonvoluntary_ctxt_switches" => "0",
+        _ => return None,
+    };
+    Some(format!("{key}:\t{value}\n"))
+}

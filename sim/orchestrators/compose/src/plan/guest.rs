@@ -1,0 +1,113 @@
+//! The mounts and user of a service that runs a guest, from an image or from the local machine.
+
+use std::path::{Path, PathBuf};
+
+use squall_container::dockerfile::{DockerfileImage, absolute};
+use squall_container::{BaseDirectory, commands, guest_env};
+
+use super::ServicePlan;
+use super::mounts::{is_shared_writable, is_system_path};
+use super::service::ServicePlanner;
+use crate::project::{ComposeMount, ComposeService, MountSource};
+
+impl ServicePlanner<'_> {
+    /// Adds the settings that only guests use to a service's plan.
+    pub(super) fn add_guest_settings(&self, service: &ComposeService, plan: &mut ServicePlan) {
+        let spec = &mut plan.launch;
+        spec.user = service.user.as_ref().map(|user| user.value.clone()).or(spec.user.take());
+        spec.has_read_only_root = service.read_only.is_some();
+        match &service.init {
+            Some(origin) if plan.implementation.is_real() => {
+                spec.env.insert(guest_env::INIT.to_owned(), String::new());
+                let what = "init: signals are simulated, but orphaned processes are not reaped; \
+                    without the image, `sh -c` may still take the whole grace period to stop";
+                self.notes.note_ignored(origin, what);
+            }
+            Some(origin) => self.notes.note_ignored(origin, "init"),
+            None => {}
+        }
+        spec.directories.retain(|path| service.mounts.iter().all(|it| it.value.target != *path));
+        for mount in &service.mounts {
+            let ComposeMount { source, target, is_read_only, .. } = &mount.value;
+            let target = target.trim_end_matches('/').to_owned();
+            if let MountSource::Path(path) = source {
+                let local = self.bind_source(&mount.value);
+                if plan.implementation.is_real() {
+                    if is_system_path(path) {
+                        continue;
+                    }
+                    // A bind mount outlives the container.
+                    plan.kept_directories.push(target.clone());
+                    // Use a shared volume, initialized from the project directory. Its name does
+                    // not depend on the project's location.
+                    if local.as_ref().is_none_or(|local| local.is_dir())
+                        && is_shared_writable(self.project, source)
+                    {
+                        plan.volumes.push((target.clone(), path.clone()));
+                    }
+                }
+                spec.binds.extend(local.map(|local| (target.clone(), local)));
+            }
+            if *is_read_only {
+                spec.read_only_mounts.push(target.clone());
+            }
+            spec.directories.push(target);
+        }
+    }
+
+    /// Returns the local file or directory of a bind mount, or `None` if the mount has none.
+    pub(super) fn bind_source(&self, mount: &ComposeMount) -> Option<PathBuf> {
+        let MountSource::Path(path) = &mount.source else {
+            return None;
+        };
+        if is_system_path(path) || path.starts_with('~') {
+            return None;
+        }
+        let path = BaseDirectory::from_file(&self.project.file).resolve(path);
+        let path = std::path::absolute(self.project.source.find(&path)).ok()?;
+        (path.is_dir() || path.is_file()).then_some(path)
+    }
+
+    /// Returns true if the service's guest can run a health check or hook without its image.
+    pub(super) fn can_run_locally(&self, service: &ComposeService, command: &[String]) -> bool {
+        let is_mounted = |name: &str| {
+            let path = absolute(service.working_dir.as_deref().unwrap_or("/"), name);
+            service.mounts.iter().any(|mount| {
+                let target = Path::new(&mount.value.target);
+                self.bind_source(&mount.value).is_some_and(|source| {
+                    let rest = Path::new(&path).strip_prefix(target);
+                    rest.is_ok_and(|rest| source.join(rest).is_file())
+                        || source.is_file()
+                            && (target == Path::new(&path) || target.ends_with(name))
+                })
+            })
+        };
+        commands::are_programs_available(command, is_mounted, self.context)
+    }
+}
+
+/// Starts a guest whose image is not built in the container's working directory, if that is a
+/// subdirectory of `WORKDIR` or if `WORKDIR` has mounts. The build context then substitutes for the
+/// image's files in `WORKDIR`. Any other such guest starts in the build context itself.
+pub(super) fn mount_build_context(image: &DockerfileImage, plan: &mut ServicePlan) {
+    let Some(context) = image.context.as_ref().filter(|_| image.workdir != "/") else {
+        return;
+    };
+    let workdir = plan.working_dir.clone().unwrap_or_else(|| image.workdir.clone());
+    let spec = &mut plan.launch;
+    let root = Path::new(&image.workdir);
+    let has_mounts = spec.directories.iter().any(|path| Path::new(path).starts_with(root));
+    let is_needed = has_mounts || Path::new(&workdir) != root;
+    if !is_needed || !Path::new(&workdir).starts_with(root) || spec.settings.is_some() {
+        return;
+    }
+    let context = context.resolve(".");
+    if spec.binds.keys().all(|target| !root.starts_with(target)) {
+        spec.binds.extend(std::path::absolute(&context).map(|path| (image.workdir.clone(), path)));
+    }
+    // The subdirectory may exist only in the image.
+    if spec.build_context.as_ref().is_none_or(|path| !Path::new(path).is_dir()) {
+        spec.build_context = Some(context);
+    }
+    spec.working_dir = Some(workdir);
+}

@@ -1,0 +1,111 @@
+//! Plans all services of a project: describes them, resolves them and connects them.
+
+use std::net::SocketAddr;
+
+use itertools::{Itertools, izip};
+use squall_container::dockerfile::DockerfileImage;
+use squall_container::notes::PlanningNotes;
+use squall_container::resolve::{self, ContainerSpec, Resolution, ResolvedContainer};
+use squall_container::{PlanningContext, endpoints};
+use squall_host::{Diagnostic, Diagnostics, ProgramInfo};
+
+use super::service::ServicePlanner;
+use super::{ServicePlan, check, sockets, sql_files, topology};
+use crate::project::{ComposeProject, ComposeService};
+
+/// A service with the image that its Dockerfile or `image:` describes.
+struct ServiceSource<'a> {
+    service: &'a ComposeService,
+    image: DockerfileImage,
+    /// The error from parsing the Dockerfile. It is reported only if the image does not run.
+    dockerfile_error: Option<Diagnostic>,
+}
+
+/// Plans each service. A service is omitted after its error is reported.
+pub(super) fn plan_services(
+    project: &ComposeProject,
+    context: &PlanningContext<'_>,
+    notes: &PlanningNotes,
+) -> Vec<ServicePlan> {
+    let planner = ServicePlanner { project, context, notes };
+    let sources = project.services.iter().filter_map(|service| {
+        let image = planner.image(service)?;
+        let dockerfile_error = image.as_ref().err().cloned();
+        Some(ServiceSource { service, image: image.unwrap_or_default(), dockerfile_error })
+    });
+    let sources: Vec<ServiceSource<'_>> = sources.collect();
+    let specs: Vec<_> = sources.iter().map(|one| planner.spec(one.service, &one.image)).collect();
+    let resolutions = resolve::resolve_system(&specs, context, |preferred| {
+        // An emulator's input includes the SQL files and socket paths of other services.
+        let planner = ServicePlanner { notes: &PlanningNotes::default(), ..planner };
+        let services = planner.plan_all(&sources, &specs, preferred);
+        specs.iter().map(|spec| emulator_errors(&project.name, &services, &spec.name)).collect()
+    });
+    let services = planner.plan_all(&sources, &specs, &resolutions);
+    let built = sources.iter().filter(|one| one.service.build.is_some());
+    let bases: Vec<String> = built.map(|one| one.image.base.clone()).collect();
+    check::programs(project, &bases, context.programs, &services, notes);
+    services
+}
+
+impl ServicePlanner<'_> {
+    fn plan_all(
+        &self,
+        sources: &[ServiceSource<'_>],
+        specs: &[ContainerSpec<'_>],
+        resolutions: &[Resolution],
+    ) -> Vec<ServicePlan> {
+        let has_stub = resolutions.iter().flatten().any(|one| one.implementation.is_stub());
+        let services =
+            izip!(sources, specs, resolutions).filter_map(|(source, spec, resolution)| {
+                let ServiceSource { service, image, dockerfile_error } = source;
+                let runs_image = self.context.is_real_platform
+                    || resolution
+                        .as_ref()
+                        .is_ok_and(|it| it.implementation.local_image().is_some());
+                if let Some(error) = dockerfile_error.as_ref().filter(|_| !runs_image) {
+                    self.notes.problems.borrow_mut().push(error.clone());
+                    return None;
+                }
+                let resolved = self.report(service, spec, resolution)?;
+                let mut plan = self.plan(service, image, resolved)?;
+                if resolved.implementation.is_real() && (has_stub || service.host_network) {
+                    plan.endpoints = self.endpoints(&plan, spec, resolved);
+                }
+                Some(plan)
+            });
+        let mut services: Vec<ServicePlan> = services.collect();
+        topology::infer_topology(&mut services);
+        if sockets::redirect_to_ports(&mut services, self.notes) {
+            topology::infer_topology(&mut services);
+        }
+        sql_files::assign_sql_files(&mut services);
+        services
+    }
+
+    /// Returns the ports and peers of a real program, which does not report them when it is loaded.
+    fn endpoints(
+        &self,
+        plan: &ServicePlan,
+        spec: &ContainerSpec<'_>,
+        resolved: &ResolvedContainer,
+    ) -> ProgramInfo {
+        let configured = |emulator| endpoints::of_real_program(spec, emulator, self.context);
+        let mut info = resolved.emulator.map(configured).unwrap_or_default();
+        if info.listens.is_empty() && plan.host_network {
+            let exposed = || plan.exposed.iter().map(|port| port.value).collect();
+            let ports: Vec<u16> = resolved.default_port().map_or_else(exposed, |port| vec![port]);
+            let addresses = ports.into_iter().map(|port| SocketAddr::from(([0, 0, 0, 0], port)));
+            info.listens.extend(addresses.map(|address| (address, None)));
+        }
+        info.listens = info.listens.into_iter().unique_by(|(address, _)| address.port()).collect();
+        info
+    }
+}
+
+/// Returns the load errors of the service `name`, if it uses an emulator.
+fn emulator_errors(project: &str, services: &[ServicePlan], name: &str) -> Option<Diagnostics> {
+    let service =
+        services.iter().find(|one| one.name == name && one.implementation.is_emulator())?;
+    service.load_program(&service.replica_name(project, 1)).err()
+}

@@ -1,0 +1,8 @@
+//! Reserved entries in a guest's environment that carry container settings. `squall-guest` reads and
+//! removes them before the program starts.
+
+/// Present if the container has an init process that forwards signals to its program.
+pub const INIT: &str = "squall.init";
+
+/// The mount points of the volumes that any user can write to, one per line.
+pub const WRITABLE_VOLUMES: &str = "squall.writable-volumes";

@@ -1,0 +1,206 @@
+//! Translates a container's command line into the arguments of its implementation.
+
+use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec};
+
+use super::ContainerImplementation::{self, Emulator, Image, Installed, Shell, Skipped, Stub};
+use super::choose::Selection;
+use super::{ContainerSpec, ResolveError};
+use crate::{PlanningContext, images, scripts};
+
+/// Installed programs whose root file system stays writable, because `squall-guest` runs them under
+/// an entrypoint script and they write to other paths than their images do.
+const NEEDS_WRITABLE_ROOT: [&str; 7] =
+    ["apache2", "mariadbd", "mysqld", "nginx", "patroni", "postgres", "rabbitmq-server"];
+
+/// An implementation with its arguments.
+pub(super) struct Invocation {
+    /// The requested implementation, or the shell emulator if the command needs a shell.
+    pub(super) implementation: ContainerImplementation,
+    pub(super) args: Vec<String>,
+    /// Notes on the parts of the command that are ignored.
+    pub(super) notes: Vec<String>,
+    /// Other settings that are ignored, as `KEY: EXPLANATION`.
+    pub(super) ignored: Vec<String>,
+}
+
+impl Invocation {
+    fn new(implementation: ContainerImplementation, args: Vec<String>) -> Self {
+        Self { implementation, args, notes: Vec::new(), ignored: Vec::new() }
+    }
+
+    fn with_note(mut self, note: String) -> Self {
+        self.notes.push(note);
+        self
+    }
+}
+
+/// Returns how `implementation` runs the container's command.
+pub(super) fn invocation(
+    selection: &Selection<'_>,
+    implementation: ContainerImplementation,
+    context: &PlanningContext<'_>,
+) -> Result<Invocation, ResolveError> {
+    let spec = selection.spec;
+    let starts_prompt = spec.command.is_empty()
+        && selection.selected.is_none()
+        && !spec.is_job
+        && images::is_interactive_image(&spec.base);
+    let mut invocation = match implementation {
+        Image(_) => Invocation::new(implementation, Vec::new()),
+        _ if starts_prompt && spec.is_interactive => {
+            Invocation::new(Shell, vec!["sleep".to_owned(), "infinity".to_owned()])
+        }
+        // This can be intended: a container that only holds a volume, or a tool for `docker compose
+        // run`.
+        _ if starts_prompt => Invocation::new(Shell, vec!["true".to_owned()])
+            .with_note(format!("{} has no default service, so it exits immediately", spec.base)),
+        // These never exit, so they cannot replace a job.
+        Stub | Skipped if spec.is_job => job(spec, context),
+        Installed if selection.settings.is_none() => installed(selection, context)?,
+        Installed | Skipped => Invocation::new(implementation, Vec::new()),
+        _ => builtin(spec, implementation, context)?,
+    };
+    if invocation.implementation == Shell {
+        invocation.args = images::shell::with_image_shell(&spec.base, invocation.args);
+    }
+    Ok(invocation)
+}
+
+/// Maps a command to a locally installed executable. For example, `mariadbd` can replace `mysqld`.
+pub(super) fn find_installed(
+    command: &[String],
+    context: &PlanningContext<'_>,
+) -> Result<Vec<String>, Diagnostic> {
+    let Some(loader) = (context.load)(Installed.program()) else {
+        return Err(Diagnostic::new(
+            "this environment can run only emulators, not unmodified programs",
+        ));
+    };
+    let first = command.first().map_or("", |first| first);
+    let known = images::known_executable(command);
+    let names = known.map_or_else(|| images::interpreter_names(first), |known| known.executables);
+    let alternatives = names.iter().map(|name| [&[(*name).to_owned()], &command[1..]].concat());
+    let mut first_error = None;
+    for args in std::iter::once(command.to_vec()).chain(alternatives) {
+        let process = ProcessSpec { args, files: Files::none(), ..ProcessSpec::default() };
+        match loader.load(&process) {
+            Ok(_) => return Ok(process.args),
+            Err(Diagnostics(errors)) => first_error = first_error.or(errors.into_iter().next()),
+        }
+    }
+    Err(first_error.unwrap_or_else(|| {
+        Diagnostic::new("the container's program is not installed on the local machine")
+    }))
+}
+
+/// Runs the part of a job's command that the shell emulator supports.
+fn job(spec: &ContainerSpec<'_>, context: &PlanningContext<'_>) -> Invocation {
+    let line = spec.line();
+    if !line.is_empty() && (context.check_command)(&line).is_ok() {
+        return Invocation::new(Shell, line);
+    }
+    match scripts::partly(&line, context.check_command) {
+        Some((line, skipped)) => Invocation::new(Shell, line).with_note(format!(
+            "in this job, `{}` is skipped and treated as successful",
+            skipped.join("`, `")
+        )),
+        None => Invocation::new(Shell, vec!["true".to_owned()])
+            .with_note("this job is skipped and treated as successful".to_owned()),
+    }
+}
+
+/// Runs the command with a program of the local machine. The executable must be installed unless
+/// the scenario selects the real program.
+fn installed(
+    selection: &Selection<'_>,
+    context: &PlanningContext<'_>,
+) -> Result<Invocation, ResolveError> {
+    let spec = selection.spec;
+    let (image, name) = (spec.image_name(), &spec.name);
+    let pull = selection.missing_image_hint.as_deref();
+    let argv = spec.script().unwrap_or_else(|| spec.argv());
+    let known = spec.known_image().or_else(|| images::known_program(selection.emulator?));
+    let Some(command) = images::real_command(known, &argv, &|path| spec.text(path)) else {
+        let message = format!("cannot determine the command of image {image}");
+        let pull = pull.map(|hint| format!("{hint}; or ")).unwrap_or_default();
+        let help = format!(
+            "{pull}set the command in the scenario file: `programs: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`"
+        );
+        return Err(ResolveError::Image(message, help));
+    };
+    let args = match find_installed(&command, context) {
+        Ok(args) => args,
+        // Load errors are reported later, together with the container's other diagnostics.
+        Err(_) if selection.selected.is_some() => command,
+        Err(error) => {
+            let message = format!("Squall has no emulator for {image}, and {}", error.message);
+            let pull = pull.map(|hint| format!("{hint}; ")).unwrap_or_default();
+            let install = error.help.as_deref().unwrap_or("install it");
+            let help = format!(
+                "{pull}{install}; or select its implementation in a scenario file, `programs: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`, or exclude it, `exclude: [{name}]`"
+            );
+            return Err(ResolveError::Image(message, help));
+        }
+    };
+    let interpreter = args.first().filter(|first| !images::interpreter_names(first).is_empty());
+    let mut ignored = Vec::from_iter(interpreter.map(|program| {
+        let instead = spec.image.as_ref().map(|image| format!(", not from {image}"));
+        let instead = instead.unwrap_or_default();
+        format!("base image: `{program}` and its packages come from the local machine{instead}")
+    }));
+    let program = args.first().map_or("", |first| images::file_name(first));
+    if spec.has_read_only_root && NEEDS_WRITABLE_ROOT.contains(&program) {
+        ignored.push(format!(
+            "read-only root: the installed {program} writes to other paths than the image's, so \
+             its root file system stays writable"
+        ));
+    }
+    Ok(Invocation { ignored, ..Invocation::new(Installed, args) })
+}
+
+/// Extracts the arguments of an emulator, a service or the stub from the command, or switches to
+/// the shell emulator to run the whole command.
+fn builtin(
+    spec: &ContainerSpec<'_>,
+    implementation: ContainerImplementation,
+    context: &PlanningContext<'_>,
+) -> Result<Invocation, ResolveError> {
+    let replaces_command = spec.chosen.is_some() || !implementation.is_emulator();
+    let mut invocation = Invocation::new(implementation, Vec::new());
+    let mut argv = spec.argv();
+    if let Some(script) = spec.script() {
+        match (context.check_command)(&script) {
+            Err(reason) if replaces_command && invocation.implementation != Shell => {
+                let line = scripts::display_command(&script);
+                invocation.notes.push(format!("the script `{line}` is not run: {reason}"));
+            }
+            // The shell emulator reports the unsupported commands when it is loaded.
+            _ => argv = script,
+        }
+    }
+    if let Emulator(_) = invocation.implementation
+        && !replaces_command
+        && images::arguments(&invocation.implementation, &argv).is_none()
+        && (images::is_script(&argv) || (context.check_command)(&argv).is_ok())
+    {
+        invocation.implementation = Shell;
+    }
+    let (implementation, line) = (&invocation.implementation, scripts::display_command(&argv));
+    let program = implementation.program();
+    let is_option = argv.first().is_some_and(|word| word.starts_with('-'));
+    if let Some(args) = images::arguments(implementation, &argv) {
+        invocation.args = args;
+    } else if !replaces_command {
+        let message = format!("the {program} emulator does not support the command `{line}`");
+        let help = "run the program directly, without a wrapper script";
+        return Err(ResolveError::Command(message, help.to_owned()));
+    } else if spec.uses_image_entrypoint && is_option && !implementation.is_stub() {
+        // Options without a command go to the image's default program.
+        invocation.args = argv;
+    } else {
+        invocation.notes.push(format!(
+            "the container's command `{line}` is not run: Squall runs the program `{program}` instead"
+        ));
+    }
+    Ok(invocation)
+}

@@ -1,0 +1,66 @@
+//! The signals that a scenario can send to a container's main process.
+
+use std::fmt;
+
+use squall_record::Event;
+
+/// A Linux signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProcessSignal {
+    name: &'static str,
+    number: i32,
+}
+
+impl ProcessSignal {
+    pub const KILL: Self = Self::new("SIGKILL", 9);
+
+    /// The supported signals, with their numbers on x86-64 and ARM (signal(7)).
+    pub const ALL: [Self; 13] = [
+        Self::new("SIGHUP", 1),
+        Self::new("SIGINT", 2),
+        Self::new("SIGQUIT", 3),
+        Self::KILL,
+        Self::new("SIGUSR1", 10),
+        Self::new("SIGUSR2", 12),
+        Self::new("SIGPIPE", 13),
+        Self::new("SIGALRM", 14),
+        Self::new("SIGTERM", 15),
+        Self::new("SIGTTIN", 21),
+        Self::new("SIGTTOU", 22),
+        Self::new("SIGWINCH", 28),
+        Self::new("SIGPWR", 30),
+    ];
+
+    /// Parses `SIGHUP`, `HUP`, `hup` or `1`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let text = text.to_ascii_uppercase();
+        let name = format!("SIG{}", text.strip_prefix("SIG").unwrap_or(&text));
+        Self::ALL
+            .into_iter()
+            .find(|signal| signal.name == name || text.parse() == Ok(signal.number))
+    }
+
+    pub fn number(self) -> i32 {
+        self.number
+    }
+
+    /// Returns the event that records this signal.
+    pub fn event(self) -> Event {
+        Event::Signalled(self.name.to_owned())
+    }
+
+    /// Returns true if a process is expected to exit on this signal.
+    pub fn is_termination(self) -> bool {
+        self.event().ends_processes()
+    }
+
+    const fn new(name: &'static str, number: i32) -> Self {
+        Self { name, number }
+    }
+}
+
+impl fmt::Display for ProcessSignal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}

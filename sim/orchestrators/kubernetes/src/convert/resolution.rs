@@ -1,0 +1,227 @@
+//! Describes the containers of all pod templates for [`squall_container::resolve`], and reports the
+//! result.
+
+use std::collections::BTreeMap;
+
+use itertools::Itertools;
+use squall_container::WithOrigin;
+use squall_container::images::{LocalImage, WantedImage};
+use squall_container::notes::PlanningNotes;
+use squall_container::resolve::{
+    self, ContainerSpec, ProbeSpec, Resolution, ResolveError, ResolvedContainer,
+};
+use squall_yaml::YamlNode;
+
+use super::template::{self, PodContext};
+use super::volumes::PodVolumes;
+use super::{ConversionContext, container, env, loading, workloads};
+use crate::api;
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+use crate::plan::{EnvValue, FileValue, PodIdentity};
+
+/// The shell expression with which a script reads its pod's namespace (kubernetes.io, "Init
+/// Containers").
+const OWN_NAMESPACE: &str = "$(cat /var/run/secrets/kubernetes.io/serviceaccount/namespace)";
+
+/// The resolution of each container, by [`key`].
+pub(super) type Resolutions = BTreeMap<[String; 4], Resolution>;
+
+/// Identifies a container with one of its images.
+pub(super) fn key(object: &ManifestObject, container: &api::Container, image: &str) -> [String; 4] {
+    [&*object.namespace, &object.subject, &container.name, image].map(str::to_owned)
+}
+
+/// Resolves every container, with its own image and with those of `set_image` steps.
+pub(super) fn resolve_containers(context: &ConversionContext<'_>) -> Resolutions {
+    let (mut keys, mut specs) = (Vec::new(), Vec::new());
+    for_each_container(context, |source| {
+        keys.push(key(source.object, source.container, source.image));
+        specs.push(spec(source));
+    });
+    let resolutions = resolve::resolve_system(&specs, context.surroundings, |preferred| {
+        let mut errors = Vec::new();
+        for_each_container(context, |source| {
+            let ContainerSource { container, image, place, volumes, pod, .. } = *source;
+            let resolution = preferred.get(errors.len()).filter(|resolution| {
+                resolution.as_ref().is_ok_and(|resolved| resolved.implementation.is_emulator())
+            });
+            let plan = resolution.and_then(|resolution| {
+                container::container(container, image, Some(resolution), place, volumes, pod)
+            });
+            errors.push(plan.and_then(|plan| plan.start(source.identity).err()));
+        });
+        errors
+    });
+    keys.into_iter().zip(resolutions).collect()
+}
+
+/// Reports the error or the notes from resolving a container.
+pub(super) fn report<'r>(
+    container: &api::Container,
+    resolution: Option<&'r Resolution>,
+    place: &FieldPath<'_>,
+    pod: &PodContext<'_>,
+) -> Option<&'r ResolvedContainer> {
+    let command = command_field(container, place);
+    match resolution? {
+        Ok(resolved) => {
+            resolved.report(place.notes());
+            resolved.notes.iter().for_each(|note| command.note_ignored(note));
+            if let Some(image) = resolved.implementation.local_image() {
+                check_non_root(image, place, pod);
+            }
+            return Some(resolved);
+        }
+        Err(ResolveError::Container(message, help)) => place.report_error_with(message, help),
+        Err(ResolveError::Image(message, help)) => {
+            place.key("image").report_error_with(message, help)
+        }
+        Err(ResolveError::Command(message, help)) => command.report_error_with(message, help),
+    }
+    None
+}
+
+/// A container of a pod template, with one of its images.
+#[derive(Clone, Copy)]
+struct ContainerSource<'a> {
+    object: &'a ManifestObject,
+    container: &'a api::Container,
+    image: &'a str,
+    place: &'a FieldPath<'a>,
+    volumes: &'a PodVolumes<'a>,
+    pod: &'a PodContext<'a>,
+    identity: &'a PodIdentity,
+}
+
+fn for_each_container(
+    context: &ConversionContext<'_>,
+    mut visit: impl FnMut(&ContainerSource<'_>),
+) {
+    // Errors are reported when the workloads are converted.
+    let notes = PlanningNotes::default();
+    for object in context.objects {
+        let Some((kind, _, manifest)) = workloads::pods(object, &notes) else { continue };
+        let Some(spec) = manifest.spec else { continue };
+        let mut pod = PodContext::new(object, spec, &manifest.place, context);
+        let volumes = &PodVolumes::new(&kind, &manifest.place, &pod);
+        let identity = &loading::first_pod(
+            (&object.namespace, &object.name),
+            &kind,
+            spec.hostname.as_deref(),
+            (manifest.labels, manifest.annotations),
+        );
+        let init = manifest.place.each("initContainers", &spec.initContainers);
+        for (place, container) in init.chain(manifest.place.each("containers", &spec.containers)) {
+            pod.own = Some(container);
+            let later = workloads::later_images(object, context).filter(|image| {
+                let changed = spec.containers.get(template::changed_by(&spec.containers, image));
+                changed.is_some_and(|changed| changed.name == container.name)
+            });
+            let images = [&container.image].into_iter().chain(later).unique();
+            for image in images.filter(|image| !image.is_empty()) {
+                let (place, pod) = (&place, &pod);
+                visit(&ContainerSource { object, container, image, place, volumes, pod, identity });
+            }
+        }
+    }
+}
+
+fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
+    let ContainerSource { container, image, place, volumes, pod, identity, .. } = *source;
+    let programs = pod.around.surroundings.programs;
+    let is_first = pod.spec.containers.first().is_some_and(|first| first.name == container.name);
+    let chosen = programs.get(&container.name).or(programs.get(pod.workload).filter(|_| is_first));
+    let services = pod.around.services.iter();
+    let services = services.filter(|service| service.selects_pod(pod.namespace, &identity.labels));
+    let host_names = [pod.workload, &identity.hostname].map(str::to_owned).into_iter();
+    let command = container.command.iter().chain(&container.args);
+    let env = env::env(container, place, pod).into_iter().map(|(name, value)| match value {
+        EnvValue::Text(text) | EnvValue::Literal(text) => (name, text),
+        EnvValue::Field(_) => (name, String::new()),
+    });
+    let (mounted, _) = volumes.mounts(container, place, pod);
+    let scripts: BTreeMap<_, _> = (mounted.keys())
+        .filter_map(|path| Some((path.clone(), volumes.file(container, &mounted, path)?)))
+        .collect();
+    let files: BTreeMap<_, _> = (mounted.into_iter())
+        .filter_map(|(path, value)| match value {
+            FileValue::Text(file) => Some((path, file)),
+            FileValue::Field(_) => None,
+        })
+        .collect();
+    let probes = [
+        ("startupProbe", &container.startupProbe),
+        ("readinessProbe", &container.readinessProbe),
+        ("livenessProbe", &container.livenessProbe),
+    ];
+    let probes = probes.into_iter().filter_map(|(key, probe)| {
+        let command = probe.as_ref()?.exec.as_ref()?.command.clone();
+        Some(ProbeSpec { command, origin: place.key(key).origin(), has_effect: true })
+    });
+    let lifecycle = &container.lifecycle;
+    let hooks = [("postStart", &lifecycle.postStart), ("preStop", &lifecycle.preStop)];
+    let hooks = hooks.into_iter().filter_map(|(key, hook)| {
+        let value = hook.as_ref()?.exec.as_ref()?.command.clone();
+        Some(WithOrigin { value, origin: place.key("lifecycle").key(key).origin() })
+    });
+    let security = |name| pod.security(place, name).and_then(YamlNode::text);
+    let is_set = |key: &&str| place.key(key).node().and_then(YamlNode::text) == Some("true");
+    ContainerSpec {
+        name: if is_first { pod.workload.to_owned() } else { container.name.clone() },
+        host_names: host_names.chain(services.map(|service| service.name.clone())).collect(),
+        origin: place.origin(),
+        chosen: chosen.cloned(),
+        image: Some(image.to_owned()),
+        wanted: WantedImage { reference: image.to_owned(), build: None },
+        base: image.to_owned(),
+        has_unseen_files: false,
+        run_instructions: String::new(),
+        command: command.map(|word| word.replace(OWN_NAMESPACE, pod.namespace)).collect(),
+        command_origin: command_field(container, place).origin(),
+        uses_image_entrypoint: container.command.is_empty(),
+        env: env.collect(),
+        user: security("runAsUser").map(str::to_owned),
+        requires_non_root: security("runAsNonRoot") == Some("true"),
+        has_read_only_root: security("readOnlyRootFilesystem") == Some("true"),
+        mount_points: container.volumeMounts.iter().map(|mount| mount.mountPath.clone()).collect(),
+        copy_targets: Vec::new(),
+        file: Box::new(move |path| scripts.get(path).cloned()),
+        files: Box::new(move || files.clone()),
+        probes: probes.collect(),
+        hooks: hooks.collect(),
+        is_job: runs_to_completion(container, pod),
+        is_interactive: ["stdin", "tty"].iter().any(is_set),
+    }
+}
+
+/// Returns the field that holds the container's command line. `command` overrides the entrypoint
+/// and `args` overrides the image's command (kubernetes.io, "Define a Command and Arguments for a
+/// Container").
+fn command_field<'a>(container: &api::Container, place: &FieldPath<'a>) -> FieldPath<'a> {
+    place.key(if container.command.is_empty() { "args" } else { "command" })
+}
+
+/// Returns true if the container is expected to exit: it is an init container, or its pod's restart
+/// policy is not `Always`.
+fn runs_to_completion(container: &api::Container, pod: &PodContext<'_>) -> bool {
+    let is_init = pod.spec.initContainers.iter().any(|init| init.name == container.name);
+    let is_finite = ["OnFailure", "Never"].contains(&pod.spec.restartPolicy.as_str());
+    container.restartPolicy.is_none() && (is_init || is_finite)
+}
+
+/// Applies `runAsNonRoot` to the user in an image's configuration (kubelet, `verifyRunAsNonRoot`).
+fn check_non_root(image: &LocalImage, place: &FieldPath<'_>, pod: &PodContext<'_>) {
+    let security = |name| pod.security(place, name).and_then(YamlNode::text);
+    if security("runAsNonRoot") != Some("true") || pod.around.surroundings.is_real_platform {
+        return;
+    }
+    let Ok(image) = image.read(&place.origin()) else { return };
+    let user = security("runAsUser").or(image.user.as_ref().map(|user| user.value.as_str()));
+    let uid = user.and_then(|user| user.split(':').next()?.parse::<u32>().ok());
+    if uid.is_none_or(|uid| uid == 0) {
+        let message =
+            "the container does not start: `runAsNonRoot` requires a numeric non-root user";
+        place.key("securityContext").report_error_with(message, "set `runAsUser: 1000`");
+    }
+}

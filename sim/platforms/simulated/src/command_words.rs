@@ -1,0 +1,62 @@
+//! Collects the words of all commands that may run in containers.
+//!
+//! A guest without an image sees the system directories, and the installation of each program in
+//! Squall's own `PATH` that one of these words names. Mounting all of `PATH` would make every run
+//! depend on it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use squall_compose::plan::ComposePlan;
+use squall_kubernetes::plan::{LifecycleHook, ProbeCheck};
+use squall_scenario::PlannedSystem;
+use squall_scenario::file::{PropertyCondition, Scenario};
+
+pub(super) fn from_scenario(scenario: &Scenario, system: &PlannedSystem) -> Arc<[String]> {
+    let properties = scenario.properties.iter().filter_map(|property| match &property.condition {
+        PropertyCondition::Command { exec, .. } => Some(exec),
+        PropertyCondition::Log { .. } => None,
+    });
+    let mut commands: Vec<&Vec<String>> =
+        scenario.exec_commands().chain(properties).map(|exec| &exec.command).collect();
+    match system {
+        PlannedSystem::Compose(plan) => commands.extend(compose_commands(plan)),
+        PlannedSystem::Kubernetes(plan, _) => {
+            let templates = plan.workloads.iter().map(|workload| &workload.template);
+            let containers = templates.flat_map(|it| it.init.iter().chain(&it.containers));
+            for container in containers.filter(|container| container.implementation.is_real()) {
+                let probes = [&container.startup, &container.readiness, &container.liveness];
+                let hooks = container.pre_stop.iter().chain(&container.post_start);
+                let hooks = hooks.filter_map(|hook| match hook {
+                    LifecycleHook::Run(check) => Some(check),
+                    LifecycleHook::Sleep(_) => None,
+                });
+                let checks = probes.into_iter().flatten().map(|probe| &probe.check).chain(hooks);
+                commands.extend(checks.filter_map(|check| match check {
+                    ProbeCheck::Exec(command) => Some(command),
+                    _ => None,
+                }));
+            }
+        }
+    }
+    words(commands)
+}
+
+pub(super) fn from_compose(plan: &ComposePlan) -> Arc<[String]> {
+    words(compose_commands(plan))
+}
+
+fn compose_commands(plan: &ComposePlan) -> impl Iterator<Item = &Vec<String>> {
+    plan.services.iter().filter(|service| service.implementation.is_real()).flat_map(|service| {
+        let hooks = service.hook_commands.iter().map(|hook| &hook.value);
+        hooks.chain(service.healthcheck.iter().map(|check| &check.value.test))
+    })
+}
+
+fn words<'a>(commands: impl IntoIterator<Item = &'a Vec<String>>) -> Arc<[String]> {
+    let is_separator = |c: char| !c.is_alphanumeric() && !"+-./_".contains(c);
+    let words = commands.into_iter().flatten().flat_map(|arg| arg.split(is_separator));
+    let words: BTreeSet<&str> =
+        words.filter(|word| word.starts_with(char::is_alphanumeric)).collect();
+    words.into_iter().map(str::to_owned).collect()
+}

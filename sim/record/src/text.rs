@@ -1,0 +1,240 @@
+//! Visits the strings of a record that come from a project's files or from its programs, in order
+//! to mask secrets and remove control characters.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::{
+    ContainerInfo, Event, Invariant, Line, Name, Phase, RequestRecord, RequestTrace, RunRecord,
+    State, Summary, TimedEvent,
+};
+
+/// What a string is used for, which determines how it may be changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TextKind {
+    /// The name of a host, phase or built-in check, which other files and commands refer to.
+    Identifier,
+    /// Text that reports print. It may have been truncated.
+    Message,
+    /// A body or an operation's value. It is complete, and reports escape it.
+    Data,
+}
+
+/// Returns the replacement for a string, or `None` to leave it unchanged.
+pub type TextEditor<'a> = &'a dyn Fn(&str, TextKind) -> Option<String>;
+
+/// A record, or a part of one, whose strings can be replaced.
+pub trait EditText {
+    fn edit_text(&mut self, editor: TextEditor<'_>);
+}
+
+use TextKind::{Data, Identifier, Message};
+
+impl<T: EditText> EditText for Vec<T> {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        self.iter_mut().for_each(|item| item.edit_text(editor));
+    }
+}
+
+impl EditText for String {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Message, [self]);
+    }
+}
+
+impl EditText for RunRecord {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        // Exhaustive, so that a new field cannot be overlooked.
+        let Self { summary, requests, request_traces, events, changes, log, epoch_us: _, origin } =
+            self;
+        summary.edit_text(editor);
+        requests.edit_text(editor);
+        request_traces.values_mut().for_each(|trace| trace.edit_text(editor));
+        events.edit_text(editor);
+        for change in changes {
+            if let State::Pod(pod) = &mut change.state {
+                edit_names(editor, Message, [&mut pod.status]);
+            }
+        }
+        log.lines.edit_text(editor);
+        edit(editor, Message, &mut origin.description);
+        origin.containers.edit_text(editor);
+    }
+}
+
+impl EditText for Summary {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        let Self {
+            scenario,
+            phases,
+            invariants,
+            unmet,
+            ignored,
+            notes,
+            unsupported,
+            nondeterminism,
+            startups: _,
+            platform: _,
+            seed: _,
+            verdict: _,
+            virtual_ms: _,
+            wall_ms: _,
+            events: _,
+            trace_hash: _,
+            faults_had_no_effect: _,
+        } = self;
+        edit(editor, Identifier, [scenario]);
+        phases.edit_text(editor);
+        invariants.edit_text(editor);
+        for property in unmet {
+            edit(editor, Message, [&mut property.name, &mut property.detail]);
+            edit(editor, Message, &mut property.location);
+        }
+        for setting in ignored {
+            edit(editor, Identifier, [&mut setting.file]);
+            edit(editor, Message, [&mut setting.what]);
+        }
+        edit(editor, Message, [notes, unsupported, nondeterminism].into_iter().flatten());
+    }
+}
+
+impl EditText for Phase {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Identifier, [&mut self.name]);
+        edit_keys(editor, &mut self.by_backend);
+        edit_keys(editor, &mut self.by_database);
+        edit(editor, Message, self.answers.values_mut().flatten());
+        for expectation in &mut self.expectations {
+            edit(editor, Identifier, [&mut expectation.what]);
+            edit(editor, Message, [&mut expectation.expected, &mut expectation.actual]);
+        }
+        for fault in &mut self.ineffective_faults {
+            edit(editor, Message, [&mut fault.what, &mut fault.why]);
+        }
+    }
+}
+
+impl EditText for Invariant {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        // The name of a property may be a command line, or come from a program.
+        let name_kind = if self.property.is_some() { Message } else { Identifier };
+        edit(editor, name_kind, [&mut self.name]);
+        edit(editor, Message, [&mut self.detail]);
+        edit(editor, Message, self.cycle.iter_mut().map(|edge| &mut edge.reason));
+        if let Some(property) = &mut self.property {
+            edit(editor, Message, &mut property.location);
+            if let Some(example) = &mut property.example {
+                edit_json(editor, Message, &mut example.details);
+            }
+        }
+    }
+}
+
+impl EditText for RequestRecord {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit_names(editor, Message, self.backend.iter_mut().chain(&mut self.database));
+        edit_names(editor, Data, self.request.iter_mut().chain(&mut self.body));
+        if let Some(operation) = &mut self.operation {
+            for value in [&mut operation.input, &mut operation.output, &mut operation.key] {
+                edit_json(editor, Data, value);
+            }
+            edit_names(editor, Message, [&mut operation.process, &mut operation.f]);
+            edit_names(editor, Message, &mut operation.node);
+            edit(editor, Message, &mut operation.error);
+        }
+    }
+}
+
+impl EditText for TimedEvent {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit_names(editor, Identifier, [&mut self.host]);
+        if let Event::ImageSet(text)
+        | Event::Signalled(text)
+        | Event::Ran(text)
+        | Event::PodKilled(text)
+        | Event::ContainerKilled(text)
+        | Event::PodFails(text)
+        | Event::Fault(text)
+        | Event::Healed(text)
+        | Event::ProcessFailed(text)
+        | Event::ServerChanged(text)
+        | Event::Note(text) = &mut self.event
+        {
+            text.edit_text(editor);
+        }
+    }
+}
+
+impl EditText for Line {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        self.text.edit_text(editor);
+    }
+}
+
+impl EditText for RequestTrace {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        self.why.edit_text(editor);
+        edit_names(editor, Identifier, &mut self.hosts);
+        edit(editor, Message, self.messages.iter_mut().map(|message| &mut message.what));
+        edit(editor, Message, self.notes.iter_mut().map(|note| &mut note.what));
+        edit(editor, Message, self.faults.iter_mut().map(|fault| &mut fault.what));
+    }
+}
+
+impl EditText for ContainerInfo {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Identifier, self.image.iter_mut().chain([&mut self.name]));
+        edit(editor, Message, self.assumed.iter_mut().chain([&mut self.program]));
+    }
+}
+
+fn edit<'a>(
+    editor: TextEditor<'_>,
+    kind: TextKind,
+    texts: impl IntoIterator<Item = &'a mut String>,
+) {
+    for text in texts {
+        if let Some(edited) = editor(text, kind) {
+            *text = edited;
+        }
+    }
+}
+
+fn edit_names<'a>(
+    editor: TextEditor<'_>,
+    kind: TextKind,
+    names: impl IntoIterator<Item = &'a mut Name>,
+) {
+    for name in names {
+        if let Some(edited) = editor(name.as_str(), kind) {
+            *name = edited.into();
+        }
+    }
+}
+
+/// Edits the keys of a tally, and adds up the counts of keys that become equal.
+fn edit_keys(editor: TextEditor<'_>, counts: &mut BTreeMap<String, u64>) {
+    for (key, count) in std::mem::take(counts) {
+        *counts.entry(editor(&key, Message).unwrap_or(key)).or_default() += count;
+    }
+}
+
+fn edit_json(editor: TextEditor<'_>, kind: TextKind, json: &mut Value) {
+    match json {
+        Value::String(text) => edit(editor, kind, [text]),
+        Value::Array(items) => items.iter_mut().for_each(|item| edit_json(editor, kind, item)),
+        Value::Object(entries) => {
+            for (key, mut item) in std::mem::take(entries) {
+                edit_json(editor, kind, &mut item);
+                entries.insert(editor(&key, kind).unwrap_or(key), item);
+            }
+        }
+        Value::Number(number) => {
+            if let Some(edited) = editor(&number.to_string(), Data) {
+                *json = edited.into();
+            }
+        }
+        Value::Null | Value::Bool(_) => {}
+    }
+}

@@ -1,0 +1,93 @@
+//! Makes program output safe to print: without escape sequences or CI commands, and of bounded
+//! length.
+
+/// Removes ANSI control sequences, replaces the characters that [`is_unprintable`] matches, and
+/// escapes CI commands.
+///
+/// Such text could move the cursor, reorder text, imitate the report's own styles, or control a CI
+/// job.
+pub fn printable(text: &str) -> String {
+    let mut result = String::with_capacity(text.len());
+    let mut chars = text.chars().peekable();
+    while let Some(char) = chars.next() {
+        match char {
+            '\u{1b}' if chars.next_if_eq(&'[').is_some() => {
+                while chars.next_if(|next| (' '..='?').contains(next)).is_some() {}
+                chars.next_if(|next| ('@'..='~').contains(next));
+            }
+            '\r' if matches!(chars.peek(), None | Some('\n')) => {}
+            _ if is_unprintable(char) => result.push('\u{fffd}'),
+            _ => result.push(char),
+        }
+    }
+    escape_ci_commands(&result)
+}
+
+/// Like [`printable`], but returns `None` if that would not change the text.
+pub fn sanitize(text: &str) -> Option<String> {
+    let is_plain = text.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+        && !text.contains("::")
+        && !text.contains("##");
+    if is_plain { None } else { Some(printable(text)).filter(|result| result != text) }
+}
+
+/// Like [`printable`], but returns one line of at most `chars_max` characters.
+pub fn one_line(text: &str, chars_max: usize) -> String {
+    let text = printable(text).replace(['\n', '\t'], " ");
+    if text.chars().nth(chars_max).is_none() {
+        return text;
+    }
+    text.chars().take(chars_max.saturating_sub(1)).chain(['…']).collect()
+}
+
+/// Returns true for control characters other than newline and tab, line and paragraph separators,
+/// bidirectional controls, and the characters that XML cannot represent.
+pub fn is_unprintable(char: char) -> bool {
+    match char {
+        '\n' | '\t' => false,
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' => true,
+        '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}' => true,
+        _ => char.is_control(),
+    }
+}
+
+/// Inserts a backslash into the logging commands of GitHub Actions (`::error::` at the start of a
+/// line, `##[error]` anywhere) and Azure Pipelines (`##vso[`).
+pub fn escape_ci_commands(text: &str) -> String {
+    let mut result = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let (indent, rest) = line.split_at(line.len() - line.trim_start().len());
+        // IPv6 addresses such as `::1` and `::ffff:10.0.0.1` are not commands.
+        let is_command = rest.strip_prefix("::").is_some_and(|name| {
+            let after = name.trim_start_matches(|c: char| c.is_ascii_alphabetic() || c == '-');
+            after.len() < name.len() && (after.starts_with(' ') || after.starts_with("::"))
+        });
+        result.extend([indent, if is_command { "\\" } else { "" }, rest]);
+    }
+    result.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escape_sequences_are_removed_and_long_text_is_truncated() {
+        assert_eq!(printable("\u{1b}[1;31mred\u{1b}[0m\r\na\rb"), "red\na\u{fffd}b");
+        assert_eq!(
+            printable("\u{1b}]0;x\u{7}\u{9b}\u{202e}"),
+            "\u{fffd}]0;x\u{fffd}\u{fffd}\u{fffd}"
+        );
+        assert_eq!(one_line("ab\ncd", 5), "ab cd");
+        assert_eq!(one_line("äb\ncde", 5), "äb c…");
+    }
+
+    #[test]
+    fn ci_commands_are_escaped_but_paths_and_addresses_are_not() {
+        let escaped = printable("a\n \u{1b}[0m::set-env name=A::b ##[error]\n::add-mask::c");
+        assert_eq!(escaped, "a\n \\::set-env name=A::b ##\\[error]\n\\::add-mask::c");
+        for text in [&escaped, "std::error::Error", "::1 - GET /", "::ffff:10.0.0.1"] {
+            assert_eq!(sanitize(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Tests that the headline, the impact rows and the page agree on when each fault was active.
+
+use serde_json::{Value, json};
+use squall_record::RunRecord;
+use squall_report::text::TextReport;
+
+const S: u64 = 1_000_000;
+
+/// Returns a passed run of 20 s with one request per second. `changes` holds the time, the pod and
+/// its readiness, or `None` if it was deleted. A pod's workload is the first character of its name.
+fn record(
+    events: Value,
+    changes: &[(u64, &str, Option<bool>)],
+    failing: impl Fn(u64) -> bool,
+) -> RunRecord {
+    let requests = (0..20).map(|second| {
+        let status = if failing(second) { 503 } else { 200 };
+        json!({"client": "load", "sent_us": second * S + 1, "latency_us": 1_000, "outcome": {"status": status}})
+    });
+    let initial = [(0, "a-1", Some(true)), (0, "b-1", Some(true))];
+    let changes = initial.iter().chain(changes).map(|(at_s, name, ready)| {
+        let state = match ready {
+            Some(ready) => json!({"kind": "pod", "name": name, "workload": name[..1], "status": "", "ready": ready, "restarts": 0}),
+            None => json!({"kind": "pod_gone", "name": name}),
+        };
+        json!({"at_us": at_s * S, "state": state})
+    });
+    let record = json!({
+        "summary": {
+            "scenario": "s", "seed": 1, "verdict": "passed", "virtual_ms": 20_000, "wall_ms": 1, "events": 1,
+            "trace_hash": "", "phases": [], "invariants": [],
+        },
+        "requests": Vec::from_iter(requests), "events": events, "changes": Vec::from_iter(changes),
+        "log": {"lines": [], "dropped": 0},
+    });
+    serde_json::from_value(record).unwrap()
+}
+
+fn event(at_s: u64, host: &str, event: impl Into<Value>) -> Value {
+    json!({"at_us": at_s * S, "host": host, "event": event.into()})
+}
+
+/// Asserts that the text report contains each phrase, ignoring line breaks and padding.
+fn assert_reported(record: &RunRecord, phrases: &[&str]) {
+    let mut report = TextReport::new(Vec::new());
+    report.summary(record).unwrap();
+    let text = anstream::adapter::strip_bytes(&report.into_inner()).into_vec();
+    let text = Vec::from_iter(str::from_utf8(&text).unwrap().split_whitespace()).join(" ");
+    for phrase in phrases {
+        assert!(text.contains(phrase), "{phrase}: {text}");
+    }
+}
+
+fn intervals_s(record: &RunRecord) -> Vec<(u64, Option<u64>)> {
+    let intervals = record.fault_intervals();
+    intervals.iter().map(|one| (one.from_us / S, one.to_us.map(|us| us / S))).collect()
+}
+
+#[test]
+fn overlapping_outages_agree_with_the_headline() {
+    let events = json!([event(4, "b", "killed"), event(8, "a", "killed")]);
+    let record = record(events, &[(4, "b-1", Some(false)), (8, "a-1", Some(false))], |s| s >= 8);
+    assert_reported(
+        &record,
+        &[
+            "b killed 75% of the requests fail; overlaps with a killed",
+            "a killed 100% of the requests fail; overlaps with b killed",
+            "12 of 20 requests failed while b or a was down",
+        ],
+    );
+}
+
+#[test]
+fn power_loss_that_lasts_to_the_end_has_all_its_failures() {
+    let events = json!([{"at_us": 10 * S, "host": "a", "event": "power-lost", "begins": 1}]);
+    let record = record(events, &[], |s| s >= 10);
+    assert_eq!(intervals_s(&record), [(10, None)]);
+    assert_reported(&record, &["10 of 20 requests failed while a was down"]);
+}
+
+#[test]
+fn recreate_has_the_failures_until_its_program_has_started() {
+    let changes = [(5, "a-1", Some(false)), (6, "a-1", Some(true))];
+    let record = record(json!([event(5, "a", "recreated")]), &changes, |s| (5..10).contains(&s));
+    assert_eq!(intervals_s(&record), [(5, Some(6))]);
+    assert_reported(
+        &record,
+        &[
+            "a recreated 5 requests fail, the last one 4.00 s later",
+            "5 of 20 requests failed while a was down",
+        ],
+    );
+}
+
+#[test]
+fn signal_is_an_instant() {
+    let record =
+        record(json!([event(5, "a", json!({"signalled": "SIGHUP"}))]), &[], |s| s == 5 || s == 15);
+    assert_eq!(intervals_s(&record), [(5, Some(5))]);
+    assert_reported(&record, &["a received SIGHUP 1 request fails"]);
+}
+
+#[test]
+fn deleted_pod_is_down_until_its_replacement_is_ready() {
+    let changes = [
+        (5, "a-1", Some(false)),
+        (5, "a-2", Some(false)),
+        (6, "a-1", None),
+        (9, "a-2", Some(true)),
+    ];
+    let record = record(json!([event(5, "a-1", "deleted")]), &changes, |_| false);
+    assert_eq!(intervals_s(&record), [(5, Some(9))]);
+}
+
+#[test]
+fn restart_of_a_killed_container_ends_its_outage() {
+    let events = json!([event(2, "a", "killed"), event(5, "a", "restart-requested")]);
+    let record =
+        record(events, &[(2, "a-1", Some(false)), (6, "a-1", Some(true))], |s| (2..6).contains(&s));
+    assert_eq!(intervals_s(&record), [(2, Some(6))]);
+    assert_reported(&record, &["without a 100% of the requests fail, recovered 1.00 s after"]);
+}

@@ -1,0 +1,77 @@
+//! What the user permits a project to do on the local machine, and how planning applies it.
+
+use std::path::{Path, PathBuf};
+
+use squall_container::{FileSource, ProjectBoundary, REAL};
+use squall_host::{Diagnostic, Diagnostics, Origin};
+
+use super::ProgramRegistry;
+use crate::file::Scenario;
+
+/// What a project may use in addition to its own files. It comes from the command line or from
+/// test code, never from a file of the project.
+#[derive(Clone, Debug, Default)]
+pub struct ProjectPermissions {
+    /// Files and directories outside the project.
+    pub paths: Vec<PathBuf>,
+    /// Variables of the process environment that clients may send.
+    pub variables: Vec<String>,
+    /// Whether the project's Dockerfiles must not be built.
+    pub forbids_builds: bool,
+}
+
+impl ProjectPermissions {
+    /// Returns the source for the files of the project in `directory`.
+    pub fn source(&self, directory: &Path) -> FileSource {
+        FileSource::default().confined(ProjectBoundary::new(directory, &self.paths))
+    }
+
+    /// Returns the source for the files of the project that contains `file`.
+    pub fn source_for_file(&self, file: &Path) -> FileSource {
+        self.source(file.parent().unwrap_or(Path::new("")))
+    }
+}
+
+impl ProgramRegistry {
+    /// Returns the source for the files of the project in `directory`, on this registry's platform.
+    pub fn source(&self, directory: &Path) -> FileSource {
+        let source = self.permissions.source(directory);
+        if self.is_for_real_platform() { source.for_real_platform() } else { source }
+    }
+
+    /// Reads the scenario at `path` and applies `variant`, if any.
+    pub fn open_scenario(
+        &self,
+        path: &Path,
+        variant: Option<&str>,
+    ) -> Result<Scenario, Diagnostics> {
+        let source = self.source(path.parent().unwrap_or(Path::new("")));
+        let programs = self.confined_to(&source);
+        let ports = |project: &_| programs.host_network_ports(project);
+        Scenario::open_from(&source, path, variant, &self.invariants, &ports)
+    }
+
+    /// Returns a registry whose guests can mount only what `source` may read.
+    #[must_use]
+    pub fn confined_to(&self, source: &FileSource) -> Self {
+        let mut programs = self.clone();
+        if let Some(loader) = self.confined_guest_loader {
+            programs.loaders.insert(REAL.to_owned(), loader(source.clone()));
+        }
+        programs
+    }
+}
+
+/// Checks that the scenario's image archives are inside the project.
+pub(super) fn check_archives(
+    scenario: &Scenario,
+    directory: &Path,
+    source: &FileSource,
+) -> Result<(), Diagnostics> {
+    let errors = scenario.system.images.iter().filter_map(|archive| {
+        let error = source.check(&directory.join(&archive.value)).err()?;
+        let origin = Origin::new(scenario.file.clone(), archive.line);
+        Some(Diagnostic::at(origin, format!("{}: {error}", archive.value)))
+    });
+    Diagnostics::check(errors.collect())
+}

@@ -1,0 +1,128 @@
+//! Masks a project's secrets, and removes control characters, in everything that Squall outputs.
+//!
+//! Secrets are collected once, during planning. Programs and checks always get the original
+//! values: a record is masked after its checks have run, so masking changes neither a verdict nor a
+//! trace hash. Reports read only the masked record.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `collect` | finds the secrets in a project's files |
+//! | `names` | the names that denote secrets, and the values that are common words |
+//! | `pattern` | the encodings of a secret, and where each is masked |
+//!
+//! Out of scope: secrets that a program generates, hashes or encrypts.
+
+mod collect;
+mod names;
+mod pattern;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use regex::Regex;
+use squall_host::{Diagnostic, Diagnostics};
+use squall_record::text::{EditText, TextKind};
+use squall_record::untrusted::sanitize;
+
+use collect::SecretCollector;
+use pattern::{PREFIX_BYTES, SecretPattern};
+
+/// The secrets of a project. The default has none, and only removes control characters.
+#[derive(Clone, Default)]
+pub struct Secrets {
+    /// The patterns, keyed by their first [`PREFIX_BYTES`] bytes.
+    patterns: BTreeMap<String, Vec<SecretPattern>>,
+    /// Finds the keys of `patterns`. `None` if there are none.
+    prefixes: Option<Regex>,
+    /// The names of services, images, users and databases, which reports need.
+    public_names: BTreeSet<String>,
+    /// The checks that the scenario names. They are not masked, so that its references still match.
+    check_names: BTreeSet<String>,
+}
+
+impl Secrets {
+    /// Replaces each secret in a record, or a part of one, with `${NAME}` or `***`. Also removes
+    /// control characters and escapes CI commands.
+    pub fn mask(&self, value: &mut impl EditText) {
+        value.edit_text(&|text, kind| self.edit(text, kind));
+    }
+
+    /// Returns a masked copy of a message.
+    pub fn masked(&self, message: &str) -> String {
+        self.edit(message, TextKind::Message).unwrap_or_else(|| message.to_owned())
+    }
+
+    /// Masks errors or warnings.
+    pub fn mask_diagnostics(&self, diagnostics: &mut [Diagnostic]) {
+        for diagnostic in diagnostics {
+            self.mask(&mut diagnostic.message);
+            diagnostic.help.iter_mut().for_each(|help| self.mask(help));
+        }
+    }
+
+    /// Returns the masked errors.
+    pub fn masked_errors(&self, mut errors: Diagnostics) -> Diagnostics {
+        self.mask_diagnostics(&mut errors.0);
+        errors
+    }
+
+    fn new(collected: SecretCollector, check_names: BTreeSet<String>) -> Self {
+        let SecretCollector { values, public_names, .. } = collected;
+        let mut patterns: BTreeMap<String, Vec<SecretPattern>> = BTreeMap::new();
+        for (value, placeholder) in &values {
+            for pattern in SecretPattern::all(value, placeholder, &public_names) {
+                patterns.entry(pattern.prefix().to_owned()).or_default().push(pattern);
+            }
+        }
+        let alternatives = Vec::from_iter(patterns.keys().map(|prefix| regex::escape(prefix)));
+        // If the expression exceeds the size limit, try every position.
+        let compile = || Regex::new(&alternatives.join("|")).or_else(|_| Regex::new("(?s).")).ok();
+        let prefixes = if patterns.is_empty() { None } else { compile() };
+        Self { patterns, prefixes, public_names, check_names }
+    }
+
+    fn edit(&self, text: &str, kind: TextKind) -> Option<String> {
+        match kind {
+            TextKind::Identifier => sanitize(text),
+            TextKind::Data => self.replace(text, false),
+            TextKind::Message if self.check_names.contains(text) => sanitize(text),
+            // Sanitize first, because an escape sequence can split a secret.
+            TextKind::Message => match sanitize(text) {
+                Some(text) => self.replace(&text, true).or(Some(text)),
+                None => self.replace(text, true),
+            },
+        }
+    }
+
+    /// Replaces the longest match at each position. Returns `None` if nothing matches.
+    fn replace(&self, text: &str, may_be_truncated: bool) -> Option<String> {
+        let prefixes = self.prefixes.as_ref()?;
+        let (mut masked, mut copied, mut next) = (String::new(), 0, 0);
+        while let Some(start) = prefixes.find_at(text, next).map(|found| found.start()) {
+            let keys = (1..=PREFIX_BYTES).filter_map(|length| text.get(start..start + length));
+            let patterns = keys.filter_map(|key| self.patterns.get(key)).flatten();
+            let matches = patterns.filter_map(|pattern| {
+                let truncated = || pattern.find_truncated(text, start, &self.public_names);
+                let range = pattern.find(text, start);
+                Some((range.or_else(|| may_be_truncated.then(truncated)?)?, pattern))
+            });
+            match matches.min_by_key(|(range, pattern)| (Reverse(range.end), pattern.text.len())) {
+                Some((range, pattern)) => {
+                    masked.extend([&text[copied..range.start.max(copied)], &pattern.placeholder]);
+                    (copied, next) = (range.end, range.end);
+                }
+                None => next = text.ceil_char_boundary(start + 1),
+            }
+        }
+        (copied > 0).then(|| masked + &text[copied..])
+    }
+}
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secrets").finish_non_exhaustive()
+    }
+}

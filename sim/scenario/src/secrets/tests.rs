@@ -1,0 +1,125 @@
+//! Tests which values are collected, and where they are masked.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::names::is_secret_name;
+use super::*;
+
+fn from_variables(variables: &[(&str, &str)]) -> Secrets {
+    let mut collector = SecretCollector::default();
+    variables.iter().for_each(|(name, value)| collector.scan_variable(name, value));
+    Secrets::new(collector, BTreeSet::new())
+}
+
+/// Writes the files and collects the secrets of the first.
+fn from_files(files: &[(&str, &str)]) -> Secrets {
+    let directory = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        std::fs::write(directory.path().join(name), text).unwrap();
+    }
+    Secrets::of_file(&directory.path().join(files[0].0), &Default::default())
+}
+
+#[test]
+fn secret_names_are_recognized() {
+    let secret = "PGPASSWORD db_pass2 SECRET_KEY_BASE apiKey GITHUB_TOKEN --requirepass \
+        Authorization MYSQL_PWD SLACK_WEBHOOK_URL EMAIL_HOST_PASSWORD SECRETKEY MASTERKEY \
+        MINIO_ACCESSKEY API_KEYS APP_SECRETS API_KEY_PROD DB_PASS_PROD PRIVATE_KEY_BASE64";
+    let other = "PWD key topologyKey secretName POSTGRES_PASSWORD_FILE MAX_TOKENS proxy_pass \
+        POSTGRES_HOST_AUTH_METHOD TOKEN_SERVICE_HOST KEYCLOAK_ADMIN TOKEN_PORT_80_TCP_ADDR MONKEY \
+        PASSWORD_RESET_ROUTE CSRF_TOKEN_REQUIRED CACHE_KEY_PROD keys";
+    secret.split(' ').for_each(|name| assert!(is_secret_name(name), "{name}"));
+    other.split(' ').for_each(|name| assert!(!is_secret_name(name), "{name}"));
+}
+
+#[test]
+fn encoded_and_truncated_secrets_are_masked() {
+    let value = "p@ss \"w/rd\"&42";
+    let secrets = from_variables(&[("PW", value)]);
+    let basic = ["a", "ab", "abc"].map(|user| STANDARD.encode(format!("{user}:{value}")));
+    let others = [
+        value,
+        "p@ss \u{1b}[1m\"w/rd\"&42",
+        "p%40ss%20%22w%2Frd%22%2642",
+        "p%40ss+%22w%2Frd%22%2642",
+        r#"p@ss \"w/rd\"&42"#,
+        r#"p@ss \"w/rd\"\u002642"#,
+        "p@ss \"w/",
+    ];
+    for text in basic.iter().map(String::as_str).chain(others) {
+        assert_eq!(secrets.masked(&format!("é {text}")), "é ${PW}", "{text}");
+    }
+}
+
+#[test]
+fn trivial_secrets_are_masked_only_in_password_positions() {
+    let secrets = from_variables(&[
+        ("A_PASSWORD", "postgres"),
+        ("A_USER", "shop"),
+        ("B_PASSWORD", "shop"),
+        ("C_PASSWORD", "postgres123"),
+        ("D_PASSWORD", "data_2024"),
+    ]);
+    for text in ["user \"postgres\"", "shop-postgres-1 uses postgres", "/var/lib/postgresql/data"] {
+        assert_eq!(secrets.masked(text), text);
+    }
+    for text in [
+        "postgres://postgres:#@postgres/postgres",
+        "PGPASSWORD=# psql -U postgres",
+        r##"{"user": "postgres", "password": "#"}"##,
+        "ALTER ROLE postgres PASSWORD '#'",
+        "mysql -p# postgres",
+        "curl -u postgres:# postgres",
+    ] {
+        let masked = secrets.masked(&text.replace('#', "postgres"));
+        assert_eq!(masked, text.replace('#', "${A_PASSWORD}"));
+    }
+    assert_eq!(secrets.masked("amqp://shop:shop@shop"), "amqp://shop:${B_PASSWORD}@shop");
+}
+
+#[test]
+fn secrets_of_an_invalid_compose_project_are_collected() {
+    let compose = "services:
+  api:
+    image: api
+    env_file: settings
+    environment: ['DB_PASSWORD=${PLAIN}', 'URL=mysql://me:value%2D2@db']
+    command: [redis-server, --requirepass, value-3]
+    volumes: [./tls.pem:/tls.pem]
+    ports: [invalid]
+secrets: {a: {file: a}, b: {environment: OTHER}}";
+    let key = "-----BEGIN EC PRIVATE KEY-----\nvalue+7+0123456789\n-----END EC PRIVATE KEY-----";
+    let secrets = from_files(&[
+        ("compose.yaml", compose),
+        (".env", "PLAIN=value-1\nOTHER=value-4\nMODE=visible-0"),
+        ("settings", "API_KEY='value-5'"),
+        ("a", "value-6\n"),
+        ("tls.pem", key),
+    ]);
+    let text = "visible-0 value-1 value-2 value-3 value-4 value-5 value-6 value+7+0123456789";
+    assert_eq!(secrets.masked(text), "visible-0 ${DB_PASSWORD} *** *** ${b} ${API_KEY} ${a} ***");
+}
+
+#[test]
+fn kubernetes_secrets_and_variables_are_collected() {
+    let manifests = format!(
+        "apiVersion: v1\nkind: Secret\nmetadata: {{name: s}}\ndata: {{a: {}}}\n\
+         stringData: {{b: value-2}}\n---\napiVersion: v1\nkind: Pod\nmetadata: {{name: p}}\n\
+         spec: {{containers: [{{name: c, env: [{{name: TOKEN, value: value-3}}]}}]}}",
+        STANDARD.encode("value-1")
+    );
+    let secrets = from_files(&[("app.yaml", &manifests)]);
+    assert_eq!(secrets.masked("value-1 value-2 value-3"), "${a} ${b} ${TOKEN}");
+}
+
+#[test]
+fn lists_urls_and_multi_line_values_are_masked_but_ordinary_words_are_not() {
+    let variables = "API_KEYS=value-1,value-2\nDB=postgres://app:value/3@db/app\n\
+        TLS_KEY=\"value-4\nvalue-5\"\nCART_COOKIE=cart\nSESSION_COOKIE=session\n\
+        PAGE=http://web:8080/users/@me";
+    let secrets = from_files(&[("compose.yaml", "services: {a: {image: a}}"), (".env", variables)]);
+    assert_eq!(secrets.masked("value-2 value/3 value-5"), "${API_KEYS} *** ${TLS_KEY}");
+    let text = "new session for a cart at web:8080/users/";
+    assert_eq!(secrets.masked(text), text);
+}

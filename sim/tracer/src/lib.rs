@@ -1,0 +1,20 @@
+//! Safe wrappers for the Linux interfaces that `squall-guest` uses to control a process.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`tracee`] | ptrace requests for one thread: registers, memory, resuming and waiting |
+//! | [`proc`], [`symbols`] | /proc parsing and symbol lookup |
+//! | [`affinity`] | CPU pinning and the TSC mode |
+//! | [`fork_lock`] | keeps new children from holding copies of a guest's fds |
+//! | [`sys`] | all unsafe code: raw syscalls, assembly, and the interposed `fork` and `posix_spawnp` |
+//!
+//! Out of scope: scheduling, virtual time and syscall emulation. This crate is an implementation
+//! detail of `squall-guest` and has no stable interface.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+pub mod affinity;
+pub mod fork_lock;
+pub mod proc;
+pub mod symbols;
+pub mod sys;
+pub mod tracee;

@@ -1,0 +1,25 @@
+//! Resolves code addresses in a guest to function names.
+
+use object::{Object, ObjectSegment, ObjectSymbol, SymbolKind};
+
+use crate::proc::{self, Mapping};
+
+/// Returns the demangled name of the function at an address, if its ELF file has a symbol for it.
+pub fn function_name(pid: i32, address: u64) -> Option<String> {
+    let mappings = proc::mappings(pid).into_iter();
+    let is_there = |one: &Mapping| (one.start..one.end).contains(&address);
+    let code = mappings.into_iter().find(is_there)?;
+    let file = std::fs::read(format!("/proc/{pid}/root{}", code.path)).ok()?;
+    let file = object::File::parse(&*file).ok()?;
+    let at = address - code.start + code.offset;
+    let address = file.segments().find_map(|segment| {
+        let (start, length) = segment.file_range();
+        (start..start + length).contains(&at).then(|| at - start + segment.address())
+    })?;
+    let is_it = |symbol: &object::Symbol<'_, '_>| {
+        let start = symbol.address();
+        symbol.kind() == SymbolKind::Text && (start..start + symbol.size()).contains(&address)
+    };
+    let symbol = file.symbols().chain(file.dynamic_symbols()).find(is_it)?;
+    Some(format!("{:#}", rustc_demangle::demangle(symbol.name().ok()?)))
+}

@@ -1,0 +1,91 @@
+//! All of the crate's unsafe code, behind safe functions. Calls that `rustix` provides are made
+//! through it instead.
+#![allow(unsafe_code)]
+
+pub mod clock_page;
+pub mod fork;
+pub mod guest_code;
+pub mod probe_socket;
+pub mod ptrace;
+pub mod signal;
+pub mod subprocess;
+
+use std::io;
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
+
+/// The arch_prctl(2) operation that enables or disables the `cpuid` instruction.
+pub const ARCH_SET_CPUID: u64 = 0x1012;
+
+/// Reads a clock of the simulated host. On a simulation thread, the engine interposes libc's
+/// clocks.
+pub fn host_ns(clock: libc::clockid_t) -> u64 {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the pointer refers to a valid timespec.
+    unsafe { libc::clock_gettime(clock, &raw mut time) };
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
+/// Returns a random value from the simulated host. On a simulation thread, the engine interposes
+/// libc's `getrandom`.
+pub fn entropy() -> u64 {
+    let mut word = 0_u64;
+    // SAFETY: the pointer refers to eight writable bytes.
+    unsafe { libc::getrandom((&raw mut word).cast(), 8, 0) };
+    word
+}
+
+/// Returns the real monotonic time. It must not affect the simulation.
+pub fn wall_clock() -> Duration {
+    raw_clock(libc::CLOCK_MONOTONIC)
+}
+
+/// Returns true if the CPU and the kernel can make `cpuid` trap (arch_prctl(2)).
+pub fn has_cpuid_faulting() -> bool {
+    // SAFETY: all arguments are integers, and `cpuid` is enabled already.
+    let probe = || unsafe { libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, 1) == 0 };
+    static IS_SUPPORTED: OnceLock<bool> = OnceLock::new(); // process-wide: depends only on the machine
+    *IS_SUPPORTED.get_or_init(probe)
+}
+
+/// Returns the real CPU time that a process has used.
+pub fn process_cpu_time(pid: i32) -> Duration {
+    const CPUCLOCK_SCHED: i32 = 2; // the clock ID encoding of clock_getcpuclockid(3)
+    raw_clock(!pid << 3 | CPUCLOCK_SCHED)
+}
+
+fn raw_clock(clock: libc::clockid_t) -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the pointer is valid. This is a raw syscall because the engine interposes libc's
+    // function.
+    unsafe { libc::syscall(libc::SYS_clock_gettime, clock, &raw mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// Returns true if a process's fd refers to the same open file as ours. Some kernels lack kcmp(2).
+pub fn is_same_file(pid: i32, descriptor: i32, file: &OwnedFd) -> bool {
+    const KCMP_FILE: i32 = 0;
+    let (own, file) = (std::process::id(), file.as_raw_fd());
+    // SAFETY: all arguments are integers.
+    unsafe { libc::syscall(libc::SYS_kcmp, own, pid, KCMP_FILE, file, descriptor) == 0 }
+}
+
+/// Moves the calling thread to a new mount namespace.
+pub fn unshare_mount_namespace() -> io::Result<()> {
+    // SAFETY: the fd table stays shared, because `CLONE_FILES` is not set.
+    Ok(unsafe { unshare_unsafe(UnshareFlags::NEWNS) }?)
+}
+
+/// Joins a user namespace and then sets environment variables. Fails if the process has more than
+/// one thread.
+pub fn join_user_namespace(namespace: BorrowedFd<'_>, env: &[(&str, u32)]) -> io::Result<()> {
+    move_into_link_name_space(namespace, Some(LinkNameSpaceType::User))?;
+    for (name, value) in env {
+        // SAFETY: there are no other threads, or setns(2) would have failed with EINVAL.
+        unsafe { std::env::set_var(name, value.to_string()) };
+    }
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! Interposes `posix_spawnp` and `fork` for other subprocesses of the simulator, such as those that
+//! tests start with [`std::process::Command`]. Until `execve`, a child holds copies of all our fds,
+//! including guest sockets, so guests are paused in the meantime.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::pipe::{PipeFlags, pipe_with};
+
+use libc::{c_char, c_int, pid_t, posix_spawn_file_actions_t, posix_spawnattr_t};
+
+type Spawn = unsafe extern "C" fn(
+    *mut pid_t,
+    *const c_char,
+    *const posix_spawn_file_actions_t,
+    *const posix_spawnattr_t,
+    *const *mut c_char,
+    *const *mut c_char,
+) -> c_int;
+
+/// Wraps libc's `posix_spawnp`, which returns after the child's `execve`, and pauses guests
+/// meanwhile.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn posix_spawnp(
+    pid: *mut pid_t,
+    file: *const c_char,
+    actions: *const posix_spawn_file_actions_t,
+    attributes: *const posix_spawnattr_t,
+    args: *const *mut c_char,
+    env: *const *mut c_char,
+) -> c_int {
+    let _copied = crate::fork_lock::lock_for_fork();
+    // SAFETY: this is libc's function of the same name and type, called with the caller's
+    // arguments.
+    unsafe {
+        let real = libc::dlsym(libc::RTLD_NEXT, c"posix_spawnp".as_ptr());
+        let real = std::mem::transmute::<*mut libc::c_void, Option<Spawn>>(real);
+        real.map_or(libc::ENOSYS, |real| real(pid, file, actions, attributes, args, env))
+    }
+}
+
+/// Number of live guests in this process. If there are none, `fork` needs no locking.
+static GUESTS: AtomicUsize = AtomicUsize::new(0); // process-wide: so is the fd table
+
+/// Guard that counts one guest in `GUESTS` until it is dropped.
+pub struct GuestCountGuard(());
+
+impl GuestCountGuard {
+    pub fn acquire() -> Self {
+        GUESTS.fetch_add(1, Ordering::Relaxed);
+        Self(())
+    }
+}
+
+impl Drop for GuestCountGuard {
+    fn drop(&mut self) {
+        GUESTS.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Wraps libc's `fork` and pauses guests until the child's `execve`. `Command` uses `fork` when it
+/// sets a uid or has a `pre_exec` hook.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn fork() -> pid_t {
+    // A child that never calls `execve` keeps its fds anyway, so the wait is bounded.
+    const LONGEST: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+    // SAFETY: this is libc's function of the same name and type.
+    let real = unsafe {
+        let real = libc::dlsym(libc::RTLD_NEXT, c"fork".as_ptr());
+        std::mem::transmute::<*mut libc::c_void, Option<unsafe extern "C" fn() -> pid_t>>(real)
+    };
+    // SAFETY: the caller requested this fork.
+    let fork = || real.map_or(-1, |real| unsafe { real() });
+    if GUESTS.load(Ordering::Relaxed) == 0 {
+        return fork();
+    }
+    let _copied = crate::fork_lock::lock_for_fork();
+    let Ok((begun, begins)) = pipe_with(PipeFlags::CLOEXEC) else {
+        return fork();
+    };
+    let process = fork();
+    if process == 0 {
+        std::mem::forget(begins); // closed by `execve`
+        return process;
+    }
+    drop(begins);
+    let _ = poll(&mut [PollFd::new(&begun, PollFlags::IN)], Some(&LONGEST));
+    process
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::process::CommandExt;
+    use std::process::Command;
+    use std::thread::{sleep, spawn};
+    use std::time::{Duration, Instant};
+
+    use super::*;
+
+    const MOMENT: Duration = Duration::from_millis(50);
+
+    #[test]
+    #[allow(clippy::disallowed_methods)]
+    fn spawning_a_subprocess_blocks_while_a_guest_is_running() {
+        let _counted = GuestCountGuard::acquire();
+        let own = rustix::process::geteuid().as_raw();
+        for is_forked in [false, true] {
+            let guest = crate::fork_lock::block_forks();
+            let mut program = Command::new("true");
+            if is_forked {
+                program.uid(own);
+            }
+            let starting = spawn(move || program.status());
+            sleep(MOMENT);
+            assert!(!starting.is_finished());
+            drop(guest);
+            assert!(starting.join().unwrap().unwrap().success());
+        }
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_methods)]
+    fn guests_wait_until_forked_child_execs() {
+        let _counted = GuestCountGuard::acquire();
+        let (forked, forks) = pipe_with(PipeFlags::CLOEXEC).unwrap();
+        let mut program = Command::new("true");
+        let before = move || {
+            rustix::io::write(&forks, b"!")?;
+            sleep(2 * MOMENT);
+            Ok(())
+        };
+        // SAFETY: `write` and `nanosleep` are allowed after `fork`.
+        unsafe { program.pre_exec(before) };
+        let starting = spawn(move || program.status());
+        rustix::io::read(&forked, &mut [0]).unwrap();
+        let since = Instant::now();
+        drop(crate::fork_lock::block_forks());
+        assert!(since.elapsed() > MOMENT);
+        assert!(starting.join().unwrap().unwrap().success());
+    }
+}

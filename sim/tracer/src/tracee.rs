@@ -1,0 +1,370 @@
+//! ptrace wrappers for one guest thread: registers, memory, resuming and waiting.
+//!
+//! Requests fail for a thread that has just been killed. Reads then return short and writes are
+//! dropped, and the next wait reports the exit.
+
+use std::io;
+
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, waitpid};
+
+use crate::sys::fork::pad_args;
+use crate::sys::ptrace::{self, Request, signal_info};
+pub use crate::sys::ptrace::{
+    Registers, blocked_signals, fp_registers, read, registers, set_registers, words, write,
+};
+use crate::sys::signal::tkill;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Syscall {
+    pub number: i64,
+    pub args: [u64; 6],
+}
+
+impl Syscall {
+    /// Decodes the syscall from the registers at its entry.
+    pub fn from_registers(registers: &Registers) -> Self {
+        let at = registers;
+        Self { number: at.orig_rax as i64, args: [at.rdi, at.rsi, at.rdx, at.r10, at.r8, at.r9] }
+    }
+
+    pub fn int(&self, index: usize) -> i32 {
+        self.args[index] as i32
+    }
+}
+
+/// The next ptrace stop to which a thread is resumed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RunUntil {
+    /// To the next seccomp stop (`PTRACE_CONT`).
+    SeccompStop,
+    /// To the next syscall-entry or syscall-exit stop (`PTRACE_SYSCALL`).
+    SyscallStop,
+}
+
+/// The result of waiting for a thread: a ptrace stop or its exit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ThreadStop {
+    /// A seccomp stop at the entry of an intercepted syscall.
+    Seccomp,
+    /// A syscall-entry or syscall-exit stop.
+    Syscall,
+    /// The thread has created a thread or process, which starts out stopped.
+    Clone {
+        child: i32,
+        is_vfork: bool,
+    },
+    Exec,
+    /// A signal-delivery stop for this signal.
+    Signal(i32),
+    /// A group-stop, caused by a signal such as SIGSTOP and lasting until SIGCONT.
+    GroupStop,
+    /// Any other stop, such as one from `PTRACE_INTERRUPT`. It has no effect on the simulation.
+    Other,
+    /// No thread with this tid exists.
+    Vanished,
+    /// The thread has exited. `status` is its exit code, or 128 plus the signal number.
+    Exited {
+        status: i32,
+        by_signal: bool,
+    },
+}
+
+/// The stop after a single step or an `int3`.
+const TRAP: ThreadStop = ThreadStop::Signal(libc::SIGTRAP);
+
+const OPTIONS: i32 = libc::PTRACE_O_TRACESYSGOOD
+    | libc::PTRACE_O_TRACECLONE
+    | libc::PTRACE_O_TRACEFORK
+    | libc::PTRACE_O_TRACEVFORK
+    | libc::PTRACE_O_TRACEEXEC
+    | libc::PTRACE_O_TRACESECCOMP
+    | libc::PTRACE_O_EXITKILL;
+
+/// The stop signal of syscall stops under `PTRACE_O_TRACESYSGOOD`.
+const SYSCALL_STOP_SIGNAL: i32 = libc::SIGTRAP | 0x80;
+
+/// Attaches to a new process and, automatically, to all its descendants.
+pub fn seize(thread: i32) -> io::Result<()> {
+    ptrace::send(thread, Request::Seize { options: OPTIONS })
+}
+
+/// Rewinds a thread so that it executes the syscall in `at` again.
+pub fn restart_syscall(thread: i32, at: &Registers) {
+    let again = Registers {
+        rip: at.rip - 2, // `syscall` is two bytes long
+        rax: at.orig_rax,
+        orig_rax: u64::MAX,
+        ..*at
+    };
+    set_registers(thread, &again);
+}
+
+/// Resumes a stopped thread, delivering `signal` unless it is 0.
+pub fn resume(thread: i32, until: RunUntil, signal: i32) {
+    let request = match until {
+        RunUntil::SeccompStop => Request::Continue { signal },
+        RunUntil::SyscallStop => Request::Syscall { signal },
+    };
+    let _ = ptrace::send(thread, request);
+}
+
+/// Waits for a thread's next stop. Returns `None` if the wait is interrupted, or if `must_not_wait`
+/// is set and there is no stop yet.
+pub fn wait(thread: i32, must_not_wait: bool) -> Option<ThreadStop> {
+    let flags = libc::__WALL | if must_not_wait { libc::WNOHANG } else { 0 };
+    match waitpid(Pid::from_raw(thread), WaitOptions::from_bits_retain(flags as u32)) {
+        Ok(Some((_, status))) => Some(decode_wait_status(thread, status.as_raw())),
+        Ok(None) | Err(Errno::INTR) => None,
+        Err(_) => Some(ThreadStop::Vanished),
+    }
+}
+
+/// Waits for a running thread's next stop, retrying on EINTR.
+fn next_stop(thread: i32) -> ThreadStop {
+    loop {
+        if let Some(stop) = wait(thread, false) {
+            return stop;
+        }
+    }
+}
+
+/// Returns the syscall number and architecture if this signal is a SIGSYS from the seccomp filter.
+pub fn seccomp_trap(thread: i32, signal: i32) -> Option<(u32, u32)> {
+    const SYS_SECCOMP: u32 = 1;
+    if signal != libc::SIGSYS {
+        return None;
+    }
+    // struct siginfo: `si_code` at 8, `si_syscall` at 24, `si_arch` at 28.
+    let [_, code, _, call, ..] = signal_info(thread)?;
+    (code as u32 == SYS_SECCOMP).then_some((call as u32, (call >> 32) as u32))
+}
+
+/// Returns the faulting address if the thread is stopped for a SIGSEGV caused by page protection.
+pub fn fault_address(thread: i32) -> Option<u64> {
+    const SEGV_ACCERR: u32 = 2;
+    // struct siginfo: `si_code` at 8, `si_addr` at 16.
+    let [_, code, address, ..] = signal_info(thread)?;
+    (code as u32 == SEGV_ACCERR).then_some(address)
+}
+
+/// Leaves a thread in group-stop with `PTRACE_LISTEN`. SIGCONT causes its next ptrace stop.
+pub fn listen(thread: i32) {
+    let _ = ptrace::send(thread, Request::Listen);
+}
+
+/// Makes a running thread stop before its next instruction, without waiting for it.
+pub fn request_interrupt(thread: i32) {
+    let _ = ptrace::send(thread, Request::Interrupt);
+}
+
+/// Interrupts a running thread. Returns [`ThreadStop::Other`] unless another stop came first.
+pub fn interrupt(thread: i32) -> ThreadStop {
+    request_interrupt(thread);
+    next_stop(thread)
+}
+
+/// Single-steps one instruction. Returns `Some` if the thread stopped for another reason, or also
+/// hit a watchpoint.
+pub fn single_step(thread: i32) -> Option<ThreadStop> {
+    loop {
+        let _ = ptrace::send(thread, Request::SingleStep);
+        match next_stop(thread) {
+            TRAP => return has_hit_watchpoint(thread).then_some(TRAP),
+            ThreadStop::Other => {}
+            stop => return Some(stop),
+        }
+    }
+}
+
+/// Returns true if a watchpoint caused the last debug trap, according to DR6.
+fn has_hit_watchpoint(thread: i32) -> bool {
+    let offset = std::mem::offset_of!(libc::user, u_debugreg) + 6 * 8;
+    ptrace::peek_user(thread, offset).is_ok_and(|status| status & 0b1111 != 0)
+}
+
+/// Number of hardware watchpoints on x86-64.
+pub const WATCHPOINTS_MAX: usize = 4;
+
+/// Sets hardware watchpoints that trap after each read or write of these 8-byte words, replacing
+/// any previous ones.
+pub fn set_watchpoints(thread: i32, words: &[u64]) {
+    const USE_OF_8_BYTES: usize = 0b1011; // Intel SDM, volume 3, "Debug Control Register (DR7)"
+    let set = |register: usize, value| {
+        let offset = std::mem::offset_of!(libc::user, u_debugreg) + register * 8;
+        let _ = ptrace::send(thread, Request::PokeUser { offset, value });
+    };
+    set(7, 0);
+    let mut control = 0;
+    for (register, word) in words.iter().enumerate().take(WATCHPOINTS_MAX) {
+        set(register, *word as usize);
+        control |= 1 << (2 * register) | USE_OF_8_BYTES << (16 + 4 * register);
+    }
+    set(7, control);
+}
+
+fn decode_wait_status(thread: i32, status: i32) -> ThreadStop {
+    if libc::WIFEXITED(status) {
+        return ThreadStop::Exited { status: libc::WEXITSTATUS(status), by_signal: false };
+    }
+    if libc::WIFSIGNALED(status) {
+        return ThreadStop::Exited { status: 128 + libc::WTERMSIG(status), by_signal: true };
+    }
+    let signal = libc::WSTOPSIG(status);
+    match status >> 16 {
+        libc::PTRACE_EVENT_SECCOMP => ThreadStop::Seccomp,
+        libc::PTRACE_EVENT_EXEC => ThreadStop::Exec,
+        event @ (libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK) => {
+            let child = ptrace::event_message(thread).unwrap_or(0);
+            ThreadStop::Clone { child: child as i32, is_vfork: event == libc::PTRACE_EVENT_VFORK }
+        }
+        libc::PTRACE_EVENT_STOP if signal != libc::SIGTRAP => ThreadStop::GroupStop,
+        0 if signal == SYSCALL_STOP_SIGNAL => ThreadStop::Syscall,
+        0 => ThreadStop::Signal(signal),
+        _ => ThreadStop::Other,
+    }
+}
+
+/// Runs a thread to its next syscall-entry or syscall-exit stop.
+pub fn run_to_syscall_stop(thread: i32) -> io::Result<()> {
+    run_to(thread, RunUntil::SyscallStop, ThreadStop::Syscall)
+}
+
+/// Runs a thread until the `wanted` stop. Signals that arrive meanwhile are sent again afterwards.
+fn run_to(thread: i32, until: RunUntil, wanted: ThreadStop) -> io::Result<()> {
+    let mut signals = Vec::new();
+    loop {
+        resume(thread, until, 0);
+        match next_stop(thread) {
+            stop if stop == wanted => break,
+            ThreadStop::Exited { .. } | ThreadStop::Vanished => {
+                return Err(io::Error::other("the guest exited"));
+            }
+            // Resending now would stop the thread again before it makes progress.
+            ThreadStop::Signal(signal) => signals.push(signal),
+            _ => {}
+        }
+    }
+    for signal in signals {
+        tkill(thread, signal);
+    }
+    Ok(())
+}
+
+/// Returns a stopped thread's signal masks: thread-pending, process-pending and blocked.
+pub fn signals(thread: i32) -> Option<[u64; 3]> {
+    let (own, shared) = (pending(thread, 0)?, pending(thread, libc::PTRACE_PEEKSIGINFO_SHARED)?);
+    Some([own, shared, blocked_signals(thread).ok()?])
+}
+
+fn pending(thread: i32, flags: u32) -> Option<u64> {
+    const AT_ONCE: usize = 8;
+    let mut signals = 0;
+    for offset in (0..).step_by(AT_ONCE) {
+        let mut found = [[0; _]; AT_ONCE];
+        let count = ptrace::peek_signals(thread, offset, flags, &mut found).ok()?;
+        // `si_signo` is the first field of struct siginfo.
+        signals = found[..count].iter().fold(signals, |all, info| all | 1 << (info[0] as u32 - 1));
+        if count < AT_ONCE {
+            break;
+        }
+    }
+    Some(signals)
+}
+
+/// Injects a syscall into a stopped thread and returns its result. `gate` is the address of a
+/// `syscall` instruction.
+pub fn inject<const N: usize>(
+    thread: i32,
+    gate: u64,
+    number: i64,
+    args: [u64; N],
+) -> io::Result<i64> {
+    with_signal_mask(thread, u64::MAX, || execute_syscall(thread, gate, number, pad_args(args)))?
+}
+
+/// Runs injected code that ends with `int3`, with the registers that `at` derives from the
+/// thread's. Afterwards the registers are restored, but the thread is no longer in a syscall.
+pub fn run_injected_code(thread: i32, at: impl FnOnce(Registers) -> Registers) -> io::Result<()> {
+    let before = registers(thread)?;
+    set_registers(thread, &Registers { orig_rax: u64::MAX, ..at(before) });
+    run_to(thread, RunUntil::SeccompStop, TRAP)?;
+    set_registers(thread, &before);
+    Ok(())
+}
+
+/// Runs `act`, which may call [`run_injected_code`], with signals blocked. A signal that was about
+/// to be delivered is preserved.
+pub fn preserving_signals(thread: i32, act: impl FnOnce()) -> io::Result<()> {
+    let signal = signal_info(thread);
+    let all_but_trap = !(1 << (libc::SIGTRAP - 1));
+    with_signal_mask(thread, all_but_trap, act)?;
+    if let Some(signal) = signal {
+        ptrace::set_signal_info(thread, &signal)?;
+    }
+    Ok(())
+}
+
+/// Runs `act` with the thread's signal mask temporarily set to `waiting`.
+fn with_signal_mask<T>(thread: i32, waiting: u64, act: impl FnOnce() -> T) -> io::Result<T> {
+    let blocked = blocked_signals(thread)?;
+    ptrace::set_blocked_signals(thread, waiting)?;
+    let result = act();
+    ptrace::set_blocked_signals(thread, blocked)?;
+    Ok(result)
+}
+
+fn execute_syscall(thread: i32, gate: u64, number: i64, args: [u64; 6]) -> io::Result<i64> {
+    let before = registers(thread)?;
+    let mut asked = before;
+    (asked.rip, asked.rax, asked.orig_rax) = (gate, number as u64, u64::MAX);
+    [asked.rdi, asked.rsi, asked.rdx, asked.r10, asked.r8, asked.r9] = args;
+    set_registers(thread, &asked);
+    run_to_syscall_stop(thread)?;
+    if registers(thread)?.orig_rax != number as u64 {
+        run_to_syscall_stop(thread)?; // that was the exit stop of the original syscall
+    }
+    run_to_syscall_stop(thread)?;
+    let result = registers(thread)?.rax as i64;
+    let after = Registers { orig_rax: u64::MAX, ..before };
+    set_registers(thread, &after);
+    Ok(result)
+}
+
+/// Reads a NUL-terminated string, such as a path.
+pub fn read_c_string(thread: i32, address: u64) -> String {
+    const FIRST: usize = 256;
+    let mut bytes = read(thread, address, FIRST);
+    if bytes.len() == FIRST && !bytes.contains(&0) {
+        bytes = read(thread, address, libc::PATH_MAX as usize);
+    }
+    let end = bytes.iter().position(|byte| *byte == 0);
+    bytes.truncate(end.unwrap_or(bytes.len()));
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Writes whole words with `PTRACE_POKEDATA`, which also works on read-only pages.
+pub fn poke(thread: i32, address: u64, words: &[u8]) -> io::Result<()> {
+    for (index, word) in words.as_chunks::<8>().0.iter().enumerate() {
+        let (address, value) = (address as usize + index * 8, usize::from_le_bytes(*word));
+        ptrace::send(thread, Request::PokeData { address, value })?;
+    }
+    Ok(())
+}
+
+/// Reads `N` 64-bit words. Unreadable words are returned as zero.
+pub fn read_words<const N: usize>(thread: i32, address: u64) -> [u64; N] {
+    let bytes = read(thread, address, N * 8);
+    let words = bytes.as_chunks::<8>().0;
+    std::array::from_fn(|index| words.get(index).map_or(0, |word| u64::from_le_bytes(*word)))
+}
+
+pub fn read_u32(thread: i32, address: u64) -> Option<u32> {
+    let bytes = read(thread, address, 4).try_into().ok()?;
+    Some(u32::from_le_bytes(bytes))
+}
+
+pub fn write_words(thread: i32, address: u64, words: &[u64]) {
+    let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
+    write(thread, address, &bytes);
+}

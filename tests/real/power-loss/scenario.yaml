@@ -1,0 +1,31 @@
+scenario: power-loss
+description: Real PostgreSQL and etcd lose power twice during writes. Both recover, and no acknowledged write is lost.
+
+system:
+  compose: docker-compose.yml
+  start: warm
+  real: [tests, db, etcd]
+  preemptions: []
+
+workload: {service: tests, command: python3 /workload.py}
+
+phases:
+  - phase: power loss
+    for: 50s
+    steps:
+      - {at: 39s, power_off: db, for: 500ms}
+      - {at: 39s, power_off: etcd, for: 500ms}
+      - {at: 44s, power_off: db, for: 500ms}
+      - {at: 44s, power_off: etcd, for: 500ms}
+
+invariants:
+  - set: {lag: 0s}
+
+variants:
+  open-datasync:
+    description: PostgreSQL writes its WAL with `O_DSYNC` and never syncs it.
+    system: {environment: {WAL_SYNC_METHOD: open_datasync}}
+  no-fsync:
+    description: With `fsync=off`, PostgreSQL loses recent commits.
+    system: {environment: {FSYNC: "off"}}
+    expected: {failures: [set]}
