@@ -68,7 +68,7 @@ pub fn plan(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
 /// Like [`plan`], but applies `variant` if one is given.
 pub fn plan_variant(path: &Path, variant: Option<&str>) -> Result<ScenarioPlan, Diagnostics> {
     let directory = path.parent().unwrap_or(Path::new(""));
-    plan_scenario(Scenario::open_as(path, variant, &invariants(), &|_| Ok(Vec::new()))?, directory)
+    plan_scenario(Scenario::open_as(path, variant, &invariants())?, directory)
 }
 
 /// Plans a scenario whose relative paths resolve against `directory`.
@@ -92,6 +92,6 @@ pub fn run_seed_traced(
     seed: u64,
     trace: Option<PathBuf>,
 ) -> Result<RunRecord, RunError> {
-    let options = RunOptions { seed, trace };
+    let options = RunOptions { seed, trace, ..RunOptions::default() };
     squall_platform_simulated::run(plan, squall_service::exec, &options, Arc::new(()))
 }

@@ -35,17 +35,20 @@ check() {
 
 # Lints for all targets, including benchmarks, and documentation links.
 check '' 'cargo clippy --locked --workspace --all-targets -- -D warnings'
+check '' 'RUSTFLAGS="--cfg tokio_unstable -D warnings" cargo check --locked' # The README's first command has fewer features.
 check '' 'RUSTDOCFLAGS="--cfg tokio_unstable -D warnings" cargo doc --locked --workspace --no-deps'
 check 'cargo-deny' 'cargo deny --locked check'
 check 'c++' 'cargo check --manifest-path fuzz/Cargo.toml'
 
 # Simulations that need no external programs.
 check '' 'cargo test --locked --release -p squall-tests --test it reference_systems -- --ignored'
-check '' 'cargo test --locked --release -p squall-tests --test it -- --ignored determinism book_output cpu_queueing'
+check '' 'cargo test --locked --release -p squall-tests --test it -- --ignored determinism book_output engine::cpu'
 check 'python3' 'cargo test --locked --release -p squall-tests --test it every_outage -- --ignored'
 injected_bugs='--config profile.release.package.squall-host.debug-assertions=true
     --config profile.release.package.squall-tests.debug-assertions=true'
 check '' "cargo test --locked --release ${injected_bugs//$'\n'/} -p squall-tests --test it injected_bugs -- --ignored --nocapture"
+check '' 'cargo test --locked -p squall-compose --test it mutated -- --ignored'
+check '' 'cargo test --locked -p squall-cli --test it bounds -- --ignored'
 check '' 'cargo test --locked -p squall-service --test it agents -- --ignored'
 check 'python3' '"$SQUALL" schema | tests/schema.py'
 check 'python3' 'xtask/sweep.py'
@@ -58,6 +61,10 @@ check '' 'cargo bench --locked --workspace'
 check 'java go haproxy patroni' 'cargo test --locked -p squall-guest --test it -- --ignored'
 check 'pytest-3' 'cargo test --locked -p squall-cli --test it pytest_tutorial -- --ignored'
 check 'prometheus prometheus-alertmanager prometheus-postgres-exporter' 'cargo test --locked -p squall-cli --test it unmodified_prometheus -- --ignored'
+check 'python3 redis-server' 'cargo test --locked -p squall-cli --test it openapi -- --ignored'
+check 'helm kustomize' 'cargo test --locked -p squall-cli --test it installed_helm -- --ignored'
+check 'traefik busybox' 'cargo test --locked -p squall-cli --test it traefik -- --ignored'
+check 'docker' 'cargo test --locked -p squall-compose --test it docker_compose_config -- --ignored'
 check 'k6' 'cargo test --locked -p squall-cli --test it k6 -- --ignored'
 check 'python3' 'sim/guest/tests/seeds/twice.sh'
 check 'mongod python3' '"$SQUALL" run sim/guest/tests/mongodb/replica-set.yaml --check-determinism'

@@ -9,6 +9,7 @@ services:
 
   api-1: &api
     image: acme/shop-api:3
+    pull_policy: never # this image does not exist
     environment:
       PORT: 3000
       DATABASE_URL: postgres://shop:secret@db/shop

@@ -6,8 +6,8 @@
 
 scenario: shrunk-lock-early-release
 description: >
-  The smallest run in which the original implementation loses an increment. No fault is injected. Two counters read 32
-  within 10 ms and both write 33, so two clients receive 33. See the diagram in the README.
+  The smallest run in which the original implementation loses an increment. No fault is injected. Two counters read the
+  same value and both write its successor, so two clients receive the same count.
 
 seed: 1
 expected: {failures: [counter/linearizable]}

@@ -3,7 +3,6 @@
 # Before: 12 steps, 3 phases, 60s, 4 containers, at most 1450 requests
 # After 159 runs: 1 step, 2 phases, 1.05s, 4 containers, at most 8 requests
 # Replay: squall run scenarios/splitdim/shrunk-kvstore.yaml
-# Trace when this was written: e63e0bcabf71dc7f
 
 scenario: shrunk-kvstore
 description: >

@@ -3,7 +3,6 @@
 # Before: 2 steps, 3 phases, 60s, 4 containers, at most 1450 requests
 # After 140 runs: 1 step, 2 phases, 31.048s, 4 containers, at most 5 requests
 # Replay: squall run scenarios/splitdim/shrunk-resilientkvstore.yaml
-# Trace when this was written: 064ead6f5019857d
 
 scenario: shrunk-resilientkvstore
 description: >

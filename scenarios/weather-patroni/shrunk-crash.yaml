@@ -3,7 +3,6 @@
 # Before: 2 steps, 5 phases, 165s, 11 containers, at most 12002 requests
 # After 13 runs: 1 step, 1 phase, 90s, 11 containers, at most 8101 requests
 # Replay: squall run scenarios/weather-patroni/shrunk-crash.yaml
-# Trace when this was written: ae5982c9ed66d0df
 
 scenario: shrunk-crash
 description: "Shrunk from both-down (crash) at seed 1: never-restarts fails."

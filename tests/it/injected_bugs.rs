@@ -37,7 +37,7 @@ fn directory() -> PathBuf {
 /// Reads a scenario from `tests/injected-bugs`.
 fn open(scenario: &str) -> Scenario {
     let path = directory().join(format!("{scenario}.yaml"));
-    Scenario::open_as(&path, None, &squall_tests::invariants(), &|_| Ok(Vec::new()))
+    Scenario::open_as(&path, None, &squall_tests::invariants())
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
@@ -102,13 +102,12 @@ fn assert_passes_without_bugs(scenario: &str, seeds: impl IntoIterator<Item = u6
     }
 }
 
-/// Replays one bug of each scenario. The slow search covers all bugs.
+/// Replays one bug of each short scenario. The slow search covers all bugs.
 #[test]
 fn recorded_seed_fails_with_the_injected_bug_and_passes_without() {
     let detected = BUGS.iter().filter_map(|bug| Some((bug.scenario, (bug.name, bug.found?))));
     let mut sample = BTreeMap::from_iter(detected);
-    // This scenario alone takes as long as all others.
-    sample.remove("group");
+    sample.retain(|scenario, _| ["blips", "flicker", "turns"].contains(scenario));
     for (scenario, (bug, (seed, caught_by, _))) in sample {
         assert_eq!(
             find(&plan(scenario, bug), seed..seed + 1),

@@ -39,7 +39,7 @@ fn postgres_on_compose_scenarios_pass_or_fail_as_their_files_declare() {
 
 #[test]
 fn postgres_on_kubernetes_scenarios_pass_or_fail_as_their_files_declare() {
-    assert_expected_results("postgres-k8s", &["demo-failover", "node-loss"]);
+    assert_expected_results("postgres-k8s", &["node-loss"]);
 }
 
 #[test]

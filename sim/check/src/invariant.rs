@@ -84,12 +84,16 @@ pub fn check_invariants(
     invariants: &[Invariant],
     record: &RunRecord,
 ) -> Vec<squall_record::Invariant> {
-    let run = CheckedRun::new(record);
+    check_run(invariants, CheckedRun::new(record))
+}
+
+/// Checks each invariant against a run.
+pub fn check_run(invariants: &[Invariant], run: CheckedRun<'_>) -> Vec<squall_record::Invariant> {
     let result = invariants.iter().map(|one| {
         let mut result = one.0.check(&run).unwrap_or_else(InvariantResult::inconclusive);
         if let Some((client, sent_us)) = result.first.take().filter(|_| result.blames.is_empty()) {
             let is_it = |one: &RequestRecord| (&one.client, one.sent_us) == (&client, sent_us);
-            result.blames.extend(record.requests.iter().position(is_it));
+            result.blames.extend(run.requests.iter().position(is_it));
         }
         squall_record::Invariant {
             name: one.name().to_owned(),

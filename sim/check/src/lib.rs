@@ -65,7 +65,7 @@ pub use no_server_error::NoServerError;
 pub use recovers::Recovers;
 
 pub use counted::Counted;
-pub use invariant::{Invariant, InvariantCheck, check_invariants};
+pub use invariant::{Invariant, InvariantCheck, check_invariants, check_run};
 pub use registry::InvariantRegistry;
 pub use requirements::{InvariantRequirements, ScenarioInfo, SpannedName};
 pub use result::InvariantResult;

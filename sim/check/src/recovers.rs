@@ -30,10 +30,11 @@ impl InvariantCheck for Recovers {
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
         let (samples, from_us) = requests::after_last_change(run, self.within);
+        let samples = samples.filter(|one| !run.is_ignored(one));
         let from = seconds(from_us);
         let InvariantResult { passed: holds, detail, .. } =
             requests::check_requests(samples, |one| !one.is_ok(), "successful");
-        Ok(match stuck(run, from_us) {
+        Ok(match stuck(run, from_us).filter(|one| !run.is_ignored(one)) {
             Some(stuck) if holds != Some(false) => InvariantResult::fail(format!(
                 "{} sent nothing after {from}: it was still blocked on a request sent at {}, which ended with {}",
                 stuck.client,

@@ -5,18 +5,29 @@ use std::cell::RefCell;
 use std::ops::Deref;
 use std::rc::Rc;
 
-use squall_record::RunRecord;
+use squall_record::{RequestRecord, RunRecord};
 
 /// A run record with a cache, so that several invariants can share an expensive computation.
 pub struct CheckedRun<'a> {
     record: &'a RunRecord,
+    is_ignored: &'a dyn Fn(&RequestRecord) -> bool,
     /// Each entry is a `(K, Rc<V>)`.
     cache: RefCell<Vec<Box<dyn Any>>>,
 }
 
 impl<'a> CheckedRun<'a> {
     pub fn new(record: &'a RunRecord) -> Self {
-        Self { record, cache: RefCell::default() }
+        Self { record, is_ignored: &|_| false, cache: RefCell::default() }
+    }
+
+    /// Sets which failed requests are not a sign of an outage.
+    pub fn ignoring(self, is_ignored: &'a dyn Fn(&RequestRecord) -> bool) -> Self {
+        Self { is_ignored, ..self }
+    }
+
+    /// Returns true if the request's status is in its client's `ignore_status`.
+    pub fn is_ignored(&self, request: &RequestRecord) -> bool {
+        (self.is_ignored)(request)
     }
 
     /// Returns the cached `V` for `key`, and calls `compute` if there is none.

@@ -8,6 +8,7 @@ use clap_complete::Shell;
 
 use crate::compare::args::CompareArgs;
 use crate::history::HistoryArgs;
+use crate::init::InitArgs;
 use crate::matrix::args::MatrixArgs;
 use crate::options::{Format, RunSelection, duration};
 use crate::output::OutputArgs;
@@ -37,8 +38,8 @@ Examples:
   squall list                                        list the scenarios in ./scenarios
   squall outages                                     list reproductions of real outages
   squall run scenarios/postgres-compose/steady.yaml
-  squall run docker-compose.yml                      kill each of your services in turn
-  squall init docker-compose.yml > scenario.yaml     save that scenario for editing
+  squall run .                                       test a project with its default scenario
+  squall init                                        save that scenario for editing
   squall run FILE --verbose                          print the details of each phase
   squall run FILE --seed 7 --format json             print the result as JSON
   squall run FILE --variant kvstore                  run one of the scenario's variants
@@ -88,12 +89,8 @@ pub(crate) enum CliCommand {
     Merge(MergeArgs),
     /// Print a scenario with the faults that `--explore` generates for a seed
     Generate(GenerateArgs),
-    /// Print a starter scenario for a Compose file
-    Init {
-        /// A Compose file, or the directory that contains it
-        #[arg(value_name = "FILE", value_parser = scenarios::file)]
-        file: PathBuf,
-    },
+    /// Find requests that work, and write a project's default scenario to a file
+    Init(InitArgs),
     /// Reduce a failing scenario to a minimal one that fails in the same way
     Shrink(ShrinkArgs),
     /// Remove Docker and Kubernetes resources left behind by killed runs
@@ -122,9 +119,9 @@ pub(crate) enum CliCommand {
     },
     /// Validate files and list ignored settings, without running anything
     Validate {
-        /// Scenario files, Compose files, Kubernetes manifests or directories of them, nginx *.conf
-        /// or HAProxy *.cfg files
-        #[arg(value_name = "FILE", required_unless_present = "supported")]
+        /// Scenario files, Compose files, Kubernetes manifests, charts or directories of them, nginx
+        /// *.conf or HAProxy *.cfg files, or `-` for manifests on stdin
+        #[arg(value_name = "FILE", required_unless_present = "supported", value_parser = crate::stdin::path)]
         files: Vec<PathBuf>,
         /// List all directives or fields of this format and whether each is supported
         #[arg(long, value_name = "WHAT", value_parser = ["nginx", "haproxy", "kubernetes"], conflicts_with = "files")]
@@ -155,6 +152,7 @@ impl CliCommand {
                 | Self::Compare(_)
                 | Self::Watch(_)
                 | Self::Shrink(_)
+                | Self::Init(_)
         )
     }
 
@@ -164,7 +162,7 @@ impl CliCommand {
             Self::Run(args) => args.on == RunPlatform::Simulation,
             Self::Clean { images, .. } => *images,
             // Generating faults for a workload requires a run.
-            Self::Generate(_) => true,
+            Self::Generate(_) | Self::Init(_) => true,
             Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Watch(_) | Self::Shrink(_) => {
                 true
             }
@@ -191,8 +189,8 @@ when the shell exits.";
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = SHELL)]
 pub(crate) struct RunArgs {
-    /// A scenario file, a Compose file (each service is killed in turn), or a directory that
-    /// contains one
+    /// A scenario file, a Compose file, Kubernetes manifests (`-` for stdin), a Helm chart, or a
+    /// directory that contains one
     #[arg(value_name = "FILE", value_parser = scenarios::resolve)]
     pub(crate) file: ResolvedFile,
     #[command(flatten)]
@@ -231,9 +229,9 @@ pub(crate) struct RunArgs {
     /// Save the run's record to this file, for `squall report`, `squall watch` and `squall history`
     #[arg(long, value_name = "FILE")]
     pub(crate) record: Option<PathBuf>,
-    /// Print the services' logs to stderr after the run
-    #[arg(long)]
-    pub(crate) logs: bool,
+    /// Print the logs of all services, or of these, to stderr after the run
+    #[arg(long, value_name = "SERVICE,…", num_args = 0..=1, value_delimiter = ',')]
+    pub(crate) logs: Option<Vec<String>>,
     /// Exit when this parent process does
     #[arg(long, hide = true, value_name = "PID")]
     pub(crate) parent: Option<i32>,
@@ -249,6 +247,7 @@ pub(crate) enum RunPlatform {
     /// Docker, with the images of the Compose file
     Docker,
     /// A Kubernetes cluster, with the images of the manifests
+    #[value(alias = "k8s")]
     Kubernetes,
 }
 

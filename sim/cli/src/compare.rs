@@ -26,7 +26,7 @@ mod startup;
 use squall_report::page;
 use squall_scenario::ProgramRegistry;
 
-use crate::exit::{CommandExit, CommandResult, check_stdout, reject_input};
+use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::files::{self, FileMark};
 use args::CompareArgs;
 use significance::VersionDifferences;
@@ -44,7 +44,8 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
         check_stdout(side_by_side::print(&comparison, args.format))?;
         comparison.is_match()
     } else {
-        let versions = configs::open(args, programs).map_err(reject_input)?;
+        let versions =
+            configs::open(args, programs).map_err(|error| error.print(&args.file, programs))?;
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.generator));
         let mut runs = runs::run_all(args, &plans)?.into_iter();

@@ -1,5 +1,4 @@
-//! `squall init`, `squall generate` and `--explore`, plus the helpers that all commands use to run
-//! a scenario.
+//! `squall generate` and `--explore`, plus the helpers that all commands use to run a scenario.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -25,17 +24,11 @@ pub(crate) const SEED: u64 = 1;
 /// Runs `squall generate`.
 pub(crate) fn generate(args: &GenerateArgs, programs: &ProgramRegistry) -> CommandResult {
     let mut selection = RunSelection::new(&args.variant, args.seed, true).with_test(&args.test);
-    let generator = open::simulated(&args.file, &selection, programs).map_err(reject_input)?;
+    let generator = open::simulated(&args.file, &selection, programs)
+        .map_err(|error| error.print(&args.file, programs))?;
     selection.explore = generator.has_budget() || generator.harness().templates.is_empty();
     let (plan, seed) = open::select(&generator, &selection).map_err(reject_input)?;
     print_scenario(&args.file, &selection, &plan, seed)
-}
-
-/// Runs `squall init`.
-pub(crate) fn init(file: &Path, programs: &ProgramRegistry) -> CommandResult {
-    let selection = RunSelection::new(&None, SEED, false);
-    let generator = open::simulated(file, &selection, programs).map_err(reject_input)?;
-    print_scenario(file, &selection, generator.base(), SEED)
 }
 
 /// Prints a standalone scenario that reproduces the selected run.
@@ -70,7 +63,8 @@ pub(crate) fn open(
     chance: &RunSelection,
     programs: &ProgramRegistry,
 ) -> Result<(ScenarioPlan, u64), CommandExit> {
-    let generator = open::simulated(file, chance, programs).map_err(reject_input)?;
+    let generator =
+        open::simulated(file, chance, programs).map_err(|error| error.print(file, programs))?;
     open::select(&generator, chance).map_err(reject_input)
 }
 
@@ -86,9 +80,12 @@ pub(crate) fn plan_scenario(
 
 /// Runs a plan in the simulation without printing anything.
 pub(crate) fn simulate(plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, RunError> {
-    let options = RunOptions { seed, trace: None };
+    simulate_with(plan, &RunOptions { seed, ..RunOptions::default() })
+}
+
+fn simulate_with(plan: &ScenarioPlan, options: &RunOptions) -> Result<RunRecord, RunError> {
     let mut record =
-        squall_platform_simulated::run(plan, squall_service::exec, &options, Arc::new(()))?;
+        squall_platform_simulated::run(plan, squall_service::exec, options, Arc::new(()))?;
     plan.add_unmet_commands(&mut record.summary);
     Ok(record)
 }
@@ -111,14 +108,15 @@ pub(crate) fn child_result(result: Result<RunRecord, Box<ChildRunResult>>) -> Ch
     result.map_or_else(|error| *error, |record| ChildRunResult::Completed(record.summary))
 }
 
-/// Runs a plan for an HTML report, adding the container implementations, the replay command and
-/// traces of the notable requests.
+/// Runs a plan for an HTML report, adding the container implementations, the replay command,
+/// headers and bodies, and traces of the notable requests.
 pub(crate) fn simulate_with_traces(
     plan: &ScenarioPlan,
     seed: u64,
     replay: Option<Replay>,
 ) -> Result<RunRecord, RunError> {
-    let mut record = simulate(plan, seed)?;
+    let options = RunOptions { seed, trace: None, records_exchanges: true };
+    let mut record = simulate_with(plan, &options)?;
     record.origin.replay = replay;
     record.origin.containers = squall_platform_simulated::with_versions(&plan.outline.containers);
     record.origin.build = Some(build_info());
@@ -176,6 +174,12 @@ pub(crate) fn quote(word: String) -> String {
 /// Converts a run selection back to command-line options.
 pub(crate) fn options(chance: &RunSelection) -> Vec<String> {
     let mut options = Vec::new();
+    for file in &chance.compose.files {
+        options.extend(["-f".to_owned(), file.clone()]);
+    }
+    for profile in &chance.compose.profiles {
+        options.extend(["--profile".to_owned(), profile.clone()]);
+    }
     if let Some(program) = &chance.default_program {
         options.extend(["--default-program".to_owned(), program.clone()]);
     }

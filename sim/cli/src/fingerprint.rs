@@ -22,7 +22,7 @@ use files::FileHasher;
 pub(crate) type Fingerprint = BTreeMap<String, String>;
 
 /// The prefixes of the names whose values are hashes.
-const HASHED: [&str; 5] = ["directory ", "file ", "image ", "program ", "variable "];
+const HASHED: [&str; 6] = ["directory ", "file ", "image ", "program ", "rendered ", "variable "];
 
 /// Maximum number of differences that are listed.
 const DIFFERENCES_MAX: usize = 20;
@@ -64,6 +64,10 @@ pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
                 fingerprint.insert(format!("variable {name}"), files::secret_hash(&name, &value));
             }
         }
+    }
+    if !inputs.rendered.is_empty() {
+        let name = "rendered manifests";
+        fingerprint.insert(name.to_owned(), files::secret_hash(name, &inputs.rendered.concat()));
     }
     let mut paths = inputs.files.clone();
     let mut implementations = containers.iter().map(|container| container.implementation);

@@ -1,22 +1,28 @@
-//! Finds or builds a run's images on the local machine and caches them unpacked. Also `squall clean
-//! --images`.
+//! Finds, builds or pulls a run's images and caches them unpacked. Also `squall clean --images`.
+
+mod pull;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, WantedImage};
+use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 use squall_image::{Cleaned, ImageError, ImageFinder, ImageStore};
 use squall_scenario::ProjectPermissions;
 
 use crate::exit::{CommandExit, CommandResult, print_stderr, setup_error};
+pub(crate) use pull::{NO_PULL_FILE, PullMode};
 
 /// Environment variable with the comma-separated container engines to query for images. Default:
 /// `docker,podman`. Empty disables them.
 const ENGINES: &str = "SQUALL_ENGINES";
 
 /// Returns the image lookup for a run. It builds missing images only if `permissions` allow it.
-pub(crate) fn finder(permissions: ProjectPermissions) -> squall_scenario::ImageLookup {
+pub(crate) fn finder(
+    permissions: ProjectPermissions,
+    mode: PullMode,
+) -> squall_scenario::ImageLookup {
+    let warnings = pull::Warnings::default();
     // Each finder caches its images and prevents other processes from removing them.
     let finders: Mutex<BTreeMap<Vec<PathBuf>, Arc<ImageFinder>>> = Mutex::default();
     squall_scenario::ImageLookup::new(move |archives, image| {
@@ -30,7 +36,8 @@ pub(crate) fn finder(permissions: ProjectPermissions) -> squall_scenario::ImageL
             }
         };
         drop(finders);
-        find(&finder, image, &permissions).map_err(unavailable)?.map_err(ImageUnavailable::Absent)
+        let found = find(&finder, image, &permissions, mode, &warnings);
+        found.map_err(unavailable)?.map_err(ImageUnavailable::Absent)
     })
 }
 
@@ -38,6 +45,7 @@ fn unavailable(error: ImageError) -> ImageUnavailable {
     match error {
         // Manifests often contain a placeholder that a deployment script replaces.
         ImageError::Name(_) => ImageUnavailable::Absent(error.to_string()),
+        ImageError::Pull { .. } => ImageUnavailable::PullFailed(error.to_string()),
         _ => ImageUnavailable::Broken(error.to_string()),
     }
 }
@@ -59,6 +67,7 @@ fn store() -> Result<ImageStore, ImageError> {
 fn open(archives: &[PathBuf]) -> Result<ImageFinder, ImageError> {
     let finder =
         ImageFinder::new(store()?, archives.to_vec()).with_progress(|line| print_stderr(line));
+    let finder = finder.with_download_progress(pull::progress_bar());
     let finder = finder.with_build_env(squall_compose::inherited_environment().collect());
     Ok(match std::env::var(ENGINES) {
         Ok(engines) => {
@@ -95,6 +104,8 @@ fn find(
     finder: &ImageFinder,
     image: &WantedImage,
     permissions: &ProjectPermissions,
+    mode: PullMode,
+    warnings: &pull::Warnings,
 ) -> Result<Result<LocalImage, String>, ImageError> {
     let look = || match (finder.find(&image.reference)?, image.older_reference()) {
         (None, Some(older)) => finder.find(&older),
@@ -102,7 +113,19 @@ fn find(
     };
     let mut found = look()?;
     let engine = finder.engine();
-    if let Some(build) = image.build.as_ref().filter(|_| found.is_none() && engine.is_some()) {
+    // A build takes precedence over a pull, because the user tests the project's current sources.
+    let build = image.build.as_ref().filter(|_| engine.is_some());
+    let policy = if build.is_some() { PullPolicy::Never } else { mode.policy(image, permissions) };
+    if policy == PullPolicy::Always || (policy == PullPolicy::Missing && found.is_none()) {
+        let pulled = finder.pull(&image.reference, policy == PullPolicy::Always);
+        match pulled.inspect_err(|error| warnings.report(error)) {
+            Ok(pulled) => found = Some(pulled),
+            // A manifest's `always` must not prevent offline use.
+            Err(ImageError::Pull { .. }) if found.is_some() && permissions.pull.is_none() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    if let Some(build) = build.filter(|_| found.is_none()) {
         if permissions.forbids_builds {
             return Ok(Err(format!(
                 "the image is not built; run `docker compose build {}`",
@@ -114,8 +137,14 @@ fn find(
         found = look()?;
     }
     let reference = &image.reference;
+    let is_pull_implicitly_off = permissions.forbids_builds
+        && permissions.pull.is_none()
+        && mode.policy(image, &ProjectPermissions::default()) != PullPolicy::Never;
     Ok(match (found, engine) {
         (Some(found), _) => Ok(LocalImage { root: found.root, config: found.config }),
+        (None, _) if is_pull_implicitly_off => Err(format!(
+            "the image {reference} is not available locally; with `--no-build`, pass `--pull missing` to pull it"
+        )),
         (None, Some(engine)) => {
             Err(format!("the image is not available locally; run `{engine} pull {reference}`"))
         }

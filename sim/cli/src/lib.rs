@@ -3,6 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `args` | command-line arguments |
+//! | `usage` | accepts the command lines of similar tools, or suggests the equivalent |
 //! | `run` | `squall run` |
 //! | `shell` | `--shell`: a shell on a simulated host |
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
@@ -15,7 +16,9 @@
 //! | `matrix` | `squall matrix` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
-//! | `explore` | `--explore`, `squall generate`, `squall init` |
+//! | `explore` | `--explore`, `squall generate` |
+//! | `discovery` | the default scenario of a project |
+//! | `init` | `squall init` |
 //! | `open` | opens a scenario with its options and its test harness |
 //! | `shrink` | `squall shrink` |
 //! | `why` | `squall why` |
@@ -24,7 +27,7 @@
 //! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
-//! | `permissions` | `--allow-path`, `--allow-env`, `--no-build` |
+//! | `permissions` | `--allow-path`, `--allow-env`, `--no-build`, `--pull` |
 //! | `interrupt` | termination signals |
 //! | `output` | `--verbose`, `--quiet`, the terminal width |
 //! | `text_stdout` | escapes text on stdout |
@@ -34,8 +37,10 @@
 //! | `input` | size limits for records and sweep results |
 //! | `outages` | `squall outages` |
 //! | `scenarios` | finds scenario files; `squall list` |
+//! | `stdin` | saves the manifests that `-` reads |
 //! | `validate` | `squall validate` |
 //! | `exit` | exit statuses and error output |
+//! | `excerpt` | source excerpts in errors |
 //!
 //! Results go to stdout and everything else to stderr. Out of scope: evaluating checks, and any
 //! logic that another front end would also need.
@@ -44,17 +49,20 @@ mod args;
 mod clean;
 mod compare;
 mod determinism;
+mod discovery;
 #[cfg(feature = "docker")]
 mod docker;
 #[cfg(not(feature = "docker"))]
 #[path = "docker/disabled.rs"]
 mod docker;
+mod excerpt;
 mod exit;
 mod explore;
 mod files;
 mod fingerprint;
 mod history;
 mod images;
+mod init;
 mod input;
 mod interrupt;
 mod kubernetes;
@@ -73,8 +81,10 @@ mod run;
 mod scenarios;
 mod shell;
 mod shrink;
+mod stdin;
 mod sweep;
 mod text_stdout;
+mod usage;
 mod validate;
 #[cfg(feature = "dashboard")]
 mod watch;
@@ -86,13 +96,12 @@ mod why;
 use std::ffi::OsString;
 use std::io::Write;
 
-use clap::Parser;
 use squall_host::launch::ProgramLoader;
-use squall_record::untrusted::sanitize;
 use squall_scenario::{ProgramRegistry, file};
 
-use crate::args::{CliArgs, CliCommand, RunArgs};
+use crate::args::{CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
+use crate::usage::parse;
 
 /// A builder for the command-line tool, to which a custom binary can add its own programs.
 pub struct Cli {
@@ -144,9 +153,13 @@ impl Cli {
         if let CliCommand::Replay(replay) = args.command {
             args.command = CliCommand::Run(replay::run_args(replay, &mut args.permissions)?);
         }
+        if let CliCommand::Why(why) = &mut args.command {
+            why.resolve_record(&mut args.permissions)?;
+        }
         self.programs.permissions = args.permissions.into();
         self.programs.permissions.forbids_builds |= !args.command.may_build();
-        self.programs.images = Some(images::finder(self.programs.permissions.clone()));
+        let pulls = images::PullMode::for_command(&args.command);
+        self.programs.images = Some(images::finder(self.programs.permissions.clone(), pulls));
         if args.command.has_containers() {
             squall_platform_simulated::become_root();
         }
@@ -163,7 +176,7 @@ impl Cli {
             CliCommand::Compare(args) => compare::compare(&args, programs),
             CliCommand::Merge(args) => sweep::merge(&args),
             CliCommand::Generate(args) => explore::generate(&args, programs),
-            CliCommand::Init { file } => explore::init(&file, programs),
+            CliCommand::Init(args) => init::init(&args, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
             CliCommand::Watch(args) => watch::watch(&args, programs),
@@ -186,15 +199,4 @@ impl Cli {
             }
         }
     }
-}
-
-fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, CommandExit> {
-    CliArgs::try_parse_from(args).map_err(|error| {
-        // clap returns `--help` and `--version` as errors. A failure to print them is ignored.
-        match sanitize(&error.to_string()).filter(|_| error.use_stderr()) {
-            Some(escaped) => exit::print_stderr(escaped.trim_end()),
-            None => drop(error.print()),
-        }
-        if error.use_stderr() { CommandExit::BadInput } else { CommandExit::Passed }
-    })
 }

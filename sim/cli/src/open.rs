@@ -8,26 +8,71 @@ use std::time::Duration;
 use squall_explore::isolated::{self, ChildLimits};
 use squall_explore::{BASELINE_SEED, FailedCheck, RunGenerator};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_record::{Summary, Verdict};
+use squall_record::{RunRecord, Summary, Verdict};
 use squall_scenario::file::ScenarioProgram;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
-use crate::exit::print_stderr;
+use crate::discovery::{self, DefaultScenario};
+use crate::excerpt::reject_project;
+use crate::exit::{CommandExit, print_stderr, simulator_error};
 use crate::explore::{self, SEED};
+use crate::images;
 use crate::options::{RunSelection, test_workload};
 
-/// Limits of the run that measures the workloads.
-const BASELINE_LIMITS: ChildLimits =
+/// Limits of the runs that precede the real one.
+pub(crate) const BASELINE_LIMITS: ChildLimits =
     ChildLimits { real_time: Duration::from_secs(1_200), memory_bytes: 8 << 30 };
+
+/// The reason why a scenario cannot run.
+pub(crate) enum OpenError {
+    Invalid(Diagnostics),
+    /// The record of a discovery run in which no request worked.
+    NoBaseline(Box<RunRecord>),
+    /// The discovery run has no result.
+    Simulator(String),
+}
+
+impl From<Diagnostics> for OpenError {
+    fn from(problems: Diagnostics) -> Self {
+        Self::Invalid(problems)
+    }
+}
+
+impl OpenError {
+    /// Prints the error and returns its exit status.
+    pub(crate) fn print(self, file: &Path, programs: &ProgramRegistry) -> CommandExit {
+        match self {
+            Self::Invalid(problems) => reject_project(file, programs)(problems),
+            Self::Simulator(error) => simulator_error(error),
+            Self::NoBaseline(record) => {
+                let Summary { scenario, unsupported, .. } = &record.summary;
+                print_stderr(format_args!("inconclusive: {scenario}: {}", unsupported.join("; ")));
+                CommandExit::Inconclusive
+            }
+        }
+    }
+}
+
+/// Opens a scenario without running anything. A default scenario has no clients and no faults.
+pub(crate) fn planned(
+    file: &Path,
+    selection: &RunSelection,
+    programs: &ProgramRegistry,
+) -> Result<RunGenerator, Diagnostics> {
+    generator(explore::plan_scenario(read(file, selection, programs)?, file, programs)?)
+}
 
 /// Opens a scenario for the simulation.
 pub(crate) fn simulated(
     file: &Path,
     selection: &RunSelection,
     programs: &ProgramRegistry,
-) -> Result<RunGenerator, Diagnostics> {
-    let scenario = read(file, selection, programs)?;
-    let mut generator = generator(explore::plan_scenario(scenario, file, programs)?)?;
+) -> Result<RunGenerator, OpenError> {
+    let mut generator = planned(file, selection, programs)?;
+    if let Some(default) = DefaultScenario::discover(&generator, file, programs)? {
+        let scenario = default.scenario(programs, true)?;
+        generator = self::generator(explore::plan_scenario(scenario, file, programs)?)?;
+    }
     if selection.explore && generator.needs_baseline() {
         let baseline = run_baseline(&generator, file, selection)?;
         generator.set_baseline(&baseline);
@@ -40,22 +85,54 @@ pub(crate) fn real(
     file: &Path,
     selection: &RunSelection,
     programs: &ProgramRegistry,
-) -> Result<RunGenerator, Diagnostics> {
+) -> Result<RunGenerator, OpenError> {
     let mut real = ProgramRegistry::for_real_platform();
     real.invariants = programs.invariants.clone();
     real.permissions = programs.permissions.clone();
-    let scenario = read(file, selection, &real)?;
-    let plan = explore::plan_scenario(scenario.clone(), file, &real)?;
-    // The platform obtains its own images. Local copies are needed only to find the harness.
-    real.images = programs.images.clone();
-    let harness = TestHarness::discover(&explore::plan_scenario(scenario.clone(), file, &real)?)?;
-    let mut real = RunGenerator::new(plan, harness)?;
+    let plan_real = |scenario: &Scenario| {
+        let plan = explore::plan_scenario(scenario.clone(), file, &real)?;
+        // The platform obtains its own images. Local copies are needed only to find the harness.
+        let mut with_images = real.clone();
+        with_images.images =
+            Some(images::finder(real.permissions.clone(), images::PullMode::Disabled));
+        let with_images = explore::plan_scenario(scenario.clone(), file, &with_images)?;
+        RunGenerator::new(plan, TestHarness::discover(&with_images)?)
+    };
+    let mut scenario = read(file, selection, &real)?;
+    let mut real = plan_real(&scenario)?;
+    if discovery::is_needed(&real) {
+        let default = match planned(file, selection, programs) {
+            Ok(simulated) => DefaultScenario::discover(&simulated, file, programs)?,
+            // The real platform may accept what the simulation rejects.
+            Err(_) => None,
+        };
+        let default = default.unwrap_or_else(|| DefaultScenario::unverified(real.base()));
+        scenario = default.scenario(programs, programs.permissions.allows_writes)?;
+        discovery::check_reachable(&scenario)?;
+        real = plan_real(&scenario)?;
+    }
     if selection.explore && real.needs_baseline() {
         // A measurement on the platform would give the same seed different faults each time.
         let simulated = generator(explore::plan_scenario(scenario, file, programs)?)?;
         real.set_baseline(&run_baseline(&simulated, file, selection)?);
     }
     Ok(real)
+}
+
+/// Reads a scenario, and completes a default scenario by discovery.
+pub(crate) fn scenario(
+    file: &Path,
+    selection: &RunSelection,
+    programs: &ProgramRegistry,
+) -> Result<Scenario, OpenError> {
+    let scenario = read(file, selection, programs)?;
+    if !scenario.is_generated() {
+        return Ok(scenario);
+    }
+    match DefaultScenario::discover(&planned(file, selection, programs)?, file, programs)? {
+        Some(default) => Ok(default.scenario(programs, true)?),
+        None => Ok(scenario),
+    }
 }
 
 /// Adds the harness in a plan's containers to the plan.
@@ -100,7 +177,9 @@ fn read(
     programs: &ProgramRegistry,
 ) -> Result<Scenario, Diagnostics> {
     let variant = selection.variant.as_deref();
-    let mut scenario = programs.open_scenario(file, variant)?;
+    crate::record::reject_as_scenario(file)?;
+    let mut scenario =
+        programs.open_scenario_with(file, variant, &selection.compose.selection())?;
     if let Some(program) = &selection.default_program {
         scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
     }

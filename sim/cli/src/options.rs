@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_explore::sweep::SeedRange;
-use squall_scenario::file::ExecStep;
 use squall_scenario::file::parse_command;
+use squall_scenario::file::{ComposeSelection, ExecStep};
 use squall_scenario::units;
 
 /// The options that, together with the files, determine a run.
@@ -29,6 +29,25 @@ pub(crate) struct RunSelection {
     /// Run a command in a service as the workload, such as 'tests: pytest -x'
     #[arg(long, value_name = "SERVICE: COMMAND", value_parser = test)]
     pub(crate) test: Option<String>,
+    #[command(flatten)]
+    pub(crate) compose: ComposeArgs,
+}
+
+/// The options of `docker compose` that select the system.
+#[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
+pub(crate) struct ComposeArgs {
+    /// Merge this Compose file over the others (repeatable); the first one is the default FILE
+    #[arg(short = 'f', long = "file", value_name = "FILE")]
+    pub(crate) files: Vec<String>,
+    /// Enable this Compose profile (repeatable)
+    #[arg(long = "profile", value_name = "NAME")]
+    pub(crate) profiles: Vec<String>,
+}
+
+impl ComposeArgs {
+    pub(crate) fn selection(&self) -> ComposeSelection {
+        ComposeSelection { files: self.files.clone(), profiles: self.profiles.clone() }
+    }
 }
 
 impl RunSelection {
@@ -44,6 +63,11 @@ impl RunSelection {
 
     pub(crate) fn with_test(self, test: &Option<String>) -> Self {
         Self { test: test.clone(), ..self }
+    }
+
+    pub(crate) fn with_compose(self, compose: &ComposeSelection) -> Self {
+        let ComposeSelection { files, profiles } = compose.clone();
+        Self { compose: ComposeArgs { files, profiles }, ..self }
     }
 
     pub(crate) fn with_seed(&self, seed: u64) -> Self {

@@ -1,8 +1,9 @@
 //! Reads a record written by `squall run --record`.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::Path;
 
+use squall_host::{Diagnostic, Origin};
 use squall_record::RunRecord;
 use squall_scenario::Secrets;
 
@@ -21,6 +22,27 @@ pub(crate) fn read(file: &Path) -> Result<RunRecord, CommandExit> {
     })?;
     Secrets::default().mask(&mut record);
     Ok(record)
+}
+
+/// Returns true if a regular file starts like a record or like a sweep's results.
+pub(crate) fn is_record(file: &Path) -> bool {
+    let mut start = Vec::new();
+    // Reading from a pipe would consume its data.
+    let is_read = file.is_file()
+        && crate::input::open(file).and_then(|file| file.take(512).read_to_end(&mut start)).is_ok();
+    let start: String = String::from_utf8_lossy(&start).split_whitespace().collect();
+    let is_sweep = start.starts_with(r#"{"scenario":"#) && start.contains(r#"","file":"#);
+    is_read && (start.starts_with(r#"{"summary":"#) || is_sweep)
+}
+
+/// Returns an error if a record was given where a scenario is expected.
+pub(crate) fn reject_as_scenario(file: &Path) -> Result<(), Diagnostic> {
+    if !is_record(file) {
+        return Ok(());
+    }
+    let origin = Origin::new(file.display().to_string(), 0);
+    let help = "use `squall replay RECORD`, `squall why RECORD`, `squall report RECORD` or `squall watch --record RECORD`";
+    Err(Diagnostic::at(origin, "this is a recorded run, not a scenario").help(help))
 }
 
 /// Rejects times that no run reaches. A report allocates memory in proportion to a run's duration.

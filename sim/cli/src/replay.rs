@@ -1,12 +1,14 @@
 //! `squall replay` and `--expect-trace`: checks that a run reproduces an earlier one.
 //!
 //! A record is untrusted. It selects a scenario file below the current directory or its own, and
-//! the options of [`RunSelection`] and `--no-build`. All other options come from the command line.
+//! the options of [`RunSelection`], `--no-build` and `--pull never`. All other options come from the
+//! command line.
 
 mod recorded;
 
 use std::path::{Path, PathBuf};
 
+use squall_container::PullPolicy;
 use squall_record::Summary;
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
@@ -15,12 +17,15 @@ use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::explore;
 use crate::fingerprint::{self, Fingerprint};
-use crate::options::RunSelection;
+use crate::options::{ComposeArgs, RunSelection};
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
 
 /// Maximum length of text from a record in a message, in characters.
 const TEXT_CHARS_MAX: usize = 500;
+
+const RECORDED_OPTIONS: &str =
+    "a replay uses the recorded options; use `squall run` to change them";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -43,7 +48,7 @@ Exit status:
     mut_arg("seed", |arg| arg.help("The seed of the run in a sweep's results")),
     mut_arg("variant", |arg| arg.help("The variant of the run in a sweep's results")),
     mut_args(|arg| {
-        let hidden = ["default_program", "real", "explore", "test", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
+        let hidden = ["default_program", "real", "explore", "test", "files", "profiles", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
         let is_hidden = hidden.contains(&arg.get_id().as_str());
         arg.hide(is_hidden)
     }),
@@ -69,30 +74,55 @@ pub(crate) struct ExpectedRun {
 }
 
 /// Reads the record and returns the arguments of the equivalent `squall run`. Prints any error.
-/// Adds a recorded `--no-build` to `permissions`.
+/// Adds a recorded `--no-build` or `--pull never` to `permissions`.
 pub(crate) fn run_args(
     args: ReplayArgs,
     permissions: &mut PermissionArgs,
 ) -> Result<RunArgs, CommandExit> {
     let ReplayArgs { run, scenario } = args;
-    let (record, given) = (&run.file.path, &run.selection);
     if run.on != RunPlatform::Simulation
         || run.shell.is_some()
         || run.check_determinism
         || run.expect_trace.is_some()
-        || given.explore
-        || !given.real.is_empty()
-        || given.test.is_some()
-        || given.default_program.is_some()
     {
-        return Err(bad_input(
-            "a replay uses the recorded options; use `squall run` to change them",
-        ));
+        return Err(bad_input(RECORDED_OPTIONS));
+    }
+    let (path, selection, expected) = open(&run.file.path, &run.selection, scenario, permissions)?;
+    let command = one_line(&explore::command("run", &path, &selection), TEXT_CHARS_MAX);
+    let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
+    Ok(RunArgs { file, selection, expected: Some(expected), ..run })
+}
+
+/// Returns the scenario file, the options and the result of a recorded run. Prints any error.
+/// Adds a recorded `--no-build` to `permissions`.
+pub(crate) fn open(
+    record: &Path,
+    given: &RunSelection,
+    scenario: Option<PathBuf>,
+    permissions: &mut PermissionArgs,
+) -> Result<(PathBuf, RunSelection, ExpectedRun), CommandExit> {
+    // Only these two select a run in a sweep's results.
+    if *given
+        != (RunSelection {
+            seed: given.seed,
+            ..RunSelection::from_variant(given.variant.as_deref())
+        })
+    {
+        return Err(bad_input(RECORDED_OPTIONS));
     }
     let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
     let recorded = recorded::read(record, given, scenario.as_deref()).map_err(reject)?;
     let path = scenario.map_or_else(|| locate(&recorded.file, record), Ok).map_err(reject)?;
+    let files = recorded.compose.files.iter().map(|file| match locate(file, record) {
+        Ok(path) => Ok(path.display().to_string()),
+        Err(_) => Err(reject(format!(
+            "the file `{}` is not below the current directory or the record's",
+            one_line(file, TEXT_CHARS_MAX)
+        ))),
+    });
+    let files = files.collect::<Result<_, _>>()?;
     permissions.no_build |= recorded.forbids_builds;
+    permissions.pull = permissions.pull.or(recorded.forbids_pulls.then_some(PullPolicy::Never));
     let selection = RunSelection {
         variant: recorded.variant,
         default_program: recorded.default_program,
@@ -100,10 +130,9 @@ pub(crate) fn run_args(
         seed: Some(recorded.seed),
         explore: recorded.explore,
         test: recorded.test,
+        compose: ComposeArgs { files, profiles: recorded.compose.profiles },
     };
-    let command = one_line(&explore::command("run", &path, &selection), TEXT_CHARS_MAX);
-    let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
-    Ok(RunArgs { file, selection, expected: Some(recorded.expected), ..run })
+    Ok((path, selection, recorded.expected))
 }
 
 /// Validates the value of `--expect-trace`.
@@ -173,6 +202,10 @@ pub(crate) fn check_run(
 }
 
 impl ExpectedRun {
+    pub(crate) fn has_trace_of(&self, summary: &Summary) -> bool {
+        self.trace_hash == summary.trace_hash
+    }
+
     fn differences(&self, current: &Fingerprint) -> Vec<String> {
         if self.fingerprint.is_empty() {
             return vec!["the record has no fingerprint, so changed inputs are unknown".to_owned()];

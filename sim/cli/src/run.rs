@@ -1,11 +1,12 @@
 //! `squall run`: runs a scenario and prints its report.
 
-mod fallback;
+pub(crate) mod fallback;
 mod live;
+mod log_filter;
 mod partial_log;
 mod status;
 
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ use crate::options::Format;
 use crate::text_stdout::TextStdout;
 use crate::{determinism, docker, explore, files, kubernetes, open, replay, shell, why};
 use live::{Header, LiveReport};
+use log_filter::LogFilter;
 use partial_log::PartialLog;
 use status::StatusLine;
 
@@ -50,7 +52,12 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
             open::real(file, &args.selection, programs)
         }
     };
-    let generator = generator.map_err(reject_input)?;
+    let generator = match generator {
+        Err(open::OpenError::NoBaseline(record)) => {
+            return print_no_baseline(args, programs, *record);
+        }
+        generator => generator.map_err(|error| error.print(file, programs))?,
+    };
     let (plan, seed) = open::select(&generator, &args.selection).map_err(reject_input)?;
     if let Some(host) = &args.shell {
         plan.check_machine(host).map_err(reject_input)?;
@@ -82,9 +89,9 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
              run your tests with `--test 'SERVICE: COMMAND'`",
         );
     } else if is_generated && args.selection.test.is_none() {
-        let file = file.display();
+        let file = explore::quote(file.display().to_string());
         output.print_note(format_args!(
-            "note: this is a generated scenario; to edit it, run `squall init {file} > scenario.yaml`"
+            "note: this is a generated scenario; to edit it, run `squall init {file}`"
         ));
     }
     let fingerprint = replay::check_fingerprint(args, &plan);
@@ -112,6 +119,35 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     Ok(summary.verdict.into())
 }
 
+/// Reports a discovery run in which no request worked, in place of the scenario's run.
+fn print_no_baseline(
+    args: &RunArgs,
+    programs: &ProgramRegistry,
+    mut record: RunRecord,
+) -> CommandResult {
+    record.origin.replay = Some(explore::replay(&args.file.path, &args.selection));
+    record.origin.build = Some(explore::build_info());
+    let printed = check_stdout(match args.format {
+        Format::Json => json::write(&mut io::stdout().lock(), &record),
+        Format::Text => args.output.report().record(&record),
+    });
+    if let Some(names) = &args.logs {
+        let planned = open::planned(&args.file.path, &args.selection, programs);
+        let filter = planned.and_then(|planned| LogFilter::new(names, planned.base()));
+        filter.map_err(reject_input)?.print(&record.log);
+    }
+    args.output.print_note(format_args!(
+        "help: no fault was injected; `--logs` prints all logs, and `squall init {}` writes a \
+         scenario in which you can set the requests",
+        explore::quote(args.file.path.display().to_string())
+    ));
+    if let Some(file) = &args.record {
+        files::write(file, |out| json::record(out, &record))?;
+    }
+    args.reports.write(&record)?;
+    printed.map(|()| CommandExit::Inconclusive)
+}
+
 /// Runs a plan once and prints its report.
 fn run_once(
     args: &RunArgs,
@@ -121,7 +157,8 @@ fn run_once(
     trace: Option<PathBuf>,
     fingerprint: &Fingerprint,
 ) -> Result<RunRecord, CommandExit> {
-    let options = RunOptions { seed, trace };
+    let records_exchanges = args.record.is_some() || args.reports.need_traces();
+    let options = RunOptions { seed, trace, records_exchanges };
     let mut replay = explore::replay(&args.file.path, &args.selection.with_seed(seed));
     if args.on != RunPlatform::Simulation {
         replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
@@ -135,6 +172,8 @@ fn run_once(
         RunPlatform::Docker => (PlatformKind::Docker, Vec::new()),
         RunPlatform::Kubernetes => (PlatformKind::Kubernetes, Vec::new()),
     };
+    let logs = args.logs.as_ref().map(|names| LogFilter::new(names, plan));
+    let logs = logs.transpose().map_err(reject_input)?;
     let (scenario, shell) = (&plan.scenario, shell::session(args)?);
     let verbosity = (args.format == Format::Text).then(|| args.output.verbosity());
     let live = (verbosity == Some(Verbosity::Verbose)).then(|| {
@@ -155,7 +194,8 @@ fn run_once(
         (_, Some(status)) => status.clone(),
         (None, None) => Arc::new(()),
     };
-    let partial_log = args.logs.then(|| PartialLog::new(progress.clone(), plan.secrets.clone()));
+    let partial_log =
+        logs.clone().map(|logs| PartialLog::new(progress.clone(), plan.secrets.clone(), logs));
     let progress = partial_log.clone().map_or(progress, |log| log);
     let print_partial_log = || partial_log.iter().for_each(|log| log.print());
     // Real platforms handle signals themselves, because they must remove their resources.
@@ -226,10 +266,7 @@ fn run_once(
             text.record(&record).and_then(|()| suggest_why(&mut text))
         }
     });
-    if args.logs {
-        // A failure to write to stderr cannot be reported.
-        drop(io::stderr().write_all(text::log(&record.log).as_bytes()));
-    }
+    logs.iter().for_each(|logs| logs.print(&record.log));
     if is_repeatable && args.reports.need_traces() {
         let requests = page::notable(&record);
         record.request_traces =

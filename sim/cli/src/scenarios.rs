@@ -49,11 +49,12 @@ pub(crate) fn file(named: &str) -> Result<PathBuf, String> {
     Ok(path)
 }
 
-/// Resolves a FILE argument. A directory resolves to its only scenario, or to its Compose file if
-/// it has no scenario.
+/// Resolves a FILE argument. A directory resolves to its only scenario, or to its [`system_file`]
+/// if it has no scenario.
 pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
-    let named = PathBuf::from(named);
+    let named = crate::stdin::path(named)?;
     if !named.exists()
+        && !squall_kubernetes::represents_directory(&named)
         && let Some(near) = similar_file(&named)
     {
         return Err(format!("there is no such file; did you mean `{}`?", near.display()));
@@ -67,12 +68,13 @@ pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
         |path: &&PathBuf| std::fs::read_to_string(path).is_ok_and(|text| file::is_scenario(&text));
     let mut scenarios: Vec<&PathBuf> = paths.iter().filter(is_scenario).collect();
     let compose = || compose_file(&named);
-    if compose().is_some() && scenarios.iter().all(|path| is_shrunk(path)) {
+    let system = system_file(&named);
+    if matches!(system, Ok(Some(_))) && scenarios.iter().all(|path| is_shrunk(path)) {
         scenarios.clear();
     }
     let found = match &scenarios[..] {
         [one] => PathBuf::clone(one),
-        [] => compose().ok_or("this directory has no Compose file and no scenario")?,
+        [] => system?.ok_or("this directory has no Compose file and no scenario, Helm chart or Kubernetes manifests")?,
         several => {
             let names = several.iter().filter_map(|path| path.file_name());
             let names: Vec<_> = names.map(|name| name.to_string_lossy()).collect();
@@ -84,9 +86,26 @@ pub(crate) fn resolve(named: &str) -> Result<ResolvedFile, String> {
     };
     let other = compose().filter(|other| *other != found);
     let other =
-        other.map(|other| format!("; pass {} to kill each service in turn", other.display()));
+        other.map(|other| format!("; pass {} to run the default scenario", other.display()));
     let note = format!("note: using {}{}", found.display(), other.unwrap_or_default());
     Ok(ResolvedFile { path: found, note: Some(note) })
+}
+
+/// Returns the path that defines the system in a directory: its Compose file, or else its
+/// kustomization, chart or manifests. Fails if that is ambiguous.
+pub(crate) fn system_file(directory: &Path) -> Result<Option<PathBuf>, String> {
+    if let Some(compose) = compose_file(directory) {
+        return Ok(Some(compose));
+    }
+    let mut systems = squall_kubernetes::find_systems(directory);
+    if systems.len() > 1 {
+        let directories = systems.iter().filter_map(|path| path.parent()?.to_str());
+        let directories = Vec::from_iter(directories).join(", ");
+        return Err(format!(
+            "this directory has several Kubernetes systems; name one: {directories}"
+        ));
+    }
+    Ok(systems.pop())
 }
 
 /// Returns the Compose file of a directory, if it has one.

@@ -129,7 +129,7 @@ fn finish(
     let fails = checked.map(|failure| Located { line: 0, value: failure.check.to_string() });
     scenario.expected_failures = fails.collect();
     let system = &mut scenario.system;
-    for named in system.manifests.paths_mut().iter_mut().chain(&mut system.images) {
+    for named in system.manifests.paths_mut().into_iter().chain(&mut system.images) {
         named.value = rebase_path(&named.value, &args.file, &path);
     }
     let mut replay = explore::command("run", &path, &RunSelection::default());
@@ -220,7 +220,7 @@ fn default_output(args: &ShrinkArgs) -> PathBuf {
 }
 
 /// Rewrites a path from the original scenario so that it resolves from the output file.
-fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
+pub(crate) fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
     let directory = |file: &Path| file.parent().unwrap_or(Path::new("")).to_owned();
     if directory(from) == directory(to) {
         return named.to_owned();

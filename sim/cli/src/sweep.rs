@@ -41,6 +41,7 @@ use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
+use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
     simulator_error,
@@ -105,10 +106,10 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             continue;
         }
         let found = scenarios::find_in(path).map_err(reject_input)?;
-        if let Some(compose) = scenarios::compose_file(path)
+        if let Ok(Some(system)) = scenarios::system_file(path)
             && found.iter().all(|(path, _)| scenarios::is_shrunk(path))
         {
-            files.push((compose, true));
+            files.push((system, true));
             continue;
         }
         if found.is_empty() {
@@ -123,7 +124,9 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
     }
     let (mut scenarios, mut is_good): (Vec<Scenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
-    let selection = RunSelection::new(&args.variant, 0, args.explore).with_test(&args.test);
+    let selection = RunSelection::new(&args.variant, 0, args.explore)
+        .with_test(&args.test)
+        .with_compose(&args.compose.selection());
     for (path, is_named) in files {
         let file = path.display().to_string();
         if scenarios.iter().any(|scenario| scenario.file == file) {
@@ -131,11 +134,12 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         }
         let generator = match open::simulated(&path, &selection, programs) {
             Ok(generator) => generator,
-            Err(problems) => {
-                reject_input(problems);
+            Err(open::OpenError::Invalid(problems)) => {
+                reject_project(&path, programs)(problems);
                 is_good = false;
                 continue;
             }
+            Err(error) => return Err(error.print(&path, programs)),
         };
         let plan = generator.base();
         if let Some(why) = exclusion_reason(args, &generator, is_named) {
@@ -255,6 +259,7 @@ fn run_all(
                 outcome.variant.clone_from(&args.variant);
                 outcome.explored = args.explore;
                 outcome.test.clone_from(&args.test);
+                outcome.compose = args.compose.selection();
                 outcome.containers = ReplacedContainers::new(&plan.outline.containers);
                 // A child that crashed reports its raw output.
                 outcome.findings.iter_mut().for_each(|one| plan.secrets.mask(&mut one.text));
@@ -281,8 +286,9 @@ fn shrink_all(summary: &SweepSummary, programs: &ProgramRegistry) {
         let name = explore::file_stem(&failure.scenario, failure.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
-        let chance =
-            RunSelection::new(&failure.variant, seed, failure.explored).with_test(&failure.test);
+        let chance = RunSelection::new(&failure.variant, seed, failure.explored)
+            .with_test(&failure.test)
+            .with_compose(&failure.compose);
         let args = ShrinkArgs {
             file,
             selection: chance,

@@ -12,12 +12,11 @@ use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
 use squall_record::untrusted::one_line;
-use squall_scenario::{ProgramRegistry, ScenarioPlan, Secrets, file};
+use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
 
 use self::input_kind::{InputKind, ProgramConfig, WHOLE};
-use crate::exit::{
-    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
-};
+use crate::excerpt::reject_project;
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
 use crate::options::RunSelection;
 use crate::{open, scenarios};
 
@@ -30,7 +29,9 @@ struct FileReport {
 
 /// Runs `squall validate`.
 pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> CommandResult {
-    let mut exit = CommandExit::Passed;
+    let mut programs = programs.clone();
+    programs.images = programs.images.map(ImageLookup::deferring_pulls);
+    let (programs, mut exit) = (&programs, CommandExit::Passed);
     // Scenarios often share a Compose file, so report each diagnostic only once.
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
     for path in files {
@@ -43,7 +44,10 @@ pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> Command
                 check_stdout(print(path, &good))?;
             }
             Err(Diagnostics(problems)) => {
-                exit = reject_input(Diagnostics(take_unreported(problems, &mut reported)))
+                exit = reject_project(path, programs)(Diagnostics(take_unreported(
+                    problems,
+                    &mut reported,
+                )))
             }
         }
     }
@@ -85,6 +89,13 @@ fn print(path: &Path, good: &FileReport) -> io::Result<()> {
 }
 
 fn validate_and_mask(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+    if path.is_dir() {
+        // Select the same file as `squall run`.
+        let name = path.display().to_string();
+        let found =
+            scenarios::resolve(&name).map_err(|it| Diagnostic::at(Origin::new(name, 0), it))?;
+        return validate_and_mask(&found.path, programs);
+    }
     let secrets = Secrets::of_file(path, &programs.permissions.source_for_file(path));
     let mut report =
         validate_file(path, programs).map_err(|errors| secrets.masked_errors(errors))?;
@@ -97,15 +108,10 @@ fn validate_and_mask(path: &Path, programs: &ProgramRegistry) -> Result<FileRepo
 fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
     let shown = path.display().to_string();
     let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
-    if path.is_dir() {
-        // Select the same file as `squall run`.
-        return match scenarios::resolve(&shown) {
-            Ok(found) => validate_and_mask(&found.path, programs),
-            Err(why) if scenarios::compose_file(path).is_some() => Err(about_file(why).into()),
-            Err(_) => manifests(&shown, programs),
-        };
-    }
     programs.permissions.source_for_file(path).check_named(path).map_err(about_file)?;
+    if kubernetes::represents_directory(path) {
+        return manifests(&shown, programs);
+    }
     let text = squall_container::limits::read_named_file(path)
         .map_err(|error| about_file(format!("cannot read: {error}")))?;
     match InputKind::detect(path, &text) {
@@ -133,7 +139,7 @@ fn scenario(
     variants: &[String],
     programs: &ProgramRegistry,
 ) -> Result<FileReport, Diagnostics> {
-    let open = |variant| open::simulated(path, &RunSelection::from_variant(variant), programs);
+    let open = |variant| open::planned(path, &RunSelection::from_variant(variant), programs);
     let generator = open(None)?;
     let plan = generator.base();
     let scenario = &plan.scenario;
@@ -153,6 +159,7 @@ fn scenario(
         good.what += &format!(", variants: {}", variants.join(", "));
     }
     good.what += &describe_templates(&generator);
+    good.what += describe_unsupported(&plan.outline.unsupported);
     good.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
@@ -170,6 +177,11 @@ fn describe_templates(generator: &RunGenerator) -> String {
     let templates = generator.harness().templates.iter();
     let names: Vec<&str> = templates.filter_map(|template| template.name.as_deref()).collect();
     if names.is_empty() { String::new() } else { format!(", test templates: {}", names.join(", ")) }
+}
+
+/// Returns a suffix for [`FileReport::what`] if runs are inconclusive. Warnings give the reasons.
+fn describe_unsupported(unsupported: &[Diagnostic]) -> &'static str {
+    if unsupported.is_empty() { "" } else { "; runs are inconclusive, see the warnings" }
 }
 
 impl FileReport {
@@ -204,16 +216,17 @@ fn chaos(path: &str, text: &str) -> Result<FileReport, Diagnostics> {
 
 /// Validates Kubernetes manifests by planning them as a run would.
 fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
-    let source = match Path::new(path) {
-        directory if directory.is_dir() => programs.permissions.source(directory),
-        file => programs.permissions.source_for_file(file),
-    };
+    let source = programs.permissions.source_for_file(Path::new(path));
     let manifests = kubernetes::read(&[path.to_owned()], &source)?;
     let plan = programs.confined_to(&source).with_context(programs.own(), &[], |around| {
         kubernetes::plan::plan(&manifests, around, &[])
     })?;
     Ok(FileReport {
-        what: format!("Kubernetes manifests: {} objects", manifests.len()),
+        what: format!(
+            "Kubernetes manifests: {} objects{}",
+            manifests.len(),
+            describe_unsupported(&plan.unsupported)
+        ),
         without_effect: plan.ignored,
         warnings: plan.warnings,
     })

@@ -64,7 +64,7 @@ fn simulate(
     let bar = bar(plan.scenario.phases.len() as u64, "{bar:30} {pos} of {len} phases, {msg}");
     bar.set_message("starting the system");
     bar.tick();
-    let options = RunOptions { seed, trace: None };
+    let options = RunOptions { seed, ..RunOptions::default() };
     let record = squall_platform_simulated::run(
         &plan,
         squall_service::exec,

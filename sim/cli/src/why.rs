@@ -16,13 +16,15 @@ use squall_scenario::ProgramRegistry;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::files::FileMark;
 use crate::options::{Format, RunSelection};
-use crate::{explore, files, scenarios};
+use crate::permissions::PermissionArgs;
+use crate::replay::{self, ExpectedRun};
+use crate::{explore, files, record, scenarios};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct WhyArgs {
-    /// The scenario file
+    /// The scenario file, or a record from `squall run --record`
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     file: PathBuf,
     #[command(flatten)]
@@ -37,17 +39,21 @@ pub(crate) struct WhyArgs {
     /// Write the trace to this file as a space-time diagram
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// The recorded run, if FILE was a record
+    #[arg(skip)]
+    expected: Option<ExpectedRun>,
 }
 
 const EXAMPLES: &str = "\
 Examples:
   squall why scenarios/postgres-compose/kill-backend.yaml
   squall why FILE --seed 7 --request 812
+  squall why run.json
   squall why FILE --request slowest --svg why.svg
 
 `squall run` prints this command with the most relevant request after a failure.
 
-Exit status: 0, or 2 if there is no such request";
+Exit status: 0, 2 if there is no such request, or 3 if a record is not reproduced";
 
 const REPORTED: &str = "\
 error: cannot trace an operation that a program reported, only requests of the scenario's clients
@@ -82,6 +88,13 @@ pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     }
     let (plan, seed) = explore::open(&args.file, &args.selection, programs)?;
     let record = explore::simulate(&plan, seed).map_err(simulator_error)?;
+    if args.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
+        print_stderr(
+            "not reproduced: the run differs from the record, so its requests may differ too\n  \
+             help: `squall replay RECORD` names what has changed",
+        );
+        return Err(CommandExit::NotReproduced);
+    }
     let request = args.choose(&record)?;
     let request_traces =
         squall_platform_simulated::trace_requests(&plan, squall_service::exec, &record, [request]);
@@ -144,6 +157,19 @@ fn slowest(requests: &[RequestRecord]) -> Option<usize> {
 }
 
 impl WhyArgs {
+    /// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
+    pub(crate) fn resolve_record(
+        &mut self,
+        permissions: &mut PermissionArgs,
+    ) -> Result<(), CommandExit> {
+        if record::is_record(&self.file) {
+            let (file, selection, expected) =
+                replay::open(&self.file, &self.selection, None, permissions)?;
+            (self.file, self.selection, self.expected) = (file, selection, Some(expected));
+        }
+        Ok(())
+    }
+
     fn choose(&self, record: &RunRecord) -> Result<usize, CommandExit> {
         let requests = &record.requests;
         let (request, none) = match self.request {

@@ -53,8 +53,12 @@ pub struct Config {
     pub(crate) volumes: Vec<String>,
     /// Volumes that start empty with mode 0777, such as a Kubernetes `emptyDir`.
     pub(crate) writable_volumes: Vec<PathBuf>,
+    /// Mount points whose files have mode 0755, such as a ConfigMap with that `defaultMode`.
+    pub(crate) executable_mounts: Vec<PathBuf>,
     /// Whether signals reach the program as if an init process forwarded them (`init: true`).
     pub(crate) has_init: bool,
+    /// The paths at which the simulated Docker socket is mounted.
+    pub(crate) docker_sockets: Vec<PathBuf>,
     /// The command id for the Antithesis SDK variables, or `None` for a guest without the SDK.
     pub(crate) sdk_command_id: Option<u32>,
 }

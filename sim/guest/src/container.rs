@@ -13,8 +13,10 @@ use crate::mounts::VisibleFiles;
 use crate::settings::{Guest, GuestUser, UserAccounts};
 
 /// Reserved environment entries, which planning sets (`squall_container::guest_env`).
+const DOCKER_SOCKETS: &str = "squall.docker-sockets";
 const INIT: &str = "squall.init";
 const WRITABLE_VOLUMES: &str = "squall.writable-volumes";
+const EXECUTABLE_MOUNTS: &str = "squall.executable-mounts";
 
 impl Config {
     /// Applies a container's settings to a lower layer and its accounts. The caller sets `program`.
@@ -36,7 +38,9 @@ impl Config {
         let files = spec.files.all().filter(|(path, content)| !is_bound(path, content));
         let mut env = spec.env.clone();
         let has_init = env.remove(INIT).is_some();
+        let docker_sockets = env.remove(DOCKER_SOCKETS).unwrap_or_default();
         let writable_volumes = env.remove(WRITABLE_VOLUMES).unwrap_or_default();
+        let executable_mounts = env.remove(EXECUTABLE_MOUNTS).unwrap_or_default();
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
         env.extend([no_rdrand()]);
         let mut limits = Guest::default().limits();
@@ -66,7 +70,9 @@ impl Config {
             is_read_only: spec.has_read_only_root,
             volumes,
             writable_volumes: writable_volumes.lines().map(PathBuf::from).collect(),
+            executable_mounts: executable_mounts.lines().map(PathBuf::from).collect(),
             has_init,
+            docker_sockets: docker_sockets.lines().map(PathBuf::from).collect(),
             sdk_command_id: spec.has_sdk.then_some(0),
         };
         if let (Some(name), None) = (&spec.stop_signal, config.stop_signal) {
@@ -88,7 +94,12 @@ pub(crate) fn search_paths(name: &str, directory: &str, search: &str) -> Vec<Pat
 pub(crate) fn is_mounted_program(spec: &ProcessSpec, path: &Path) -> bool {
     match bind_source(spec, path).and_then(|source| fs::metadata(source).ok()) {
         Some(metadata) => is_executable(&metadata),
-        None => spec.files.all().any(|(file, text)| Path::new(&file) == path && is_script(&text)),
+        None => {
+            let mut mounts = spec.env.get(EXECUTABLE_MOUNTS).into_iter().flat_map(|it| it.lines());
+            let has_mode = mounts.any(|mount| path.starts_with(mount));
+            let mut files = spec.files.all();
+            files.any(|(file, text)| Path::new(&file) == path && (has_mode || is_script(&text)))
+        }
     }
 }
 

@@ -149,6 +149,7 @@ pub use settings::Guest;
 pub use shell::{ShellError, shell};
 pub use snapshot::{restore, save};
 pub use spawn::SpawnError;
+pub use syscalls::docker_socket::DOCKER_API;
 pub use userns::become_root;
 
 pub fn schema() -> serde_json::Value {

@@ -110,6 +110,18 @@ impl GuestRoot {
         Ok(())
     }
 
+    /// Creates a socket file that has no listener, unless the path exists.
+    pub(crate) fn socket(&self, path: &Path) -> io::Result<()> {
+        let name = path.file_name().ok_or(Errno::ISDIR)?;
+        let directory = self.create_dirs(path.parent().unwrap_or(path), LINKS_MAX)?;
+        let mode = Mode::from_raw_mode(0o666);
+        match rustix::fs::mknodat(&directory, name, FileType::Socket, mode, 0) {
+            Ok(()) => Ok(rustix::fs::chmodat(&directory, name, mode, AtFlags::empty())?), // override our umask
+            Err(Errno::EXIST) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     /// Creates an overlayfs whiteout that hides the lower layer's entry, unless the path exists in
     /// the upper layer.
     pub(crate) fn whiteout(&self, path: &Path) -> io::Result<()> {

@@ -58,6 +58,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -278,6 +279,8 @@ pub(crate) struct Sandbox {
     stop_signal: Option<i32>,
     /// See [`Config::has_init`].
     has_init: bool,
+    /// See [`Config::docker_sockets`].
+    pub(crate) docker_sockets: Vec<PathBuf>,
     pub(crate) limits: GuestLimits,
     memory: MemoryAccount,
     /// How many more pipes and Unix sockets can be created before their contents are measured.
@@ -357,6 +360,7 @@ impl Sandbox {
             messages: None,
             stop_signal: config.stop_signal,
             has_init: config.has_init,
+            docker_sockets: config.docker_sockets.clone(),
             limits: config.limits,
             memory: MemoryAccount::new(config, pid),
             buffers_until_check: kernel_buffers::BUFFERS_PER_CHECK,

@@ -26,6 +26,7 @@
 pub(crate) mod address;
 mod buffers;
 pub(crate) mod changes;
+pub(crate) mod docker_socket;
 mod files;
 mod net;
 mod open;

@@ -16,7 +16,7 @@ use squall_rollback::{TreeChange, WRITEBACK_NS};
 use crate::filesystem::GuestFiles;
 use crate::safe_open::GuestRoot;
 
-/// The subdirectory that `squall-compose` mounts. Any other volume is on a file server.
+/// The subdirectory that the orchestrators mount. Any other volume is on a file server.
 const LOCAL_VOLUME_DIRECTORY: &str = "/_data";
 
 /// A shared volume, as one guest mounts it.
@@ -87,7 +87,7 @@ impl VolumeMount {
     pub(crate) fn lose_power(&self, now_ns: u64) {
         self.release();
         let mut users = self.files.users.lock();
-        let is_local = self.subdirectory == Path::new(LOCAL_VOLUME_DIRECTORY);
+        let is_local = self.subdirectory.starts_with(LOCAL_VOLUME_DIRECTORY);
         if is_local && users.running.is_empty() {
             // No guest has run since an unapplied power loss, so it can still take effect.
             let at_ns = users.unapplied.take().map_or(now_ns, |(at_ns, _)| at_ns);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Deref;
 
 use serde_json::Value;
-use squall_record::{Operation, Outcome, RequestRecord};
+use squall_record::{HttpResult, Operation, Outcome, RequestRecord};
 
 use crate::text::{seconds, short};
 use crate::values::Interner;
@@ -23,6 +23,8 @@ pub struct Entry<'a> {
     pub operation: &'a Operation,
     /// The time of the completion, in microseconds since the start of the run.
     pub completed_us: u64,
+    /// The number of requests for the operation that may have had an effect, and at least 1.
+    pub attempts: usize,
 }
 
 impl<'a> History<'a> {
@@ -31,7 +33,8 @@ impl<'a> History<'a> {
         let selected = requests.iter().enumerate().filter(|(_, request)| select(request));
         let entries = selected.filter_map(|(id, request)| {
             let operation = request.operation.as_deref()?;
-            Some(Entry { id, operation, completed_us: request.ended_us() })
+            let attempts = count_attempts(&requests[..id], request, operation);
+            Some(Entry { id, operation, completed_us: request.ended_us(), attempts })
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);
@@ -46,6 +49,7 @@ impl<'a> History<'a> {
             id,
             operation,
             completed_us: operation.invoked_us,
+            attempts: 1,
         });
         let mut entries: Vec<Entry<'a>> = entries.collect();
         entries.sort_by_key(|entry| entry.invoke_index);
@@ -62,6 +66,20 @@ impl<'a> History<'a> {
         }
         groups
     }
+}
+
+/// Counts the requests that may have applied `operation`, whose last attempt is `last`. A client's
+/// earlier attempts have the same text, and no operation.
+fn count_attempts(earlier: &[RequestRecord], last: &RequestRecord, operation: &Operation) -> usize {
+    if operation.invoked_us >= last.sent_us || matches!(last.outcome, HttpResult::Reported(_)) {
+        return 1;
+    }
+    let is_reported = |one: &&RequestRecord| matches!(one.outcome, HttpResult::Reported(_));
+    let recent = earlier.iter().rev().filter(|one| !is_reported(one));
+    let attempts = recent.take_while(|one| one.sent_us >= operation.invoked_us).filter(|one| {
+        one.operation.is_none() && (&one.client, &one.request) == (&last.client, &last.request)
+    });
+    attempts.chain([last]).filter(|one| one.classify() != Outcome::Failed).count().max(1)
 }
 
 impl<'a> Entry<'a> {

@@ -25,6 +25,11 @@ pub struct SetOptions {
     pub allow_duplicates: bool,
     /// Ignores elements that no operation tried to add.
     pub allow_preexisting: bool,
+    /// Allows one occurrence of an element for each attempt of a client that retries.
+    pub allow_retry_duplicates: bool,
+    /// Reports an element as lost only if it is also missing from a read that is shorter than the
+    /// final one, which a limit on the length of reads cannot explain.
+    pub allow_truncated_reads: bool,
     /// The start of the last fault. A history without a later read is not valid but inconclusive.
     pub last_fault_us: Option<u64>,
 }
@@ -69,6 +74,7 @@ fn try_check(
         after_reads: 0,
         outdated_reads: 0,
         outdated_keys: 0,
+        retry_duplicates: 0,
     };
     sets.iter().for_each(|set| checker.check_set(set));
     checker.finish(history, last_read_us, unread_key)
@@ -90,6 +96,8 @@ struct Checker {
     after_reads: usize,
     outdated_reads: usize,
     outdated_keys: usize,
+    /// Elements whose duplicates a client's retries explain.
+    retry_duplicates: usize,
 }
 
 impl Checker {
@@ -161,7 +169,20 @@ impl Checker {
             || format!("{} was {verb} at {}", short(element.value), seconds(known.completed_us));
         for (replica, tail) in replicas.iter().filter(|(one, _)| one.final_count(element) == 0) {
             match self.lag.classify(element, known, replica, tail) {
-                Absence::Overdue => return Some(replica),
+                Absence::Overdue => {
+                    let is_confirmed = tail.complete_read.is_some_and(|index| {
+                        known.precedes(&replica.reads[index])
+                            && replica.is_missing_since(element, index)
+                    });
+                    if is_confirmed || !self.options.allow_truncated_reads {
+                        return Some(replica);
+                    }
+                    self.doubt.get_or_insert_with(|| format!(
+                        "{} and is missing from {}, which may be truncated, because no earlier read without the element is shorter; check how the read is paginated",
+                        describe(),
+                        replica.final_read()
+                    ));
+                }
                 Absence::Recent => {}
                 Absence::Unread => unread_count += 1,
                 Absence::Ambiguous => {
@@ -208,12 +229,22 @@ impl Checker {
                 });
             }
         }
-        if count > allowed.max(1) && !self.options.allow_duplicates {
-            self.duplicated.add(value, &operations, false, || {
-                let add = element.add.map(|add| format!(", after {add}")).unwrap_or_default();
-                format!("{} occurs {count} times in {read}{add}", name())
-            });
+        if count <= allowed.max(1) || self.options.allow_duplicates {
+            return;
         }
+        let sent = self.options.allow_retry_duplicates.then_some(allowed.max(1) + element.retries);
+        if sent.is_some_and(|sent| count <= sent) {
+            self.retry_duplicates += 1;
+            return;
+        }
+        self.duplicated.add(value, &operations, false, || {
+            let add = element.add.map(|add| format!(", after {add}")).unwrap_or_default();
+            let cause = sent.map(|sent| {
+                let times = if sent == 1 { "once".to_owned() } else { format!("{sent} times") };
+                format!("; the client sent it {times}, so the system repeated the write")
+            });
+            format!("{} occurs {count} times in {read}{add}{}", name(), cause.unwrap_or_default())
+        });
     }
 
     fn finish(
@@ -224,14 +255,24 @@ impl Checker {
     ) -> Result<Finding, String> {
         let Self { acknowledged, present, after_reads, outdated_reads, outdated_keys, .. } = self;
         let classes = [self.lost, self.duplicated, self.unexpected, self.divergent];
-        if let Some(finding) = Violations::finding(classes) {
+        let retry_note = match self.retry_duplicates {
+            0 => String::new(),
+            count => format!(
+                "; the client's own retries duplicated {count}, which is allowed: the write is not idempotent"
+            ),
+        };
+        if let Some(mut finding) = Violations::finding(classes) {
+            if let Finding::Invalid(anomalies) = &mut finding {
+                anomalies[0].detail += &retry_note;
+            }
             return Ok(finding);
         } else if acknowledged == 0 {
             return Err("no `add` was acknowledged".to_owned());
         } else if let Some(reason) = unread_key {
             return Err(reason);
         }
-        let mut detail = format!("{present} of {acknowledged} acknowledged elements were read");
+        let mut detail =
+            format!("{present} of {acknowledged} acknowledged elements were read{retry_note}");
         let error = read_error(&history.entries, last_read_us);
         if let Some(fault_us) = self.options.last_fault_us.filter(|at_us| last_read_us <= *at_us) {
             return Err(format!(

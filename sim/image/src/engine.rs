@@ -3,6 +3,8 @@
 
 use std::ffi::OsString;
 use std::fs::File;
+use std::io::{self, IsTerminal};
+use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -16,6 +18,7 @@ use crate::subprocess::run;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
 const SAVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+const PULL_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 const BUILD_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 #[derive(Debug)]
@@ -76,6 +79,14 @@ impl Engine {
     pub(crate) fn save(&self, name: &str, archive: &File) -> Result<(), ImageError> {
         let mut command = self.command(&["save", name]);
         run(&mut command, Some(archive), SAVE_TIMEOUT)?.check(&command).map(drop)
+    }
+
+    /// Pulls an image. On a terminal, the engine draws its own progress bars.
+    pub(crate) fn pull(&self, name: &str, platform: &str) -> Result<(), ImageError> {
+        let mut command = self.command(&["pull", "--platform", platform, name]);
+        let terminal = io::stderr().as_fd().try_clone_to_owned().ok().map(File::from);
+        let terminal = terminal.filter(File::is_terminal);
+        run(&mut command, terminal.as_ref(), PULL_TIMEOUT)?.check(&command).map(drop)
     }
 
     pub(crate) fn build(

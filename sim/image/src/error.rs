@@ -14,6 +14,9 @@ pub enum ImageError {
     /// The archive is corrupt, too large, or tries to escape the image directory.
     #[error("{image}: {place}: {reason}")]
     InvalidArchive { image: String, place: String, reason: io::Error },
+    /// The registry is unreachable, denies access, or does not have the image.
+    #[error("cannot pull {image}: {reason}")]
+    Pull { image: String, reason: String },
     /// A `docker` or `podman` command failed or timed out.
     #[error("`{command}` failed: {reason}")]
     Program { command: String, reason: String },

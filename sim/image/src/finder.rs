@@ -1,5 +1,7 @@
-//! Looks up images in the archives that the user specified, then in the local engine. Registries
-//! are never contacted.
+//! Looks up images in the archives that the user specified, then in the local engine, then among
+//! the images that were pulled without an engine.
+
+mod pull;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -21,6 +23,7 @@ const PLATFORM: &str = "linux/amd64";
 const FILES_MAX: u64 = 5_000_000;
 
 type ProgressFn = Box<dyn Fn(&str) + Send + Sync>;
+type DownloadFn = Box<dyn Fn(Option<(u64, u64)>) + Send + Sync>;
 
 /// Finds images and unpacks each one once.
 pub struct ImageFinder {
@@ -34,6 +37,9 @@ pub struct ImageFinder {
     /// The whole environment of Compose.
     build_env: Vec<(OsString, OsString)>,
     progress: ProgressFn,
+    #[cfg_attr(not(feature = "registry"), allow(dead_code))]
+    download_progress: DownloadFn,
+    pulls: Mutex<pull::PullCache>,
 }
 
 #[derive(Default)]
@@ -55,6 +61,8 @@ impl ImageFinder {
             files_max: FILES_MAX,
             build_env: Vec::new(),
             progress: Box::new(|_| {}),
+            download_progress: Box::new(|_| {}),
+            pulls: Mutex::default(),
         }
     }
 
@@ -104,6 +112,10 @@ impl ImageFinder {
         }
         let image = match self.in_sources(&name, &mut known.sources)? {
             None => self.in_engine(&name, reference)?,
+            found => found,
+        };
+        let image = match image {
+            None => self.store.get_pulled(&name).map_err(|reason| self.store.failed(reason))?,
             found => found,
         };
         known.images.insert(name, image.clone());
@@ -227,10 +239,12 @@ impl ImageFinder {
                 (self.progress)(&format!("unpacking {name} ({size}), first use only"));
                 let fill = |root: &Path| {
                     let budget = Budget::new(self.store.size_max_bytes(), self.files_max);
-                    unpack(&catalogue.archive, &image.layers, config.layers(), root, &budget)
+                    let digests = config.layers();
+                    let sizes = unpack(&catalogue.archive, &image.layers, digests, root, &budget)?;
+                    Ok::<_, ArchiveError>(digests.iter().cloned().zip(sizes).collect())
                 };
                 let (digest, how_to_run) = (&config.digest, config.runtime_config());
-                let unpacked = self.store.add(digest, &name.to_string(), how_to_run, fill);
+                let unpacked = self.store.add_layers(digest, &name.to_string(), how_to_run, fill);
                 unpacked.map_err(|refusal| refusal.for_image(name))?
             }
         };

@@ -1,6 +1,6 @@
 //! Unpacks container images into a local store. [`ImageFinder`] takes them from archives that the
-//! user specifies, or from the local Docker or Podman engine. This crate never contacts a registry
-//! and does not depend on the simulator.
+//! user specifies, or from the local Docker or Podman engine. Only [`ImageFinder::pull`] contacts a
+//! registry. This crate does not depend on the simulator.
 //!
 //! Archives are untrusted: nothing outside an image's own directory is read or modified. Only
 //! `tree` creates an image's files, only `archive` reads paths that an archive names, and both open
@@ -8,11 +8,12 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `finder` | the lookup order for images |
+//! | `finder` | the lookup order for images, and pulls |
 //! | `name` | normalization of names such as `redis:7` |
 //! | `engine`, `subprocess` | the Docker or Podman CLI, and subprocesses with a timeout |
+//! | `registry` | downloading an image without an engine (feature `registry`) |
 //! | `archive`, `compression`, `catalogue` | reading `docker save` archives and OCI layouts, and listing their images |
-//! | `unpack`, `layer`, `tree`, `budget` | applying layers, and size limits |
+//! | `unpack`, `layer`, `tree`, `budget` | applying layers, size limits, and sharing files between images |
 //! | `store` | the cache of unpacked images, with locking and eviction |
 
 mod archive;
@@ -26,6 +27,8 @@ mod finder;
 mod fixtures;
 mod layer;
 mod name;
+#[cfg(feature = "registry")]
+mod registry;
 mod safe_open;
 mod store;
 mod subprocess;
@@ -35,4 +38,5 @@ mod unpack;
 
 pub use error::ImageError;
 pub use finder::ImageFinder;
+pub use name::is_pullable;
 pub use store::{Cleaned, ImageStore, UnpackedImage};

@@ -6,6 +6,16 @@ use crate::ImageError;
 
 const HUB: &str = "docker.io";
 
+/// Domains that RFC 2606 reserves for documentation.
+const EXAMPLE_DOMAINS: [&str; 3] = ["example.com", "example.net", "example.org"];
+
+/// Returns true if a reference names a registry. Podman's `localhost/` prefix does not, and neither
+/// does a documentation domain such as `example.com`.
+pub fn is_pullable(reference: &str) -> bool {
+    let name = ImageName::read(reference).filter(|_| !reference.starts_with("localhost/"));
+    name.is_some_and(|name| !EXAMPLE_DOMAINS.contains(&name.registry()))
+}
+
 /// A normalized image name: `redis:7` is `docker.io/library/redis:7`. Podman's `localhost/` prefix
 /// for local builds is treated like Docker Hub, so that one engine can build an image and another
 /// deploy it.
@@ -57,6 +67,23 @@ impl ImageName {
 
     pub(crate) fn digest(&self) -> Option<&str> {
         self.digest.as_deref()
+    }
+
+    /// Returns the registry's host and optional port.
+    pub(crate) fn registry(&self) -> &str {
+        self.repository.split('/').next().unwrap_or_default()
+    }
+
+    /// Returns the repository's path in its registry, and the digest or else the tag.
+    pub(crate) fn path_and_version(&self) -> (&str, &str) {
+        (&self.repository[self.registry().len() + 1..], self.digest().unwrap_or(&self.tag))
+    }
+
+    /// Returns the name with its registry, which Podman needs to pull without a prompt.
+    pub(crate) fn qualified(&self) -> String {
+        let (path, version) = self.path_and_version();
+        let separator = if self.digest.is_some() { '@' } else { ':' };
+        format!("{}/{path}{separator}{version}", self.registry())
     }
 }
 
@@ -126,6 +153,18 @@ mod tests {
             // The displayed name round-trips.
             assert_eq!(ImageName::parse(shown).unwrap().to_string(), shown);
         }
+    }
+
+    #[test]
+    fn local_and_documentation_names_are_not_pullable() {
+        for reference in ["redis", "team/app:1", "localhost:5000/app", "registry.example.com/a"] {
+            assert!(is_pullable(reference), "{reference}");
+        }
+        for reference in ["localhost/redis", "example.com/shop/app:1", "${IMAGE}"] {
+            assert!(!is_pullable(reference), "{reference}");
+        }
+        let name = ImageName::parse("redis:7").unwrap();
+        assert_eq!(name.qualified(), "docker.io/library/redis:7");
     }
 
     #[test]

@@ -7,7 +7,13 @@
 //! | `DIGEST.lock` | its lock file, whose mtime is the last use. It is never removed |
 //! | `DIGEST.part` | an image being unpacked or removed, or a leftover if the lock is free |
 //! | `DIGEST.is` | a symlink from another digest by which an engine identifies the image |
+//! | `name-HASH.is`, `.lock`, `.part` | for a name that was pulled without an engine: a symlink to its image, the lock of its pull, and the downloaded files |
+//!
+//! Images with common layers share files through hard links, so such layers count once towards the
+//! size limit.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, symlink};
@@ -19,10 +25,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::ImageError;
 use crate::error::invalid_data;
+use crate::tree::share_files;
+
+mod names;
 
 /// Maximum wait for another process that is unpacking or removing the same image.
 const LOCK_MAX: Duration = Duration::from_secs(30 * 60);
 const LOCK_POLL: Duration = Duration::from_millis(50);
+/// Maximum number of stored images with which a new image's files are compared.
+const RELATED_IMAGES_MAX: usize = 4;
 
 /// An image unpacked on the local machine. It is not evicted while this value or a clone exists.
 #[derive(Clone, Debug)]
@@ -58,7 +69,12 @@ struct ImageMetadata {
     name: String,
     size_bytes: u64,
     config: String,
+    /// The digest and the size in bytes of each layer, lowest first.
+    #[serde(default)]
+    layers: Layers,
 }
+
+type Layers = Vec<(String, u64)>;
 
 struct Stored {
     hex: String,
@@ -159,6 +175,18 @@ impl ImageStore {
         config: &str,
         fill: impl Fn(&Path) -> Result<u64, E>,
     ) -> Result<UnpackedImage, E> {
+        let fill = |root: &Path| Ok(vec![(digest.to_owned(), fill(root)?)]);
+        self.add_layers(digest, name, config, fill)
+    }
+
+    /// Like [`add`](Self::add), but `fill` returns the digest and size of each layer.
+    pub(crate) fn add_layers<E: From<io::Error>>(
+        &self,
+        digest: &str,
+        name: &str,
+        config: &str,
+        fill: impl Fn(&Path) -> Result<Layers, E>,
+    ) -> Result<UnpackedImage, E> {
         let hex = hex(digest);
         let end = Instant::now() + LOCK_MAX;
         loop {
@@ -172,12 +200,8 @@ impl ImageStore {
                     self.create_image(hex, name, config, &fill)?;
                     lock.set_modified(SystemTime::now())?;
                 }
-            } else if Instant::now() > end {
-                let reason = "timed out waiting for another process to release the image's lock";
-                return Err(io::Error::new(io::ErrorKind::TimedOut, reason).into());
             } else {
-                #[allow(clippy::disallowed_methods)] // the simulation has not started yet
-                std::thread::sleep(LOCK_POLL);
+                wait_for_lock(end)?;
             }
         }
     }
@@ -187,22 +211,50 @@ impl ImageStore {
         hex: &str,
         name: &str,
         config: &str,
-        fill: impl Fn(&Path) -> Result<u64, E>,
+        fill: impl Fn(&Path) -> Result<Layers, E>,
     ) -> Result<(), E> {
         self.discard(hex)?;
         let part = self.entry_path(hex, ".part");
-        let made = make_root(&part).map_err(E::from).and_then(|root| fill(&root));
-        let finish = |size_bytes| {
-            let about =
-                ImageMetadata { name: name.to_owned(), size_bytes, config: config.to_owned() };
-            fs::write(part.join("image.json"), serde_json::to_vec(&about)?)?;
-            fs::rename(&part, self.entry_path(hex, ""))
+        let create = || {
+            let root = make_root(&part)?;
+            let layers = fill(&root)?;
+            share_files(&root, &self.related_roots(&layers)?)?;
+            let size_bytes = layers.iter().map(|(_, size_bytes)| size_bytes).sum();
+            let (name, config) = (name.to_owned(), config.to_owned());
+            let metadata = serde_json::to_vec(&ImageMetadata { name, size_bytes, config, layers });
+            fs::write(part.join("image.json"), metadata.map_err(io::Error::from)?)?;
+            Ok(fs::rename(&part, self.entry_path(hex, ""))?)
         };
-        let made = made.and_then(|size_bytes| Ok(finish(size_bytes)?));
-        if made.is_err() {
+        let result = create();
+        if result.is_err() {
             remove(&part)?;
         }
-        made
+        result
+    }
+
+    /// Returns the roots of the images that have the most bytes of these layers.
+    fn related_roots(&self, layers: &Layers) -> io::Result<Vec<PathBuf>> {
+        let mut related = Vec::new();
+        for hex in self.entries()? {
+            let other = self.read_metadata(&hex).map_or(Vec::new(), |metadata| metadata.layers);
+            let common = layers.iter().filter(|layer| other.contains(layer));
+            let common_bytes: u64 = common.map(|(_, size_bytes)| size_bytes).sum();
+            if common_bytes > 0 {
+                related.push((Reverse(common_bytes), self.entry_path(&hex, "").join("root")));
+            }
+        }
+        related.sort();
+        Ok(related.into_iter().take(RELATED_IMAGES_MAX).map(|(_, root)| root).collect())
+    }
+
+    /// Returns the name of every entry that has a lock file.
+    fn entries(&self) -> io::Result<Vec<String>> {
+        let mut entries = Vec::new();
+        for entry in fs::read_dir(&self.directory)? {
+            let name = entry?.file_name();
+            entries.extend(name.to_string_lossy().strip_suffix(".lock").map(str::to_owned));
+        }
+        Ok(entries)
     }
 
     fn use_image(&self, hex: &str, lock: File) -> io::Result<Option<UnpackedImage>> {
@@ -228,11 +280,7 @@ impl ImageStore {
     /// leftovers of interrupted processes.
     fn remove_until(&self, is_good: impl Fn(u64) -> bool) -> io::Result<Cleaned> {
         let mut images = Vec::new();
-        for entry in fs::read_dir(&self.directory)? {
-            let name = entry?.file_name().to_string_lossy().into_owned();
-            let Some(hex) = name.strip_suffix(".lock") else {
-                continue;
-            };
+        for hex in &self.entries()? {
             if let Some(about) = self.read_metadata(hex) {
                 let last_used = fs::metadata(self.entry_path(hex, ".lock"))?.modified()?;
                 images.push(Stored { hex: hex.to_owned(), metadata: about, last_used });
@@ -241,17 +289,19 @@ impl ImageStore {
             }
         }
         images.sort_by_key(|image| image.last_used);
-        let mut size_bytes = images.iter().map(|image| image.metadata.size_bytes).sum();
+        let mut size_bytes = total_size_bytes(&images);
         let mut cleaned = Cleaned::default();
-        for image in images {
-            if is_good(size_bytes) {
-                break;
-            }
-            if self.remove_unused(&image.hex)? {
-                size_bytes -= image.metadata.size_bytes;
-                cleaned.freed_bytes += image.metadata.size_bytes;
+        // The images before this index are in use.
+        let mut index = 0;
+        while index < images.len() && !is_good(size_bytes) {
+            if self.remove_unused(&images[index].hex)? {
+                images.remove(index);
+                let remaining_bytes = total_size_bytes(&images);
+                cleaned.freed_bytes += size_bytes.saturating_sub(remaining_bytes);
+                size_bytes = remaining_bytes;
             } else {
-                cleaned.in_use.push(image.metadata.name);
+                cleaned.in_use.push(images[index].metadata.name.clone());
+                index += 1;
             }
         }
         Ok(cleaned)
@@ -286,6 +336,29 @@ impl ImageStore {
     fn entry_path(&self, hex: &str, kind: &str) -> PathBuf {
         self.directory.join(format!("{hex}{kind}"))
     }
+}
+
+/// Returns the size of these images, counting each layer once.
+fn total_size_bytes(images: &[Stored]) -> u64 {
+    let mut layers = BTreeMap::new();
+    for Stored { hex, metadata, .. } in images {
+        layers.extend(metadata.layers.iter().map(|(digest, size_bytes)| (digest, *size_bytes)));
+        if metadata.layers.is_empty() {
+            layers.insert(hex, metadata.size_bytes);
+        }
+    }
+    layers.values().sum()
+}
+
+/// Sleeps before the next attempt to take a lock. Fails after `end`.
+fn wait_for_lock(end: Instant) -> io::Result<()> {
+    if Instant::now() > end {
+        let reason = "timed out waiting for another process to release the image's lock";
+        return Err(io::Error::new(io::ErrorKind::TimedOut, reason));
+    }
+    #[allow(clippy::disallowed_methods)] // the simulation has not started yet
+    std::thread::sleep(LOCK_POLL);
+    Ok(())
 }
 
 fn hex(digest: &str) -> &str {

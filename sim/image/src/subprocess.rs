@@ -2,7 +2,8 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::process::{Command, ExitStatus, Stdio};
+use std::os::unix::fs::FileExt;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -26,13 +27,25 @@ pub(crate) fn run(
     output: Option<&File>,
     deadline: Duration,
 ) -> Result<CommandOutput, ImageError> {
+    run_with_input(command, "", output, deadline)
+}
+
+/// Like [`run`], with `input` as the command's stdin.
+pub(crate) fn run_with_input(
+    command: &mut Command,
+    input: &str,
+    output: Option<&File>,
+    deadline: Duration,
+) -> Result<CommandOutput, ImageError> {
     let shown = command_line(command);
     let failed = |reason: String| ImageError::Program { command: shown.clone(), reason };
     let mut run = || {
         // Use memfds instead of pipes: they need no concurrent reader, and leftover child processes
         // cannot block us.
         let (printed, errors) = (text_file()?, text_file()?);
-        command.stdin(Stdio::null()).stderr(errors.try_clone()?);
+        let stdin = text_file()?;
+        stdin.write_all_at(input.as_bytes(), 0)?;
+        command.stdin(stdin).stderr(errors.try_clone()?);
         command.stdout(output.unwrap_or(&printed).try_clone()?);
         let Some(status) = wait(command, deadline)? else {
             return Ok(None);

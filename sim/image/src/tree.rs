@@ -18,6 +18,10 @@ use crate::budget::Budget;
 use crate::error::invalid_data;
 use crate::safe_open::{self, Links};
 
+mod share;
+
+pub(crate) use share::share_files;
+
 /// Maximum directory depth. Removing an image needs one open fd per level.
 const DEPTH_MAX: usize = 200;
 const LINKS_MAX: u32 = 40;

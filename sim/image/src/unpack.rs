@@ -11,15 +11,15 @@ use crate::{compression, layer};
 /// Maximum number of layers. Docker's limit is 127.
 const LAYERS_MAX: usize = 500;
 
-/// Applies all layers to a new directory and verifies their digests. Returns the unpacked size in
-/// bytes.
+/// Applies all layers to a new directory and verifies their digests. Returns the unpacked size of
+/// each layer in bytes.
 pub(crate) fn unpack(
     archive: &Archive,
     layers: &[String],
     digests: &[String],
     root: &Path,
     budget: &Budget,
-) -> Result<u64, ArchiveError> {
+) -> Result<Vec<u64>, ArchiveError> {
     let count = layers.len();
     if count > LAYERS_MAX {
         return Err(ArchiveError::at("manifest")(invalid_data(format!(
@@ -27,7 +27,9 @@ pub(crate) fn unpack(
         ))));
     }
     let mut tree = ImageTree::new(root, budget)?;
+    let mut sizes_bytes = Vec::new();
     for (index, (layer, digest)) in layers.iter().zip(digests).enumerate() {
+        let start_bytes = budget.taken_bytes();
         let place = format!("layer {} of {count}", index + 1);
         let file = archive.file(layer).and_then(compression::decompress);
         let file = file.map_err(ArchiveError::at(format!("{place}, {layer:?}")))?;
@@ -38,8 +40,9 @@ pub(crate) fn unpack(
                 invalid_data(format!("corrupt layer: digest is {found}, expected {digest}"));
             return Err(ArchiveError::at(place)(reason));
         }
+        sizes_bytes.push(budget.taken_bytes() - start_bytes);
     }
-    Ok(budget.taken_bytes())
+    Ok(sizes_bytes)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 //! | [`failed_check`] | the identity of a failure |
 //! | [`container`] | the implementation that ran each container |
 //! | [`request`] | one client request and its outcome |
+//! | [`exchange`] | the headers and bodies of a request and its response |
 //! | [`operation`] | an operation in a Jepsen-style history |
 //! | [`property`] | the details of checks that are properties |
 //! | [`event`] | event types |
@@ -26,6 +27,7 @@
 pub mod change;
 pub mod container;
 pub mod event;
+pub mod exchange;
 pub mod failed_check;
 pub mod fault_interval;
 pub mod log;
@@ -48,6 +50,7 @@ use serde::{Deserialize, Serialize};
 pub use change::{Pod, State, StateChange};
 pub use container::{ContainerInfo, Implementation, ReplacedContainers};
 pub use event::{Cause, Event};
+pub use exchange::{HttpContent, HttpExchange};
 pub use failed_check::FailedCheck;
 pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
@@ -73,6 +76,10 @@ pub struct RunRecord {
     /// Traces of selected requests, keyed by index into `requests`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub request_traces: BTreeMap<usize, RequestTrace>,
+    /// Headers and bodies, keyed by index into `requests`. Recorded only on request, and for a
+    /// sample of the requests in a long run.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exchanges: BTreeMap<usize, HttpExchange>,
     /// Faults, repairs and other events, in time order.
     pub events: Vec<TimedEvent>,
     /// Changes to pods and endpoints, in time order.

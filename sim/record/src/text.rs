@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::{
-    ContainerInfo, Event, Invariant, Line, Name, Phase, RequestRecord, RequestTrace, RunRecord,
-    State, Summary, TimedEvent,
+    ContainerInfo, Event, HttpExchange, Invariant, Line, Name, Phase, RequestRecord, RequestTrace,
+    RunRecord, State, Summary, TimedEvent,
 };
 
 /// What a string is used for, which determines how it may be changed.
@@ -46,11 +46,21 @@ impl EditText for String {
 impl EditText for RunRecord {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         // Exhaustive, so that a new field cannot be overlooked.
-        let Self { summary, requests, request_traces, events, changes, log, epoch_us: _, origin } =
-            self;
+        let Self {
+            summary,
+            requests,
+            request_traces,
+            exchanges,
+            events,
+            changes,
+            log,
+            epoch_us: _,
+            origin,
+        } = self;
         summary.edit_text(editor);
         requests.edit_text(editor);
         request_traces.values_mut().for_each(|trace| trace.edit_text(editor));
+        exchanges.values_mut().for_each(|exchange| exchange.edit_text(editor));
         events.edit_text(editor);
         for change in changes {
             if let State::Pod(pod) = &mut change.state {
@@ -143,6 +153,12 @@ impl EditText for RequestRecord {
             edit_names(editor, Message, &mut operation.node);
             edit(editor, Message, &mut operation.error);
         }
+    }
+}
+
+impl EditText for HttpExchange {
+    fn edit_text(&mut self, editor: TextEditor<'_>) {
+        edit(editor, Message, self.texts_mut());
     }
 }
 

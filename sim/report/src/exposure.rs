@@ -4,6 +4,7 @@
 use squall_record::{Event, FaultInterval, RequestRecord, RunRecord};
 
 use crate::operation;
+use crate::prior_failures::PriorFailures;
 
 /// Requests within this time after the end of a fault still count towards it.
 const GRACE_US: u64 = 1_000_000;
@@ -15,11 +16,17 @@ pub(crate) struct FaultExposure<'a> {
     pub(crate) next_us: u64,
     /// The end of the period, or `u64::MAX`.
     until_us: u64,
+    pub(crate) prior: PriorFailures<'a>,
 }
 
 impl FaultExposure<'_> {
-    /// Returns true if the request was in flight during the period.
+    /// Returns true if the fault can have affected the request.
     pub(crate) fn includes(&self, request: &RequestRecord) -> bool {
+        self.overlaps(request) && !self.prior.includes(request)
+    }
+
+    /// Returns true if the request was in flight during the period.
+    pub(crate) fn overlaps(&self, request: &RequestRecord) -> bool {
         request.sent_us < self.until_us && request.ended_us() >= self.fault.from_us
     }
 }
@@ -29,11 +36,17 @@ pub(crate) fn exposures(record: &RunRecord) -> Vec<FaultExposure<'_>> {
     let all = record.fault_intervals();
     let faults =
         all.iter().enumerate().filter(|(index, one)| !finds_no_process(one, &all[..*index]));
-    let faults: Vec<FaultInterval<'_>> = faults.map(|(_, one)| one.clone()).collect();
+    let faults = merge_redeploys(faults.map(|(_, one)| one.clone()));
     let exposure = |fault| {
         let fault: &FaultInterval<'_> = fault;
+        let prior = PriorFailures::new(record, fault, &faults);
         let Some(to_us) = fault.to_us else {
-            return FaultExposure { fault: fault.clone(), next_us: u64::MAX, until_us: u64::MAX };
+            return FaultExposure {
+                fault: fault.clone(),
+                next_us: u64::MAX,
+                until_us: u64::MAX,
+                prior,
+            };
         };
         let mut starts = faults.iter().map(|other| other.from_us);
         let next_us = starts.find(|us| *us >= to_us && *us > fault.from_us).unwrap_or(u64::MAX);
@@ -43,9 +56,28 @@ pub(crate) fn exposures(record: &RunRecord) -> Vec<FaultExposure<'_>> {
         });
         let last_us = if is_masked { to_us } else { last_continuing_failure_us(record, to_us) };
         let until_us = last_us.saturating_add(GRACE_US).min(next_us);
-        FaultExposure { fault: fault.clone(), next_us, until_us }
+        FaultExposure { fault: fault.clone(), next_us, until_us, prior }
     };
     faults.iter().map(exposure).collect()
+}
+
+/// Combines the intervals of services that are recreated at the same time.
+fn merge_redeploys<'a>(faults: impl Iterator<Item = FaultInterval<'a>>) -> Vec<FaultInterval<'a>> {
+    let mut merged: Vec<FaultInterval<'a>> = Vec::new();
+    for fault in faults {
+        let is_same_step = |last: &&mut FaultInterval<'a>| {
+            last.from_us == fault.from_us
+                && [&last.event.event, &fault.event.event] == [&Event::Recreated; 2]
+        };
+        match merged.last_mut().filter(is_same_step) {
+            Some(last) => {
+                last.other_targets.push(fault.event);
+                last.to_us = last.to_us.zip(fault.to_us).map(|(one, other)| one.max(other));
+            }
+            None => merged.push(fault),
+        }
+    }
+    merged
 }
 
 /// Returns true for a kill or signal whose target an `earlier` kill has left without a process.

@@ -7,6 +7,7 @@
 use squall_record::{Event, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
 
 use crate::exposure::{FaultExposure, exposures};
+use crate::findings::FindingSeverity;
 use crate::operation;
 use crate::time::span;
 
@@ -31,6 +32,9 @@ pub(crate) struct FaultImpact {
     pub(crate) description: String,
     /// False if the fault affected nothing.
     pub(crate) is_conclusive: bool,
+    pub(crate) severity: FindingSeverity,
+    /// The highest latency of the exposed requests.
+    pub(crate) slowest_us: u64,
 }
 
 /// Returns the impact of each outage and signal, in time order.
@@ -55,8 +59,11 @@ fn impact(
     let requests = Vec::from_iter(record.requests.iter().filter(|one| exposure.includes(one)));
     let failures = Vec::from_iter(requests.iter().copied().filter(|one| !one.is_ok()));
     let ineffective = find_ineffective(record, fault);
+    let was_failing =
+        requests.is_empty() && record.requests.iter().any(|one| exposure.overlaps(one));
     let description = match ineffective {
         Some(one) => format!("inconclusive: {}", one.why),
+        None if was_failing => "inconclusive: requests were already failing before it".to_owned(),
         None if record.requests.is_empty() => {
             let duration_us = fault.restored_us.map(|us| us.saturating_sub(fault.from_us));
             duration_us.map(|us| format!("for {}", span(us))).unwrap_or_default()
@@ -68,6 +75,7 @@ fn impact(
             let others = Vec::from_iter(others.map(|other| &other.fault));
             let is_masked = others.iter().any(|other| other.overlaps(end_us(fault), end_us(fault)));
             let effect = describe_effect(record, exposure, &requests, is_masked);
+            let effect = effect + &exposure.prior.describe().unwrap_or_default();
             match others[..] {
                 [] => effect,
                 [other] => format!("{effect}; overlaps with {}", name(other)),
@@ -75,7 +83,14 @@ fn impact(
             }
         }
     };
+    let is_conclusive = ineffective.is_none() && !was_failing;
     FaultImpact {
+        severity: if is_conclusive {
+            FindingSeverity::new(record, exposure, &requests)
+        } else {
+            FindingSeverity::Untested
+        },
+        slowest_us: requests.iter().map(|one| one.latency_us).max().unwrap_or(0),
         at_us: fault.from_us,
         failed: if ineffective.is_some() { 0 } else { failures.len() },
         affects_processes: fault.is_outage() || matches!(fault.event.event, Event::Signalled(_)),
@@ -84,7 +99,7 @@ fn impact(
             _ => name(fault),
         },
         description,
-        is_conclusive: ineffective.is_none(),
+        is_conclusive,
     }
 }
 
@@ -144,7 +159,7 @@ fn describe_effect(
     match (fault.restored_us, fault.to_us) {
         (Some(restored_us), _) if is_masked => rate(restored_us),
         (Some(restored_us), _) => {
-            let recovery = describe_recovery(record, restored_us, exposure.next_us);
+            let recovery = describe_recovery(record, restored_us, exposure);
             let recovery = recovery.map(|text| format!(", {text} after it was restored"));
             rate(restored_us) + &recovery.unwrap_or_default()
         }
@@ -158,11 +173,15 @@ fn describe_effect(
 
 /// Describes the recovery between the step that restored a fault and the next fault. Returns `None`
 /// if no request completed in that time.
-fn describe_recovery(record: &RunRecord, restored_us: u64, next_us: u64) -> Option<String> {
+fn describe_recovery(
+    record: &RunRecord,
+    restored_us: u64,
+    exposure: &FaultExposure<'_>,
+) -> Option<String> {
     let first = record.requests.partition_point(|one| one.sent_us < restored_us);
     // Exclude requests still in flight at the next fault, which may have caused their failure.
-    let after =
-        Vec::from_iter(record.requests[first..].iter().filter(|one| one.ended_us() < next_us));
+    let after = record.requests[first..].iter().filter(|one| one.ended_us() < exposure.next_us);
+    let after = Vec::from_iter(after.filter(|one| !exposure.prior.includes(one)));
     let Some(last) = after.iter().rposition(|one| !one.is_ok()) else {
         return (!after.is_empty()).then(|| "none".to_owned());
     };

@@ -10,17 +10,21 @@
 //! | `generate`, `template` | variables, and the requests that are built from them |
 //! | `call`, `redirect`, `cookies`, `tls` | sending a request |
 //! | `check`, `extract`, `metric` | reading a response |
+//! | `pagination` | a read that takes several requests |
+//! | `capture` | headers and bodies for the run record |
 //! | `session` | state that lasts for the whole run |
 //! | `shift` | the offset of the send times, which depends on the seed |
 //! | `results` | check results for wrong responses and flows that never complete |
 
 mod call;
+mod capture;
 mod check;
 mod cookies;
 mod extract;
 mod flow;
 mod generate;
 mod metric;
+mod pagination;
 mod redirect;
 mod results;
 mod session;
@@ -34,6 +38,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use squall_host::{Host, Program, ProgramInfo, Shutdown};
+use squall_record::{HttpResult, RequestRecord};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -41,9 +46,12 @@ use tokio::time::Instant;
 use crate::client::flow::FlowRunner;
 use crate::client::session::Session;
 use crate::recorder::Recorder;
+use squall_scenario::file::client::StatusRange;
 use squall_scenario::file::{RequestPace, ScenarioClient};
 use squall_scenario::timeline::{ClientSchedule, PaceStretch};
 
+pub use call::{send_once, tls_net};
+pub use redirect::location as redirect_location;
 pub use session::ClientSessions;
 pub use shift::ClientShift;
 
@@ -82,6 +90,17 @@ pub fn program(
             while users.join_next().await.is_some() {}
             Ok::<(), std::convert::Infallible>(())
         }
+    })
+}
+
+/// Returns true if the request's status is in its client's `ignore_status`.
+pub(crate) fn is_ignored(clients: &[ScenarioClient], request: &RequestRecord) -> bool {
+    let HttpResult::Status(status) = request.outcome else {
+        return false;
+    };
+    clients.iter().any(|client| {
+        StatusRange::any_contains(&client.ignore_status, status)
+            && client.name.value == request.client.as_str()
     })
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use squall_check::requests::is_answered;
 use squall_host::pattern;
 use squall_record::{self as record, HttpResult, Latency, Name, RequestRecord};
 
@@ -63,7 +64,7 @@ fn metrics(
     let mut ok = 0;
     for sample in samples {
         *by_outcome.entry(sample.outcome).or_default() += 1;
-        if squall_check::requests::is_answered(sample) {
+        if is_answered(sample) {
             latencies_us.push(sample.latency_us);
         }
         if sample.is_ok() {
@@ -128,7 +129,11 @@ impl PhaseData<'_> {
         match of {
             ExpectedQuantity::Success(wanted) => share(wanted, metrics.ok, requests, by_status),
             ExpectedQuantity::StatusShare(status, wanted) => {
-                let count = by_status.get(status).copied().unwrap_or(0);
+                let class = status.strip_suffix("xx");
+                let matching = by_status.iter().filter(|(name, _)| {
+                    *name == status || class.is_some_and(|class| name.starts_with(class))
+                });
+                let count = matching.map(|(_, count)| count).sum();
                 share(wanted, count, requests, by_status)
             }
             ExpectedQuantity::Share(served, name, wanted) => {
@@ -170,14 +175,10 @@ impl PhaseData<'_> {
             ExpectedQuantity::LongestOutage(wanted) => time(wanted, metrics.longest_outage_ms),
             ExpectedQuantity::Latency(which, wanted) => {
                 // Latency is meaningless if every request failed.
-                let latency = metrics.latency_ms.filter(|_| metrics.ok > 0);
-                let actual_ms = latency.map(|latency| match *which {
-                    "p50" => latency.p50,
-                    "p90" => latency.p90,
-                    "p99" => latency.p99,
-                    _ => latency.max,
-                });
-                time(wanted, actual_ms)
+                let answered = self.samples.iter().filter(|one| is_answered(one) && metrics.ok > 0);
+                let mut latencies_us = Vec::from_iter(answered.map(|one| one.latency_us));
+                latencies_us.sort_unstable();
+                time(wanted, which.select(&latencies_us).map(|us| us as f64 / 1e3))
             }
             ExpectedQuantity::Distinct(served, wanted) => {
                 let counts = self.served(*served);
@@ -465,6 +466,15 @@ mod tests {
         let cases = [
             ("success: 60%", true),
             ("success: 100%", false),
+            ("success: 50%", true),
+            ("success: 61%", false),
+            ("success: 0%", false),
+            ("status: {2xx: 60%, 4xx: 0%}", true),
+            ("status: {5xx: 0%}", false),
+            ("latency: 4s", true),
+            ("latency: 100ms", false),
+            ("latency: {p75: 1s}", true),
+            ("latency: {p95: 1s}", false),
             ("status: [200, 502]", false),
             ("status: {200: '>= 60%', timeout: 20%}", true),
             ("backends: {a: 60%..70%}", true),

@@ -8,6 +8,7 @@
 //! | [`client`] | the HTTP load client |
 //! | [`recorder`] | the outcome of each request |
 //! | [`journal`] | the events and log lines of a run |
+//! | [`diagnosis`] | the log lines that explain why a system does not work |
 //! | [`expectations`] | the metrics and expectations of a phase |
 //! | [`interceptor`] | the proxy that injects HTTP faults |
 //! | `message` | parses SDK messages and operations |
@@ -21,6 +22,7 @@
 
 mod calls;
 pub mod client;
+pub mod diagnosis;
 mod examples;
 pub mod expectations;
 pub mod interceptor;

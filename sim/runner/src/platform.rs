@@ -191,6 +191,12 @@ pub trait SystemUnderTest: Send + Sync + 'static {
     /// `service-number`. Empty if there is no such target.
     fn nodes(&self, target: &str) -> Vec<NodeId>;
 
+    /// Returns true if the target is a CronJob. Its pods are short-lived, so a fault on it also
+    /// applies to those that start later.
+    fn is_recurring(&self, _target: &str) -> bool {
+        false
+    }
+
     /// Returns the service that currently has this address.
     fn service_at(&self, address: IpAddr) -> Option<String>;
 

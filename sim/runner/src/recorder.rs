@@ -1,6 +1,7 @@
 //! Records the outcome of each client request. The cost per request is one lock, and an allocation
-//! only for a new name.
+//! only for a new name, unless headers and bodies are recorded.
 
+mod exchanges;
 mod reported;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,11 +13,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use squall_host::Mutex;
-use squall_record::{Failure, HttpResult, Name, RequestRecord};
+use squall_record::{Failure, HttpExchange, HttpResult, Name, RequestRecord};
 use tokio::time::Instant;
 
 use crate::examples::ResponseExamples;
 use crate::journal::micros;
+use exchanges::ExchangeStore;
 pub(crate) use reported::ReportedEvent;
 
 /// Maximum number of distinct backend and database names. Further names are grouped as one.
@@ -31,6 +33,7 @@ pub struct Recorder {
     /// The start of the scenario, as an `Instant` and as time since the start of the run.
     began: (Instant, Duration),
     service_at: ServiceAt,
+    records_exchanges: bool,
     inner: Arc<Mutex<Inner>>,
 }
 
@@ -45,6 +48,7 @@ struct Inner {
     /// Maps the backend and database values extracted from responses to their resolved names.
     names: BTreeMap<String, Name>,
     examples: ResponseExamples,
+    exchanges: ExchangeStore,
     next_index: u64,
 }
 
@@ -69,7 +73,21 @@ impl Recorder {
     /// Creates a recorder for a scenario that starts now. `began` is the time elapsed since the
     /// start of the run.
     pub fn new(began: Duration, service_at: ServiceAt) -> Self {
-        Self { began: (Instant::now(), began), service_at, inner: Arc::default() }
+        Self {
+            began: (Instant::now(), began),
+            service_at,
+            records_exchanges: false,
+            inner: Arc::default(),
+        }
+    }
+
+    /// Sets whether clients record headers and bodies. Default: false.
+    pub fn with_exchanges(self, records_exchanges: bool) -> Self {
+        Self { records_exchanges, ..self }
+    }
+
+    pub(crate) fn records_exchanges(&self) -> bool {
+        self.records_exchanges
     }
 
     /// Returns the start time of the scenario.
@@ -113,6 +131,14 @@ impl Recorder {
         sample.database = database;
         sample.value = servers.value;
         sample.body = servers.body.as_deref().map(Name::from);
+    }
+
+    /// Records the headers and bodies of a request whose outcome has been recorded.
+    pub(crate) fn record_exchange(&self, ticket: Ticket, exchange: HttpExchange) {
+        let inner = &mut *self.inner.lock();
+        if let Some(request) = inner.samples.get(ticket.0) {
+            inner.exchanges.add(ticket.0, request, exchange);
+        }
     }
 
     /// Modifies the record of a request, unless the run has ended.
@@ -178,6 +204,13 @@ impl Recorder {
             sample.latency_us = self.now_us().saturating_sub(sample.sent_us);
         }
         std::mem::take(&mut inner.samples)
+    }
+
+    /// Returns the retained exchanges by request index, with their credentials masked.
+    pub fn take_exchanges(&self) -> BTreeMap<usize, HttpExchange> {
+        let mut exchanges = std::mem::take(&mut self.inner.lock().exchanges).into_exchanges();
+        squall_scenario::mask_credentials(&mut exchanges);
+        exchanges
     }
 
     /// Clears the name cache, because addresses may have been reassigned, for example by scaling.

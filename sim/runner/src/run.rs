@@ -10,6 +10,8 @@ pub struct RunOptions {
     pub seed: u64,
     /// The file to which the event trace is written, one line per event.
     pub trace: Option<PathBuf>,
+    /// Whether the record includes the headers and bodies of requests. This does not affect the run.
+    pub records_exchanges: bool,
 }
 
 #[derive(Debug, thiserror::Error)]

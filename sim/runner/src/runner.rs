@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use squall_container::machine::{MachineExit, NodeId};
 use squall_host::Mutex;
 use squall_record::{
@@ -57,6 +58,11 @@ use squall_scenario::timeline::Timeline;
 pub trait ProgressListener: Send + Sync + 'static {
     /// Called first, with the journal that the run writes its events and log lines to.
     fn run_started(&self, _journal: &Arc<Journal>) {}
+
+    /// Returns a future that ends the startup with an error message when it completes.
+    fn abort_startup(&self) -> BoxFuture<'_, String> {
+        Box::pin(std::future::pending())
+    }
 
     /// Called when the whole system has started, with the virtual time.
     fn system_is_up(&self, _at: Duration) {}
@@ -89,6 +95,8 @@ pub struct Runner {
     pub seed: u64,
     /// Whether the run can pass even if its faults have no effect.
     pub may_miss: bool,
+    /// Whether the record includes the headers and bodies of requests.
+    pub records_exchanges: bool,
 }
 
 #[derive(Debug)]
@@ -96,6 +104,7 @@ pub struct RunnerOutcome {
     scenario: Arc<Scenario>,
     phases: Vec<squall_record::Phase>,
     requests: Vec<squall_record::RequestRecord>,
+    exchanges: BTreeMap<usize, squall_record::HttpExchange>,
     sessions: crate::client::ClientSessions,
     /// Checks of the run itself: run errors, and whether the workloads finished.
     run_checks: Vec<Invariant>,
@@ -127,6 +136,7 @@ impl Runner {
             scenario: self.scenario.clone(),
             phases: Vec::new(),
             requests: Vec::new(),
+            exchanges: BTreeMap::new(),
             sessions: Default::default(),
             run_checks: Vec::new(),
             ineffective_fault: None,
@@ -155,6 +165,7 @@ impl Runner {
         self.progress.pods_scheduled(&self.journal.nodes());
         let system = self.system.clone();
         let recorder = Recorder::new(began, Arc::new(move |address| system.service_at(address)));
+        let recorder = recorder.with_exchanges(self.records_exchanges);
         self.journal.reports().attach(&recorder);
         let (of_scenario, workloads) = clients.split_at(self.scenario.clients.len());
         let calls: Vec<ResponseTally> =
@@ -194,6 +205,7 @@ impl Runner {
         reported.faults_had_no_effect = trials.lock().had_no_effect(&*self.platform);
         reported.end = Some(self.platform.now());
         reported.requests = recorder.take();
+        reported.exchanges = recorder.take_exchanges();
         reported
     }
 
@@ -214,6 +226,7 @@ impl Runner {
     async fn bring_up(&self, faults: &mut FaultInjector<'_>) -> Result<(), String> {
         let within = self.scenario.system.startup_timeout;
         let mut up = std::pin::pin!(timeout(within, self.system.up()));
+        let mut abort = self.progress.abort_startup();
         loop {
             tokio::select! {
                 biased;
@@ -221,6 +234,7 @@ impl Runner {
                     Ok(result) => result,
                     Err(_) => Err(format!("the system has not started within {within:?}")),
                 },
+                why = &mut abort => return Err(why),
                 () = self.platform.machines_changed() => faults.machines_changed(),
             }
         }
@@ -307,18 +321,23 @@ impl RunnerOutcome {
             },
             requests: self.requests,
             request_traces: BTreeMap::new(),
+            exchanges: self.exchanges,
             events: kept.events,
             changes: kept.changes,
             log: kept.log,
             epoch_us: measured.epoch.as_micros() as u64,
             origin: Origin { description: self.scenario.description.clone(), ..Origin::default() },
         };
+        notes::explain_failed_startup(&mut record);
         let extra_notes = notes::crashed_containers(&record)
             .into_iter()
+            .chain(notes::failures_without_faults(&record))
             .chain(notes::not_found_clients(&self.scenario, &record));
         let extra_notes: Vec<String> = extra_notes.collect();
         record.summary.notes.extend(extra_notes);
-        let mut results = squall_check::check_invariants(&self.scenario.invariants, &record);
+        let is_ignored = |request: &_| crate::client::is_ignored(&self.scenario.clients, request);
+        let run = squall_check::CheckedRun::new(&record).ignoring(&is_ignored);
+        let mut results = squall_check::check_run(&self.scenario.invariants, run);
         if let Some(end) = self.end {
             let reports = std::mem::take(&mut *journal.reports());
             results.extend(declared::finish(&self.scenario, reports, micros(end), &mut record));

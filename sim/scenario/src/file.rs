@@ -25,7 +25,9 @@
 //! | a phase's `steps` | [`step`] |
 //! | a phase's `expect` | [`expect`] |
 //! | a phase's `explore` | [`explore`] |
-//! | the default scenario for a Compose file | `starter` |
+//! | the default scenario for manifests | `starter` |
+//! | `-f` and `--profile` | `selection` |
+//! | help for unknown keys and misshapen values | `hints` |
 //! | serialization | [`mod@write`] |
 //! | value types shared by many keys | `values` |
 //!
@@ -37,6 +39,7 @@ pub mod client;
 pub mod expect;
 pub mod explore;
 pub mod generate;
+mod hints;
 pub mod length;
 pub mod link;
 pub mod load;
@@ -46,6 +49,7 @@ pub mod program;
 pub mod property;
 mod raw;
 pub mod role;
+mod selection;
 mod settings;
 mod starter;
 pub mod step;
@@ -69,21 +73,21 @@ use squall_yaml::{FileProblems, YamlValue, parse};
 
 pub use allow_failure::KnownFailure;
 pub use client::{HttpUrl, RequestPace, ResponseExtractor, ScenarioClient};
-pub use expect::{ExpectedQuantity, PhaseExpectation, RequestRun, ServingLayer};
+pub use expect::{ExpectedQuantity, LatencyPercentile, PhaseExpectation, RequestRun, ServingLayer};
 pub use explore::ExploreBudget;
 pub use generate::{GeneratedVariable, RequestVariables, VariableValues};
 pub use length::PhaseLength;
 pub use link::LinkBaseline;
 pub use load::LoadChange;
-pub use manifests::{KubernetesManifests, PortForward, SystemManifests};
+pub use manifests::{HelmSettings, KubernetesManifests, PortForward, SystemManifests};
 pub use phase::ScenarioPhase;
 pub use program::ScenarioProgram;
 pub use property::{DefaultProperties, PropertyCondition, PropertySchedule, ScenarioProperty};
 pub use raw::schema;
 pub use role::{RoleRule, ScenarioRole};
+pub use selection::ComposeSelection;
 pub use settings::{CpuSettings, ToleranceSettings};
 pub use squall_yaml::Located;
-pub use starter::HostPortLookup;
 pub use step::{
     AppliedDocuments, DocumentSource, DriverMode, ExecStep, HealScope, KubectlCommand, KubectlVerb,
     LinkEnd, Links, ProcessAction, ScenarioStep, StepAction, WORKLOAD_TIMEOUT,
@@ -161,6 +165,15 @@ pub fn title(file: &Arc<str>, text: &str) -> Result<Title, Diagnostics> {
     })
 }
 
+/// Reads the file that the user named. A path that represents a directory of manifests has no
+/// relevant text, so it reads as the start of a manifest.
+fn read_named_input(path: &Path) -> std::io::Result<String> {
+    if squall_kubernetes::represents_directory(path) {
+        return Ok("apiVersion: v1\n".to_owned());
+    }
+    squall_container::limits::read_named_file(path)
+}
+
 impl Scenario {
     /// Returns the maximum duration of each phase. For a phase that ends after N requests, assumes
     /// that every request times out.
@@ -193,19 +206,20 @@ impl Scenario {
         })
     }
 
-    /// Returns true if this is the default scenario generated from a Compose file.
+    /// Returns true if this scenario was generated from a Compose file or Kubernetes manifests.
     pub fn is_generated(&self) -> bool {
-        let SystemManifests::Compose(files) = &self.system.manifests else {
-            return false;
+        let paths = match &self.system.manifests {
+            SystemManifests::Compose(files) => files,
+            SystemManifests::Kubernetes(manifests) => &manifests.paths,
         };
-        let own = Path::new(&*self.file).file_name();
-        files.iter().any(|file| own == Some(file.value.as_ref()))
+        let own = starter::last_component(Path::new(&*self.file));
+        paths.iter().any(|path| path.value == own)
     }
 
-    /// Reads the scenario file at `path` without applying a variant. If `path` is a Compose file,
-    /// generates a scenario that kills each service in turn. Accepts only the generic invariants.
+    /// Reads the scenario file at `path` without applying a variant. If `path` is a Compose file or
+    /// a manifest, generates a scenario that only starts it. Accepts only the generic invariants.
     pub fn open(path: &Path) -> Result<Self, Diagnostics> {
-        Self::open_as(path, None, &InvariantRegistry::default(), &|_| Ok(Vec::new()))
+        Self::open_as(path, None, &InvariantRegistry::default())
     }
 
     /// Reads the scenario file at `path` and applies `variant`, if any.
@@ -213,10 +227,9 @@ impl Scenario {
         path: &Path,
         variant: Option<&str>,
         invariants: &InvariantRegistry,
-        on_host: HostPortLookup<'_>,
     ) -> Result<Self, Diagnostics> {
         let source = crate::ProjectPermissions::default().source_for_file(path);
-        Self::open_from(&source, path, variant, invariants, on_host)
+        Self::open_from(&source, path, variant, &ComposeSelection::default(), invariants)
     }
 
     /// Like [`Self::open_as`], for the project that `source` is confined to.
@@ -224,19 +237,22 @@ impl Scenario {
         source: &FileSource,
         path: &Path,
         variant: Option<&str>,
+        selection: &ComposeSelection,
         invariants: &InvariantRegistry,
-        on_host: HostPortLookup<'_>,
     ) -> Result<Self, Diagnostics> {
         let shown: Arc<str> = path.display().to_string().into();
         source
             .check_named(path)
             .map_err(|error| Diagnostic::at(Origin::new(shown.clone(), 0), error))?;
-        match squall_container::limits::read_named_file(path) {
+        match read_named_input(path) {
             Ok(text) => {
-                let text =
-                    starter::default_scenario(source, path, &text, on_host).unwrap_or(Ok(text));
-                text.and_then(|text| Self::read_as(shown, &text, variant, invariants))
-                    .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
+                let options = selection.options(path, source)?;
+                let text = starter::default_scenario(&options, path, &text).unwrap_or(Ok(text));
+                text.and_then(|text| {
+                    Self::read_as(shown, &text, variant, invariants).map_err(hints::add)
+                })
+                .and_then(|scenario| selection.apply(scenario, path))
+                .map_err(|errors| crate::Secrets::of_file(path, source).masked_errors(errors))
             }
             Err(error) => {
                 let message = format!("cannot read the scenario: {error}");

@@ -8,6 +8,7 @@ mod cluster;
 mod environment;
 mod harness;
 mod inputs;
+mod lints;
 mod names;
 mod outline;
 mod permissions;
@@ -81,6 +82,18 @@ impl ImageLookup {
         + 'static,
     ) -> Self {
         Self(Arc::new(find))
+    }
+
+    /// Returns a lookup for validation, in which a missing image that a run would pull is not an
+    /// error. Plans that use it must not be run.
+    #[must_use]
+    pub fn deferring_pulls(self) -> Self {
+        Self::new(move |archives, image| match (self.0)(archives, image) {
+            Err(ImageUnavailable::Absent(hint)) if image.build.is_none() => {
+                Err(ImageUnavailable::NotPulled(hint))
+            }
+            result => result,
+        })
     }
 }
 
@@ -176,22 +189,6 @@ impl ProgramRegistry {
             unsupported_step: None,
             is_real_platform: self.is_for_real_platform(),
         })
-    }
-
-    /// Returns the listening ports of the project's host-network services, by service name.
-    pub fn host_network_ports(
-        &self,
-        project: &ComposeProject,
-    ) -> Result<Vec<(String, u16)>, Diagnostics> {
-        let plan =
-            self.with_context(&self.own, &[], |around| squall_compose::plan::plan(project, around));
-        let containers = plan?.containers;
-        let containers = containers.iter().filter(|one| one.service.host_network);
-        let ports = containers.flat_map(|one| {
-            let ports = one.published.iter();
-            ports.map(|port| (one.service.name.clone(), port.port))
-        });
-        Ok(ports.collect())
     }
 
     pub fn names(&self) -> Vec<&str> {
@@ -305,11 +302,12 @@ impl ScenarioPlan {
         if let ManifestSource::In(directory, source) = manifest {
             warnings.extend(scenario.prepare_workloads(directory, source));
         }
-        let allowed = &programs.permissions.variables;
-        environment::resolve(&mut scenario, directory, source, allowed, &mut problems);
         let timeline = Timeline::new(&scenario);
         check_size(&scenario, &timeline, &mut problems);
         let cluster = cluster::plan(&scenario, manifest, programs, &mut problems);
+        let allowed = &programs.permissions.variables;
+        let containers = cluster.as_ref().map(PlannedSystem::variables).unwrap_or_default();
+        environment::resolve(&mut scenario, directory, source, allowed, &containers, &mut problems);
         let simulated = cluster.as_ref().filter(|_| !programs.is_for_real_platform());
         let stubbed_tests = simulated.map(stubs::stubbed_tests);
         let mut outline = cluster.as_ref().map(PlannedSystem::outline).unwrap_or_default();
@@ -317,6 +315,8 @@ impl ScenarioPlan {
             let knows = &programs.check_command;
             names::check(&scenario, &workloads, &outline, knows, &mut problems);
         }
+        warnings.extend(lints::expectations(&scenario, &mut problems));
+        warnings.extend(lints::profiles(&scenario, source));
         let secrets = Secrets::collect(&scenario, manifest, cluster.as_ref());
         let cluster = problems.finish(cluster).map_err(|errors| secrets.masked_errors(errors))?;
         secrets.mask_diagnostics(&mut warnings);

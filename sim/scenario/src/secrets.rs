@@ -7,14 +7,18 @@
 //! | module | contents |
 //! |---|---|
 //! | `collect` | finds the secrets in a project's files |
+//! | `http` | masks the credentials in recorded headers and bodies |
 //! | `names` | the names that denote secrets, and the values that are common words |
 //! | `pattern` | the encodings of a secret, and where each is masked |
+//! | `source_line` | the lines of a file that an error may display |
 //!
-//! Out of scope: secrets that a program generates, hashes or encrypts.
+//! Out of scope: secrets that a program hashes or encrypts, and generated ones outside `http`.
 
 mod collect;
+mod http;
 mod names;
 mod pattern;
+mod source_line;
 #[cfg(test)]
 mod tests;
 
@@ -28,6 +32,8 @@ use squall_record::text::{EditText, TextKind};
 use squall_record::untrusted::sanitize;
 
 use collect::SecretCollector;
+pub use http::{mask_body_credentials, mask_credentials};
+pub(crate) use names::is_secret_name;
 use pattern::{PREFIX_BYTES, SecretPattern};
 
 /// The secrets of a project. The default has none, and only removes control characters.

@@ -12,6 +12,15 @@ use crate::{PlannedSystem, ScenarioPlan};
 /// Words in the names of test services. `sut` is the name that Docker Hub's automated tests use.
 const TEST_WORDS: [&str; 7] = ["test", "tests", "tester", "e2e", "pytest", "smoke", "sut"];
 
+/// Well-known ports of protocols other than HTTP.
+const NOT_HTTP: [u16; 15] =
+    [21, 22, 25, 53, 1025, 1433, 1883, 3306, 4222, 5432, 5672, 6379, 9092, 11211, 27017];
+
+/// Returns false for the well-known port of another protocol.
+pub fn may_be_http(port: u16) -> bool {
+    !NOT_HTTP.contains(&port)
+}
+
 impl ScenarioPlan {
     /// Returns true if the service or workload `name` appears to accept connections.
     pub fn is_server(&self, name: &str) -> bool {
@@ -36,6 +45,12 @@ impl ScenarioPlan {
                 })
             }
         }
+    }
+
+    /// Returns true if the Compose service `name` is named like a test suite and may exit.
+    pub fn is_test_suite(&self, name: &str) -> bool {
+        let mut words = name.split(['-', '_', '.']);
+        words.any(|word| TEST_WORDS.contains(&word) || word == "k6") && self.may_be_one_shot(name)
     }
 
     /// Returns true if the Compose service `name` may exit on its own, like a test suite.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use squall_chaos::Injection;
 
+use crate::file::client::PAGES_MAX;
 use crate::file::load::ClientPaces;
 use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
@@ -152,7 +153,11 @@ impl Timeline {
         let turns = self.parts.iter().flat_map(|part| scenario.clients.iter().zip(&part.schedules));
         turns
             .map(|(client, turn)| {
-                let attempts = client.requests().count() as u128 * u128::from(1 + client.retries);
+                let attempts = client.requests().map(|request| match request.paginate {
+                    Some(_) => PAGES_MAX as u128,
+                    None => u128::from(1 + client.retries),
+                });
+                let attempts: u128 = attempts.sum();
                 turn.requests_max(client.users) * attempts
             })
             .sum()

@@ -112,6 +112,7 @@ impl Client<'_> {
             value,
             key: Default::default(),
             node: None,
+            confirmed_by: None,
         });
         self.client.requests_mut().for_each(|request| request.operation.clone_from(&operation));
         self

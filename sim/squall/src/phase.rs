@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_host::Diagnostic;
 use squall_scenario::file::{
-    self, ExpectedQuantity, Located, PhaseExpectation, PhaseLength, ServingLayer,
+    self, ExpectedQuantity, LatencyPercentile, Located, PhaseExpectation, PhaseLength, ServingLayer,
 };
 use squall_scenario::units::{Comparison, QuantityKind};
 
@@ -23,7 +23,7 @@ impl Phase<'_> {
     /// `100%`, `>= 99%`.
     #[track_caller]
     pub fn success(self, condition: &str) -> Self {
-        self.expect(condition, QuantityKind::Share, ExpectedQuantity::Success)
+        self.expect(condition, QuantityKind::Share, |is| ExpectedQuantity::Success(is.or_higher()))
     }
 
     /// Expects the number of requests without a status from 200 to 399 to meet `condition`: `0`, `<
@@ -55,7 +55,9 @@ impl Phase<'_> {
     /// Expects the 99th percentile of response latency to meet `condition`: `< 20ms`.
     #[track_caller]
     pub fn p99(self, condition: &str) -> Self {
-        self.expect(condition, QuantityKind::Time, |time| ExpectedQuantity::Latency("p99", time))
+        self.expect(condition, QuantityKind::Time, |time| {
+            ExpectedQuantity::Latency(LatencyPercentile::P99, time)
+        })
     }
 
     /// Expects the percentage of successful responses from the backend `name` to meet `condition`:

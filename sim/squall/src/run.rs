@@ -157,7 +157,7 @@ impl Test {
         let slots: Vec<WorkloadSlot> =
             self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
         let plan = ScenarioPlan { workloads: self.workloads(&slots), ..plan.clone() };
-        let options = RunOptions { seed, trace: None };
+        let options = RunOptions { seed, ..RunOptions::default() };
         let record = squall_platform_simulated::run_unmasked(
             &plan,
             squall_service::exec,

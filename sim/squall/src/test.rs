@@ -136,7 +136,7 @@ impl Test {
     fn open(path: &Path, variant: Option<&str>) -> Self {
         let mut invariants = InvariantRegistry::default();
         crate::invariant::register(&mut invariants);
-        match Scenario::open_as(path, variant, &invariants, &|_| Ok(Vec::new())) {
+        match Scenario::open_as(path, variant, &invariants) {
             Ok(scenario) => Self {
                 directory: Some(directory(path)),
                 seeds: scenario.seed.map_or(seeds::DEFAULT, SeedSource::range),

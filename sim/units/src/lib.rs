@@ -16,7 +16,7 @@ use std::time::Duration;
 pub use scalars::{Bandwidth, Bytes, CountIs, Drift, Every, Offset, Share, ShareIs, Time, TimeIs};
 pub use squall_yaml::InvalidValue as BadQuantity;
 
-/// Time units in nanoseconds. Longer names come first so that `ms` does not match as `m`.
+/// Time units in nanoseconds.
 const UNITS_NS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
@@ -53,10 +53,18 @@ pub fn duration(text: &str) -> Result<Duration, BadQuantity> {
             })
         };
         let (number, after) = leading_number(rest).ok_or_else(wrong)?;
-        let unit = UNITS_NS.iter().find(|(unit, _)| after.starts_with(unit));
-        let (unit, factor_ns) = unit.ok_or_else(|| bad("the unit is missing"))?;
+        let (name, after) =
+            after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+        let unit = UNITS_NS.iter().find(|(unit, _)| *unit == name);
+        let (_, factor_ns) = unit.ok_or_else(|| match name {
+            "" if after.trim_start().starts_with(char::is_alphabetic) => {
+                bad("a unit such as `s` must follow the number without a space")
+            }
+            "" => bad("the unit is missing"),
+            _ => bad(&format!("the unit `{name}` is unknown")),
+        })?;
         total_ns += number * factor_ns;
-        rest = after[unit.len()..].trim_start();
+        rest = after.trim_start();
     }
     if total_ns > DURATION_NS_MAX {
         return Err(bad("it is longer than 1000 days"));
@@ -71,7 +79,13 @@ pub fn percent(text: &str) -> Result<f64, BadQuantity> {
     let text = text.trim();
     let bad = |why: &str| BadQuantity::new(format!("`{text}` is not a percentage: {why}"), HELP);
     let number = text.strip_suffix('%');
-    let number = number.ok_or_else(|| bad("the % is missing"))?;
+    let number = number.ok_or_else(|| match leading_number(text) {
+        Some((fraction, "")) if text.starts_with("0.") => BadQuantity {
+            help: format!("write `{}%` if it is a fraction", (fraction * 1e12).round() / 1e10),
+            ..bad("the % is missing")
+        },
+        _ => bad("the % is missing"),
+    })?;
     match leading_number(number.trim_end()) {
         Some((number, "")) if number <= 100.0 => Ok(number / 100.0),
         Some((_, "")) => Err(bad("it exceeds 100%")),
@@ -213,7 +227,8 @@ pub enum QuantityKind {
 impl QuantityKind {
     fn read(self, text: &str) -> Result<f64, BadQuantity> {
         match self {
-            Self::Share => percent(text),
+            // Round, because 99.9 / 100 is greater than 999 / 1000 in floating point.
+            Self::Share => percent(text).map(|share| (share * 1e12).round() / 1e12),
             Self::Time => duration(text).map(|duration| duration.as_nanos() as f64),
             Self::Count => text.trim().parse::<u32>().map(f64::from).map_err(|_| {
                 BadQuantity::new(
@@ -233,8 +248,8 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Parses a condition on a quantity of the given kind. A bare value means equality, which is an
-    /// error for durations.
+    /// Parses a condition on a quantity of the given kind. A bare value means equality, except that
+    /// a bare duration is an upper bound, because a measured duration is never exact.
     pub fn read(text: &str, kind: QuantityKind) -> Result<Self, BadQuantity> {
         use Bound::{Excluded, Included, Unbounded};
         let text = text.trim();
@@ -255,16 +270,36 @@ impl Comparison {
             (Unbounded, Excluded(kind.read(rest)?))
         } else {
             let value = kind.read(text.strip_prefix('=').unwrap_or(text))?;
-            if text == text.trim_start_matches('=') && matches!(kind, QuantityKind::Time) {
-                let message = format!(
-                    "a measured duration is never exactly `{text}`; use a bound or a range"
-                );
-                return Err(BadQuantity::new(message, format!("write `<= {text}`")));
+            if !text.starts_with('=') && kind == QuantityKind::Time {
+                let range = (Unbounded, Included(value));
+                return Ok(Self { range, text: format!("<= {text}") });
             }
             (Included(value), Included(value))
         };
         let text = text.to_owned();
         Ok(Self { range, text })
+    }
+
+    /// Returns the value of a condition that is written without an operator.
+    pub fn bare_value(&self) -> Option<f64> {
+        let is_bare = !self.text.starts_with(['<', '>', '=']) && !self.text.contains("..");
+        match self.range.0 {
+            Bound::Included(value) if is_bare => Some(value),
+            _ => None,
+        }
+    }
+
+    /// Turns a bare percentage into a lower bound: `99%` becomes `>= 99%`. `0%` stays exact,
+    /// because every value would meet that bound.
+    #[must_use]
+    pub fn or_higher(self) -> Self {
+        match self.bare_value() {
+            Some(share) if 0.0 < share && share < 1.0 => Self {
+                range: (Bound::Included(share), Bound::Unbounded),
+                text: format!(">= {}", self.text),
+            },
+            _ => self,
+        }
     }
 
     /// Returns the smallest and largest integers that meet the condition. If none does, the first
@@ -386,6 +421,17 @@ mod tests {
         ] {
             assert!(Comparison::read(text, kind).is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn bare_values_become_bounds() {
+        let share = |text| Comparison::read(text, QuantityKind::Share).unwrap().or_higher();
+        assert!(share("99%").holds(1.0) && share("99%").holds(0.99) && !share("99%").holds(0.98));
+        assert!(share("99.9%").holds(999.0 / 1000.0));
+        assert!(!share("0%").holds(0.5) && !share("= 50%").holds(0.6));
+        let time = Comparison::read("1s", QuantityKind::Time).unwrap();
+        assert!(time.holds(0.0) && time.holds(1e9) && !time.holds(1.1e9));
+        assert_eq!([share("99%").to_string(), time.to_string()], [">= 99%", "<= 1s"]);
     }
 
     proptest! {

@@ -285,6 +285,7 @@ fn cpu_queueing_delay_is_close_to_the_value_from_queueing_theory() {
 }
 
 #[test]
+#[ignore = "slow: sends 40,000 requests; use a release build"]
 fn goodput_collapses_when_load_exceeds_cpu_capacity() {
     let full = 1.0 / SERVICE.as_secs_f64();
     let below = curve(1, 0.0, 0.9).goodput;

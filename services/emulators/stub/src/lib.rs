@@ -8,6 +8,7 @@
 //! | `config` | effective configuration: settings plus inferred defaults |
 //! | `port`, `database`, `neighbours` | inference of the port, database and dependencies |
 //! | `variable`, `address` | parsing of environment variable names and server addresses |
+//! | `service_links` | removal of the variables that Kubernetes injects |
 //! | `protocol` | requests to Redis, MySQL, Kafka, … |
 //! | `pool_policy` | default behaviour of popular connection pool libraries |
 //! | `pool` | a connection pool that follows one of those policies |
@@ -28,6 +29,7 @@ mod pool;
 mod pool_policy;
 mod port;
 mod protocol;
+mod service_links;
 pub mod settings;
 mod variable;
 mod web;
@@ -80,6 +82,7 @@ pub fn schema() -> serde_json::Value {
 
 /// Loads the stub from its settings, its environment and the system's manifests.
 pub fn load(launch: &ProcessSpec) -> Result<Program, Diagnostics> {
+    let launch = &ProcessSpec { env: service_links::remove(&launch.env), ..launch.clone() };
     let config = Config::read(launch)?;
     let facts = ProgramInfo {
         listens: config.listen.iter().map(|at| (*at, None)).collect(),

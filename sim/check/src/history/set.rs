@@ -20,6 +20,12 @@ pub struct SetInvariant {
     pub allow_duplicates: bool,
     /// Whether to ignore elements that no operation tried to add.
     pub allow_preexisting: bool,
+    /// Whether an element may occur once for each time that a client with `retries` sent it. Such
+    /// duplicates are counted in the result, and only further ones fail.
+    pub allow_retry_duplicates: bool,
+    /// Whether the server may limit the length of a read. An element is then lost only if it is also
+    /// missing from an earlier read that is shorter than the final one.
+    pub allow_truncated_reads: bool,
 }
 
 impl InvariantCheck for SetInvariant {
@@ -27,9 +33,14 @@ impl InvariantCheck for SetInvariant {
     const CHECKS_HISTORY: bool = true;
 
     fn check(&self, run: &CheckedRun<'_>) -> Result<InvariantResult, String> {
-        let Self { allow_duplicates, allow_preexisting, .. } = *self;
-        let (lag_us, last_fault_us) = (self.lag.map(us), requests::faults_us(run).max());
-        let options = SetOptions { lag_us, allow_duplicates, allow_preexisting, last_fault_us };
+        let options = SetOptions {
+            lag_us: self.lag.map(us),
+            allow_duplicates: self.allow_duplicates,
+            allow_preexisting: self.allow_preexisting,
+            allow_retry_duplicates: self.allow_retry_duplicates,
+            allow_truncated_reads: self.allow_truncated_reads,
+            last_fault_us: requests::faults_us(run).max(),
+        };
         check_history(run, &self.of, FUNCTIONS, |all| check(all, options, Limits::default()))
     }
 }

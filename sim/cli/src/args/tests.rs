@@ -107,7 +107,9 @@ fn help_examples_parse_and_their_files_exist() {
             .partition(|line| line.starts_with("squall "));
         for example in examples {
             // `auto` would read an environment variable.
-            let words = split_args(&example.replace("auto/", "0/"));
+            let project = format!(" {ROOT}/examples/tutorial ");
+            let command = example.replace("squall init  ", "squall init .  ");
+            let words = split_args(&command.replace("auto/", "0/").replace(" . ", &project));
             for word in words.iter().filter(|word| word.starts_with("scenarios")) {
                 assert!(Path::new(ROOT).join(word).exists(), "{example}");
             }

@@ -32,10 +32,14 @@ pub(super) struct ScenarioVersion {
 pub(super) fn open(
     args: &CompareArgs,
     programs: &ProgramRegistry,
-) -> Result<[ScenarioVersion; 2], Diagnostics> {
+) -> Result<[ScenarioVersion; 2], open::OpenError> {
     let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
-    let scenario = programs.open_scenario(&args.file, args.variant.as_deref())?;
+    let scenario = open::scenario(
+        &args.file,
+        &crate::options::RunSelection::from_variant(args.variant.as_deref()),
+        programs,
+    )?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
         let manifest = ManifestSource::In(directory, source);
@@ -47,7 +51,7 @@ pub(super) fn open(
     let planned = plan(&now);
     let place = match place(now.files_read().keys(), old, new) {
         Ok(place) => place,
-        Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into())),
+        Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into()).into()),
     };
     let version = |path: &PathBuf| {
         let source = FileSource::with_substitute(&place, path)
@@ -72,7 +76,7 @@ pub(super) fn open(
             old = old.display()
         );
         let help = "there is nothing to compare: name two versions that differ";
-        return Err(at(new, message).help(help).into());
+        return Err(Diagnostics::from(at(new, message).help(help)).into());
     }
     Ok(versions)
 }

@@ -16,6 +16,7 @@ use squall_scenario::{PlannedSystem, ProgramRegistry};
 
 use super::args::CompareArgs;
 use super::{records, runs, startup};
+use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
 use crate::options::RunSelection;
 use crate::{docker, explore, kubernetes, open};
@@ -63,16 +64,23 @@ pub(super) fn run_both(
     programs: &ProgramRegistry,
 ) -> Result<PlatformComparison, CommandExit> {
     let chance = RunSelection::from_variant(args.variant.as_deref());
-    let generator = open::simulated(&args.file, &chance, programs).map_err(reject_input)?;
+    let mut generator = open::planned(&args.file, &chance, programs)
+        .map_err(reject_project(&args.file, programs))?;
+    let real = open::real(&args.file, &chance, programs)
+        .map_err(|error| error.print(&args.file, programs))?;
+    if crate::discovery::is_needed(&generator) {
+        let scenario = squall_scenario::Scenario::clone(&real.base().scenario);
+        let plan = explore::plan_scenario(scenario, &args.file, programs);
+        generator = plan.and_then(open::generator).map_err(reject_input)?;
+    }
     let (simulated, _) = open::select(&generator, &chance).map_err(reject_input)?;
-    let real = open::real(&args.file, &chance, programs).map_err(reject_input)?;
     let (real, seed) = open::select(&real, &chance).map_err(reject_input)?;
     // Start with the real runs, so that a missing prerequisite fails early.
     let mut runs = Vec::new();
     let mut first = None;
     for number in 1..=args.runs.get() {
         print_stderr(format_args!("real run {number} of {}", args.runs));
-        let options = RunOptions { seed, trace: None };
+        let options = RunOptions { seed, trace: None, records_exchanges: args.html.is_some() };
         let record = match &real.cluster {
             PlannedSystem::Compose(_) => docker::run(&real, &options, Arc::new(()))?,
             PlannedSystem::Kubernetes(..) => {

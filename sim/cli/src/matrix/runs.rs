@@ -13,6 +13,7 @@ use squall_scenario::{ProgramRegistry, Scenario, file};
 
 use super::args::MatrixArgs;
 use super::cells::{FIRST, LONGEST};
+use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, bad_input, reject_input};
 use crate::options::RunSelection;
 use crate::{explore, open, parallel, scenarios};
@@ -90,10 +91,11 @@ pub(super) fn open(
                     };
                     cases.push(Case { row, generator });
                 }
-                Err(problems) => {
-                    reject_input(problems);
+                Err(open::OpenError::Invalid(problems)) => {
+                    reject_project(&path, programs)(problems);
                     is_good = false;
                 }
+                Err(error) => return Err(error.print(&path, programs)),
             }
         }
     }

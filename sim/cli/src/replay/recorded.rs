@@ -8,6 +8,7 @@ use squall_container::values::split_args;
 use squall_explore::sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
 use squall_record::{Origin, PlatformKind, Summary};
 use squall_report::untrusted::one_line;
+use squall_scenario::file::ComposeSelection;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
 use crate::fingerprint::Fingerprint;
@@ -21,8 +22,10 @@ pub(super) struct RecordedRun {
     pub(super) default_program: Option<String>,
     pub(super) real: Vec<String>,
     pub(super) test: Option<String>,
+    pub(super) compose: ComposeSelection,
     pub(super) explore: bool,
     pub(super) forbids_builds: bool,
+    pub(super) forbids_pulls: bool,
     pub(super) seed: u64,
     pub(super) expected: ExpectedRun,
 }
@@ -78,8 +81,10 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         default_program: None,
         real: Vec::new(),
         test: None,
+        compose: ComposeSelection::default(),
         explore: false,
         forbids_builds: false,
+        forbids_pulls: false,
         seed: summary.seed,
         expected: ExpectedRun {
             trace_hash: summary.trace_hash,
@@ -94,11 +99,15 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
             "--default-program" => run.default_program = words.next(),
             "--real" => run.real.extend(words.next()),
             "--test" => run.test = words.next(),
+            "-f" => run.compose.files.extend(words.next()),
+            "--profile" => run.compose.profiles.extend(words.next()),
             "--explore" => run.explore = true,
             "--no-build" => run.forbids_builds = true,
+            "--pull=never" => run.forbids_pulls = true,
             "--seed" => drop(words.next()),
             // A record cannot grant a permission. The user must repeat it on the command line.
             "--allow-path" | "--allow-env" => drop(words.next()),
+            "--pull=missing" => {}
             _ if option.starts_with("--allow-path=") || option.starts_with("--allow-env=") => {}
             _ => {
                 let option = one_line(&option, TEXT_CHARS_MAX);
@@ -166,8 +175,10 @@ fn from_sweep(
         default_program: None,
         real: Vec::new(),
         test: run.test,
+        compose: run.compose,
         explore: run.explored,
         forbids_builds: false,
+        forbids_pulls: false,
         seed,
         expected: ExpectedRun { trace_hash, verdict, nondeterminism, fingerprint },
     }))

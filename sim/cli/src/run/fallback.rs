@@ -17,9 +17,7 @@ pub(super) fn plan(
     record: &RunRecord,
 ) -> Option<(RunArgs, ScenarioPlan)> {
     let unsupported = &record.summary.unsupported;
-    let mut names = BTreeSet::from_iter(unsupported.iter().filter_map(|text| remedy(text)));
-    // The scenario's own choice takes precedence.
-    names.retain(|name| !first.scenario.system.programs.contains_key(*name));
+    let names = remedies(first, unsupported);
     // Fall back only once.
     if names.is_empty() || !args.selection.real.is_empty() {
         return None;
@@ -35,6 +33,13 @@ pub(super) fn plan(
     let reason = unsupported.first()?;
     args.output.print_note(format_args!("note: running again with `--real {options}`: {reason}"));
     Some((args, plan))
+}
+
+/// Returns the services whose real programs would avoid the `unsupported` behaviour.
+pub(crate) fn remedies<'a>(plan: &ScenarioPlan, unsupported: &'a [String]) -> BTreeSet<&'a str> {
+    let names = unsupported.iter().filter_map(|text| remedy(text));
+    // The scenario's own choice takes precedence.
+    names.filter(|name| !plan.scenario.system.programs.contains_key(*name)).collect()
 }
 
 /// Returns the name in a message that ends with "set `real: [NAME]` under `system`".

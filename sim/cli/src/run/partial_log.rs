@@ -1,23 +1,24 @@
 //! `--logs` for a run that ends without a record, because of a signal or a simulator error.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::io;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use squall_record::{Name, PhaseView};
-use squall_report::text;
 use squall_runner::ProgressListener;
 use squall_runner::journal::Journal;
 use squall_scenario::Secrets;
 
+use super::log_filter::LogFilter;
 use crate::interrupt::InterruptSignal;
 
 /// A progress listener that retains the run's journal, and forwards everything else.
 pub(super) struct PartialLog {
     inner: Arc<dyn ProgressListener>,
     secrets: Arc<Secrets>,
+    filter: LogFilter,
     journal: OnceLock<Arc<Journal>>,
 }
 
@@ -28,8 +29,12 @@ pub(super) struct PrintOnSignal {
 }
 
 impl PartialLog {
-    pub(super) fn new(inner: Arc<dyn ProgressListener>, secrets: Arc<Secrets>) -> Arc<Self> {
-        Arc::new(Self { inner, secrets, journal: OnceLock::new() })
+    pub(super) fn new(
+        inner: Arc<dyn ProgressListener>,
+        secrets: Arc<Secrets>,
+        filter: LogFilter,
+    ) -> Arc<Self> {
+        Arc::new(Self { inner, secrets, filter, journal: OnceLock::new() })
     }
 
     /// Prints the lines that have been logged so far.
@@ -39,8 +44,7 @@ impl PartialLog {
         };
         let mut log = journal.with(|_, log| log.clone());
         log.lines.iter_mut().for_each(|line| line.text = self.secrets.masked(&line.text));
-        // A failure to write to stderr cannot be reported.
-        drop(io::stderr().write_all(text::log(&log).as_bytes()));
+        self.filter.print(&log);
     }
 
     /// Waits for signals on a separate thread, because the simulation cannot be cancelled. The

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_explore::sweep::{SeedRange, SweepShard};
 
-use crate::options::Format;
+use crate::options::{ComposeArgs, Format};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,8 +36,9 @@ Exit status, the first that applies:
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct SweepArgs {
-    /// Scenario files, or directories of them. A directory without any selects its Compose file
-    #[arg(value_name = "FILE|DIR", required = true)]
+    /// Scenario files, or directories of them. A directory without any selects its Compose file or
+    /// Kubernetes manifests, and `-` reads manifests from stdin
+    #[arg(value_name = "FILE|DIR", required = true, value_parser = crate::stdin::path)]
     pub(crate) paths: Vec<PathBuf>,
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed
     #[arg(long, value_name = "A..B", default_value = "0..100", allow_hyphen_values = true)]
@@ -51,6 +52,8 @@ pub(crate) struct SweepArgs {
     /// Run a command in a service as the workload, such as 'tests: pytest -x'
     #[arg(long, value_name = "SERVICE: COMMAND", value_parser = crate::options::test)]
     pub(crate) test: Option<String>,
+    #[command(flatten)]
+    pub(crate) compose: ComposeArgs,
     /// Shrink the first run of each distinct failure and save it next to its scenario
     #[arg(long)]
     pub(crate) shrink: bool,

@@ -47,7 +47,9 @@ pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
     for (run, a, b) in tally.trace_mismatches() {
         is_repeatable = false;
         let (file, seed) = (&run.file, run.seed);
-        let chance = RunSelection::new(&run.variant, seed, run.explored).with_test(&run.test);
+        let chance = RunSelection::new(&run.variant, seed, run.explored)
+            .with_test(&run.test)
+            .with_compose(&run.compose);
         let replay = explore::command("run", Path::new(file), &chance);
         print_stderr(format_args!(
             "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: if all shards used the same build and files, try `{replay} --check-determinism`"

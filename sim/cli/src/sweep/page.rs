@@ -126,7 +126,9 @@ pub(super) fn write(
 }
 
 fn selection(outcome: &SweepOutcome) -> RunSelection {
-    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored).with_test(&outcome.test)
+    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored)
+        .with_test(&outcome.test)
+        .with_compose(&outcome.compose)
 }
 
 /// Groups findings that occur in exactly the same runs, because they probably share a cause.

@@ -85,7 +85,8 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
 /// failure.
 pub(super) fn replay(what: &str, failure: &DistinctFailure) -> String {
     let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored)
-        .with_test(&failure.test);
+        .with_test(&failure.test)
+        .with_compose(&failure.compose);
     let command = command(what, Path::new(&failure.file), &chance);
     checked(command, failure.trace_hash.as_deref().filter(|_| what == "run"))
 }
@@ -341,6 +342,7 @@ mod tests {
                     seed,
                     explored: false,
                     test: None,
+                    compose: Default::default(),
                     verdict: *verdict,
                     virtual_ms: None,
                     wall_ms: 0,

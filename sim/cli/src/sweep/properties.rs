@@ -96,7 +96,8 @@ pub(super) fn write_never_satisfied(
 /// Returns the command line that replays a property's example.
 pub(super) fn replay(property: &PropertyTally, example: ExampleSeed) -> String {
     let selection = RunSelection::new(&property.variant, example.seed, example.explored)
-        .with_test(&property.test);
+        .with_test(&property.test)
+        .with_compose(&property.compose);
     command("run", Path::new(&property.file), &selection)
 }
 

@@ -45,7 +45,9 @@ pub(super) fn run(
 
 /// Describes a diverged run, with the command that locates the difference on a second line.
 pub(super) fn describe(run: &DivergedRun) -> String {
-    let selection = RunSelection::new(&run.variant, run.seed, run.explored).with_test(&run.test);
+    let selection = RunSelection::new(&run.variant, run.seed, run.explored)
+        .with_test(&run.test)
+        .with_compose(&run.compose);
     let DivergedRun { seed, first, second, .. } = run;
     printable(&format!(
         "{} with seed {seed}: first {first}, then {second}\n    locate: {} --check-determinism",

@@ -81,6 +81,7 @@ impl InputKind {
             return Some(Self::Compose);
         }
         let by_key = [
+            ("phases", Self::Scenario),
             ("scrape_configs", Self::Foreign("promtool check config")),
             ("rule_files", Self::Foreign("promtool check config")),
             ("groups", Self::Foreign("promtool check rules")),

@@ -279,6 +279,8 @@ fn system_paths_are_not_mounted_in_simulation_and_are_rejected_on_docker() {
         write(source);
         project.assert_rejected("run s.yaml --on docker", source);
     }
+    project.write("compose.yaml", &IDLE.replace("}}", ", use_api_socket: true}}"));
+    project.assert_rejected("run s.yaml --on docker", "/var/run/docker.sock");
     let volume = "{apiVersion: v1, kind: PersistentVolume, metadata: {name: a}, spec: {hostPath: {path: /mnt}}}";
     project.write("volume.yaml", volume);
     project.scenario("kubernetes: volume.yaml", PHASES);
@@ -333,7 +335,7 @@ fn environment_variables_need_allow_env() {
 fn only_commands_that_run_a_system_build() {
     let project = Project::new("confine-builds").with_build();
     for args in [
-        "init compose.yaml",
+        "init compose.yaml --no-build --output -",
         "generate compose.yaml",
         "validate compose.yaml s.yaml",
         "list .",

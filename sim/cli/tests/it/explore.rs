@@ -65,13 +65,13 @@ fn explore_flag_is_rejected_if_no_phase_has_an_explore_section() {
 fn scenario_printed_by_init_gives_the_same_trace_as_running_the_compose_file() {
     let directory = web("made", "  - {phase: p, for: 1s}\n");
     let made = squall(&directory, &["run", "docker-compose.yml", "--seed", "1"]);
-    let text = out(&made);
+    let text = crate::common::unwrapped(&out(&made));
     assert_eq!(made.status.code(), Some(0), "{text}");
-    let missed = "without web     100% of the requests fail, recovered ";
+    let missed = "without web 100% of the requests fail, recovered ";
     assert!(text.contains(missed), "{text}");
-    assert!(text.contains("without spare   inconclusive: it received no requests"), "{text}");
+    assert!(text.contains("without spare inconclusive: it received no requests"), "{text}");
 
-    let generated = squall(&directory, &["init", "docker-compose.yml"]);
+    let generated = squall(&directory, &["init", "docker-compose.yml", "--output", "-"]);
     std::fs::write(directory.join("kept.yaml"), out(&generated)).unwrap();
     let kept = squall(&directory, &["run", "kept.yaml", "--seed", "1"]);
     assert_eq!(trace(&made), trace(&kept));

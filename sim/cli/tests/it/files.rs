@@ -73,11 +73,15 @@ fn running_a_directory_uses_its_scenario_file_or_else_its_compose_file() {
     let run = squall(&directory, &["run", "."]);
     assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
     assert!(err(&run).contains("note: using ./compose.yaml"), "{}", err(&run));
-    assert!(out(&run).contains("without web   100% of the requests fail"), "{}", out(&run));
+    assert!(
+        crate::common::unwrapped(&out(&run)).contains("without web 100% of the requests fail"),
+        "{}",
+        out(&run)
+    );
     std::fs::write(directory.join("steady.yaml"), SCENARIO).unwrap();
     let run = squall(&directory, &["run", "."]);
     assert!(
-        err(&run).contains("note: using ./steady.yaml; pass ./compose.yaml to kill"),
+        err(&run).contains("note: using ./steady.yaml; pass ./compose.yaml to run"),
         "{}",
         err(&run)
     );

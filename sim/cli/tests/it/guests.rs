@@ -239,7 +239,7 @@ fn mounted_script_in_a_python_image_runs_in_the_real_interpreter() {
     }
     let printed = unwrapped(&out(&run));
     assert!(printed.contains("web: the real python"), "{printed}");
-    assert!(printed.contains("every response to load is a 404"), "{printed}");
+    assert!(printed.contains("GET http://localhost:8080/: status 404"), "{printed}");
     assert!(
         printed.contains("base image: `python")
             && printed.contains("packages come from the local machine, not from python:3"),

@@ -356,7 +356,7 @@ esac
         "web, api: unmodified image", // `api` is found under its docker-compose v1 name
         "mail: stub, replacing your service",
         "not available locally; run `docker pull acme/mail:3`",
-        "all is well",
+        "baseline",
     ] {
         assert!(text.contains(output), "no `{output}` in\n{text}");
     }

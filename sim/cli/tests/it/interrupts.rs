@@ -67,7 +67,7 @@ fn interrupted_commands_leave_nothing_behind() {
         command.stdin(fs::File::open(env!("CARGO_BIN_EXE_squall")).unwrap());
         command.args(args.split(' ')).arg(&file).current_dir(&project).uid(uid);
         command.env("TMPDIR", &temporary).env("HOME", "/nonexistent").env("SQUALL_ENGINES", "");
-        command.env("SQUALL_IMAGES", directory.path().join("images"));
+        command.env("SQUALL_IMAGES", directory.path().join("images")).env("SQUALL_PULL", "never");
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     };

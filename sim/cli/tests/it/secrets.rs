@@ -106,6 +106,9 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
     ] {
         assert!(text.contains(masked), "{masked}: {text}");
     }
+    let record: Value =
+        serde_json::from_slice(&fs::read(project.join("run.json")).unwrap()).unwrap();
+    assert_eq!(record["exchanges"]["0"]["url"], "http://localhost:8080/${API_TOKEN}/");
     assert!(run(&project, "why x.yaml --svg why.svg", 0).contains("GET /${API_TOKEN}/"));
     run(&project, "run x.yaml --format json --check-determinism", 1);
     run(
@@ -114,7 +117,7 @@ fn no_format_contains_secrets_or_unescaped_program_output() {
         1,
     );
     run(&project, "shrink x.yaml --max-runs 1 --output shrunk.yaml", 1);
-    run(&project, "init compose.yaml", 0);
+    run(&project, "init compose.yaml", 2);
     run(&project, "validate x.yaml compose.yaml", 0);
     let files = "run.json run.html run.xml run.md perfetto.json run.trace why.svg sweep.json \
         sweep.html sweep.xml shrunk.yaml";

@@ -74,6 +74,7 @@ fn execute(page: &str, example: &str) -> BTreeSet<String> {
             block.strip_prefix("$ ").and_then(|block| block.split_once('\n')).unwrap();
         let mut shell = Command::new("sh");
         let shell = shell.args(["-c", command]).current_dir(&project);
+        shell.env("SQUALL_PULL", "never");
         let output = shell.env("PATH", &path).env("SQUALL_ENGINES", "").output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         if let Some(missing) = differs(shown, &printed) {

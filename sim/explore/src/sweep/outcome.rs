@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_record::{FailedCheck, ReplacedContainers, Summary};
 use squall_runner::RunError;
+use squall_scenario::file::ComposeSelection;
 
 use super::allowance::FailureAllowance;
 use super::distribution::run_metrics;
@@ -143,6 +144,9 @@ pub struct SweepOutcome {
     /// The value of `--test`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
+    /// The values of `-f` and `--profile`.
+    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
+    pub compose: ComposeSelection,
     pub verdict: SweepVerdict,
     /// Duration of the run in virtual time, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -209,6 +213,7 @@ impl SweepOutcome {
             seed,
             explored: false,
             test: None,
+            compose: ComposeSelection::default(),
             verdict,
             virtual_ms: summary.map(|summary| summary.virtual_ms),
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use squall_record::{PropertyKind, Summary};
+use squall_scenario::file::ComposeSelection;
 
 use super::outcome::{SweepOutcome, label};
 
@@ -47,6 +48,9 @@ pub struct PropertyTally {
     /// The value of `--test`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
+    /// The values of `-f` and `--profile`.
+    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
+    pub compose: ComposeSelection,
     pub name: String,
     pub kind: PropertyKind,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,6 +88,7 @@ impl PropertyTally {
             file: outcome.file.clone(),
             variant: outcome.variant.clone(),
             test: outcome.test.clone(),
+            compose: outcome.compose.clone(),
             name: name.to_owned(),
             kind,
             location: None,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use squall_scenario::file::ComposeSelection;
 
 use super::outcome::{SweepOutcome, SweepVerdict};
 
@@ -78,6 +79,9 @@ pub struct DivergedRun {
     /// The value of `--test`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
+    /// The values of `-f` and `--profile`.
+    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
+    pub compose: ComposeSelection,
     /// The verdict and trace hash of the first run: `passed with trace 7067f1ccfcf4a31b`.
     pub first: String,
     pub second: String,
@@ -96,9 +100,18 @@ impl SampledReplays {
             format!("{}{}", outcome.verdict.as_str(), trace.unwrap_or_default())
         });
         if results[0] != results[1] {
-            let SweepOutcome { file, variant, seed, explored, test, .. } = first.clone();
+            let SweepOutcome { file, variant, seed, explored, test, compose, .. } = first.clone();
             let [first, second] = results;
-            self.diverged.push(DivergedRun { file, variant, seed, explored, test, first, second });
+            self.diverged.push(DivergedRun {
+                file,
+                variant,
+                seed,
+                explored,
+                test,
+                compose,
+                first,
+                second,
+            });
         }
     }
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use squall_record::ReplacedContainers;
+use squall_scenario::file::ComposeSelection;
 
 use super::allowance::AllowedRuns;
 use super::distribution::MetricDistribution;
@@ -107,6 +108,9 @@ pub struct DistinctFailure {
     /// The value of `--test`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
+    /// The values of `-f` and `--profile`.
+    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
+    pub compose: ComposeSelection,
     pub text: String,
 }
 
@@ -196,6 +200,7 @@ pub struct SweepRunKey {
     pub explored: bool,
     /// The value of `--test`.
     pub test: Option<String>,
+    pub compose: ComposeSelection,
     pub seed: u64,
 }
 
@@ -266,6 +271,7 @@ impl SweepTally {
                 nondeterminism: outcome.nondeterminism.clone(),
                 explored: outcome.explored,
                 test: outcome.test.clone(),
+                compose: outcome.compose.clone(),
                 text: finding.text.clone(),
             });
             failure.runs += 1;
@@ -293,6 +299,7 @@ impl SweepTally {
                 variant: outcome.variant.clone(),
                 explored: outcome.explored,
                 test: outcome.test.clone(),
+                compose: outcome.compose.clone(),
                 seed: outcome.seed,
             };
             let first = self.hashes.entry(run.clone()).or_insert_with(|| hash.clone());

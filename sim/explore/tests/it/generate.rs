@@ -25,6 +25,7 @@ fn facts() -> SystemLayout {
         is_job: false,
         pods: containers.iter().map(|&c| c.to_owned()).collect(),
         peers: peers.iter().map(|&p| p.to_owned()).collect(),
+        dependencies: vec![],
     };
     SystemLayout {
         services: vec![

@@ -47,7 +47,12 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
     for (path, content) in config.files.iter() {
         let is_mount_point = || config.read_only_paths.iter().any(|it| Path::new(it) == path);
         if (is_first_start || is_mount_point()) && is_missing(path) {
-            layer.write(path, content, if is_script(content) { 0o755 } else { 0o644 })?;
+            let has_mode = config.executable_mounts.iter().any(|mount| path.starts_with(mount));
+            layer.write(
+                path,
+                content,
+                if has_mode || is_script(content) { 0o755 } else { 0o644 },
+            )?;
         }
     }
     for (path, source) in mounts.files.iter().filter(|(path, _)| is_missing(path)) {
@@ -64,6 +69,7 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
             copy_ownership(&copy, &metadata)?;
         }
     }
+    config.docker_sockets.iter().try_for_each(|path| layer.socket(path))?;
     if is_first_start {
         grant_write_access(layer, config)?;
         layer.write(Path::new(STARTED_MARKER), b"", 0o600)?;

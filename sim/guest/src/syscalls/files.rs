@@ -98,6 +98,13 @@ pub(super) fn stat(_: &mut Sandbox, _: ThreadId, call: &Syscall) -> SyscallResul
             about[owner_at] = about[owner_at] & LOW | u64::from(owners[0]) << 32;
             about[owner_at + 1] = about[owner_at + 1] & !LOW | u64::from(owners[1]);
         }
+        // The image cache shares files through hard links, so their count depends on other images.
+        let mode = (if is_statx { about[3] >> 32 } else { about[3] }) as u32;
+        // `statx` may omit a ctime that the caller did not request.
+        let has_ctime = about[times[2]] != 0;
+        if has_ctime && !is_new && mode & libc::S_IFMT == libc::S_IFREG {
+            about[2] = about[2] & !LOW | (about[2] & LOW).min(1);
+        }
         let is_mounted = is_mounted(sandbox, thread, &call, system);
         let shown = touched_ns.map_or((made.virtual_s, 0), |at_ns| (at_ns / S, at_ns % S));
         for at in times {

@@ -5,9 +5,9 @@ use std::os::fd::{AsFd, OwnedFd};
 use rustix::event::epoll::EventFlags;
 use rustix::fs::FileType;
 
-use super::address;
 use super::buffers::SyscallBuffers;
 use super::wait::{self, is_nonblocking, is_ready};
+use super::{address, docker_socket};
 use crate::proc;
 use crate::sandbox::{HandlerResult, Sandbox, SyscallResult, ThreadId, ThreadWait, fail};
 use crate::sockets::options::OptionValues;
@@ -114,8 +114,10 @@ pub(super) fn shutdown(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) 
 }
 
 pub(super) fn connect(sandbox: &mut Sandbox, thread: ThreadId, call: &Syscall) -> HandlerResult {
+    // A Unix socket never fails with EINPROGRESS, so the call blocks until it is connected.
+    let is_unix = docker_socket::redirect(sandbox, thread, call);
     let (id, file) = sandbox.socket(thread, call)?;
-    let may_wait = !is_nonblocking(file.as_fd());
+    let may_wait = is_unix || !is_nonblocking(file.as_fd());
     let socket = sandbox.sockets.get(id).ok_or(SyscallResult::PassThrough)?;
     match &mut socket.state {
         SocketState::New(_) | SocketState::Udp { .. } => {

@@ -114,7 +114,7 @@ fn mounts_inside_a_tmpfs_work_and_their_timestamps_are_fixed() {
 }
 
 #[test]
-fn fingerprint_names_the_real_kernel() {
+fn fingerprint_includes_the_local_kernel_version() {
     let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
     assert_eq!(machine_fingerprint()["kernel"], release.trim());
 }

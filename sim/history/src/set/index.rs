@@ -33,6 +33,8 @@ pub(super) struct Element<'a> {
     pub(super) acknowledged: Option<Entry<'a>>,
     /// The number of adds that did not fail.
     pub(super) possible_adds: usize,
+    /// The number of retries of those adds that may have had an effect too.
+    pub(super) retries: usize,
     /// The number of occurrences in a read that completed before the first add.
     pub(super) initial_count: usize,
     /// The read that contains the element and completed first.
@@ -110,6 +112,7 @@ impl<'a> SetIndex<'a> {
                 let element = self.element(value);
                 element.add.get_or_insert(add);
                 element.possible_adds += usize::from(outcome != Outcome::Failed);
+                element.retries += add.attempts - 1;
                 keep_earliest(&mut element.acknowledged, add);
             }
         }
@@ -151,6 +154,7 @@ impl<'a> SetIndex<'a> {
                 add: None,
                 acknowledged: None,
                 possible_adds: 0,
+                retries: 0,
                 initial_count: 0,
                 first_read: None,
             });
@@ -182,6 +186,18 @@ impl<'a> Replica<'a> {
         let presence = self.presence(element)?;
         let reads = [presence.last, presence.first].map(|index| self.reads[index]);
         reads.into_iter().find(|read| read.precedes(&self.final_read()))
+    }
+
+    /// Returns the index of the last read that is shorter than the final one. No limit on the length
+    /// of a read can have truncated it.
+    pub(super) fn last_complete_read(&self) -> Option<usize> {
+        let length = |read: &Entry<'_>| read.operation.output.as_array().map_or(0, Vec::len);
+        self.reads.iter().rposition(|read| length(read) < length(&self.final_read()))
+    }
+
+    /// Returns true if the element is missing from the read at `index` and from all later ones.
+    pub(super) fn is_missing_since(&self, element: &Element<'_>, index: usize) -> bool {
+        self.presence(element).is_none_or(|presence| presence.last < index)
     }
 
     /// Returns true if an element was read, then missing, and then read again.

@@ -40,6 +40,8 @@ pub(super) struct Tail {
     has_concurrent_reads: bool,
     /// Whether other processes kept adding until the read.
     has_active_writers: bool,
+    /// See [`Replica::last_complete_read`].
+    pub(super) complete_read: Option<usize>,
 }
 
 impl Lag {
@@ -99,6 +101,7 @@ impl Tail {
             newest_visible_us: visible_us.max().unwrap_or(0),
             has_concurrent_reads: false,
             has_active_writers: false,
+            complete_read: replica.last_complete_read(),
         };
         if let (Some(first), Some(last)) = (set.adds.first(), set.adds.last()) {
             let mut reads = set.replicas.iter().flat_map(|one| &one.reads);

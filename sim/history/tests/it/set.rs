@@ -18,6 +18,23 @@ fn run(text: &str) -> Finding {
 }
 
 #[test]
+fn element_missing_from_a_read_that_may_be_truncated_is_lost_only_if_reads_grow() {
+    let options =
+        SetOptions { allow_truncated_reads: true, lag_us: Some(0), ..SetOptions::default() };
+    assert_verdicts(
+        with(options),
+        &[
+            ("add 1; add 2; read [1,2]", "valid"),
+            ("add 1; add 2; read [2]; add 3; read [2,3]", "lost"),
+            ("add 1; add 2; read [2]", "inconclusive"),
+            ("add 1; add 2; read [2]; add 3; read [3]", "inconclusive"),
+            ("add 1; read [1]; add 2; add 3; read [2,3]", "inconclusive"),
+            ("read []; add 1; add 2; read [2]", "inconclusive"),
+        ],
+    );
+}
+
+#[test]
 fn finds_each_class_of_anomaly() {
     assert_verdicts(
         run,

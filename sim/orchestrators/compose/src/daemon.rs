@@ -7,10 +7,12 @@
 //!
 //! Out of scope: Compose's half-second polling of conditions, which only delays startup.
 
+mod api;
 mod command;
 mod container;
 mod health;
 mod hooks;
+mod namespace;
 mod states;
 mod up;
 
@@ -29,8 +31,10 @@ use squall_record::{Event, Pod};
 use tokio::sync::watch;
 
 use crate::plan::{ComposePlan, ContainerPlan};
+use api::EventLog;
 use container::SupervisedContainer;
 
+pub use api::{DOCKER_API_VERSION, DockerApiBody, DockerApiResponse};
 pub use states::status;
 
 /// The name of the Docker host, which is created only if a container uses the host network.
@@ -58,6 +62,8 @@ struct ComposeState {
     members: Vec<SupervisedContainer>,
     /// The last recorded state of each container, keyed by name.
     recorded: BTreeMap<String, Pod>,
+    /// The state of the Docker API, if a container mounts its socket.
+    events: Option<EventLog>,
 }
 
 /// Timing parameters of the emulated Docker daemon.
@@ -128,11 +134,12 @@ impl Compose {
             machine.set_name(name, vec![*address]);
         }
         let mut docker_host = None;
-        let members = plan.containers.iter().map(|container| {
-            let node = add_node(&*machine, container, &mut docker_host);
-            SupervisedContainer::new(container.clone(), node, &daemon)
-        });
-        let members = members.collect();
+        let mut members = Vec::new();
+        for container in &plan.containers {
+            let node = add_node(&*machine, container, &members, &mut docker_host);
+            members.push(SupervisedContainer::new(container.clone(), node, &daemon));
+        }
+        let events = plan.uses_docker_api().then(|| EventLog::new(daemon.seed));
         let (changed, _) = watch::channel(0);
         Self {
             inner: Arc::new(ComposeSupervisor {
@@ -143,6 +150,7 @@ impl Compose {
                     docker_host,
                     members,
                     recorded: BTreeMap::new(),
+                    events,
                 }),
                 changed,
             }),
@@ -174,10 +182,11 @@ impl Compose {
 }
 
 /// Adds a container's host, disconnected until it starts. A container on the host network shares
-/// the Docker host's link.
+/// the Docker host's link, and one with a `network_owner` that of the owner in `members`.
 fn add_node(
     machine: &dyn Machine,
     container: &ContainerPlan,
+    members: &[SupervisedContainer],
     docker_host: &mut Option<NodeId>,
 ) -> NodeId {
     let service = &container.service;
@@ -191,7 +200,9 @@ fn add_node(
             place,
         })
     };
-    let node = if service.host_network {
+    let node = if let Some(owner) = namespace::owner(members, container) {
+        machine.join_node(owner.node, &container.hostname, service.cpu_limit)
+    } else if service.host_network {
         let host = *docker_host.get_or_insert_with(|| {
             let host = add(DOCKER_HOST, None, NetworkAttachment::Host);
             machine.plug(host, true);
@@ -225,6 +236,7 @@ impl ComposeSupervisor {
 
     fn notify_changed(&self) {
         self.record_states();
+        self.lock().publish_events();
         self.changed.send_modify(|count| *count += 1);
     }
 
@@ -277,6 +289,9 @@ impl ComposeSupervisor {
     /// Connects or disconnects a container's network and its published ports.
     fn plug(&self, state: &ComposeState, node: NodeId, container: &ContainerPlan, open: bool) {
         let service = &container.service;
+        if service.network_owner.is_some() {
+            return;
+        }
         if open && !service.host_network {
             self.machine.plug(node, true);
         }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | [`read`] | parses `docker-compose.yml`; every key is supported, reported as ignored, or rejected |
 //! | [`plan`] | programs, files, addresses, names, start order and static validation |
-//! | [`daemon`] | startup, healthchecks, restarts and scenario commands |
+//! | [`daemon`] | startup, healthchecks, restarts, scenario commands and the Docker API |
 //!
 //! Start reading at [`read`], [`plan::plan`] and [`daemon::Compose`]. Out of scope: images,
 //! Dockerfiles and DNS, which are in `squall-container`.
@@ -14,7 +14,10 @@
 //! # Simplified
 //!
 //! - A container starts in 0.5 to 0.9 s, regardless of concurrent starts.
-//! - The Docker daemon never fails.
+//! - The Docker daemon never fails. Its API is read-only and has no logs, statistics, images or volumes.
+//! - A container has one IPv4 address, on all its networks.
+//! - When the owner of a shared network namespace stops, the other processes in it are killed.
+//!   Docker keeps them running without a network.
 
 pub mod daemon;
 pub mod plan;

@@ -20,12 +20,14 @@ mod services;
 mod sockets;
 mod sql_files;
 mod topology;
+mod unsupported;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Deref;
 use std::sync::Arc;
 
+use ipnet::Ipv4Net;
 use itertools::Itertools;
 use squall_container::notes::{PlanningNotes, distinct, with_default_origin};
 use squall_container::{ContainerImplementation, Healthcheck, PlanningContext, WithOrigin, images};
@@ -45,6 +47,8 @@ pub struct ComposePlan {
     pub containers: Vec<ContainerPlan>,
     /// `extra_hosts` of all services.
     pub hosts: BTreeMap<String, IpAddr>,
+    /// The name in Docker of each network that a service uses, keyed by its name in the file.
+    pub network_names: BTreeMap<String, String>,
     /// Ignored keys and directives of the Compose file and of mounted files.
     pub ignored: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
@@ -72,6 +76,10 @@ pub struct ServicePlan {
     pub healthcheck: Option<WithOrigin<Healthcheck>>,
     /// The commands of the `post_start` hooks that the simulation can run.
     pub hook_commands: Vec<WithOrigin<Vec<String>>>,
+    /// Like `hook_commands`, for `pre_stop`.
+    pub stop_commands: Vec<WithOrigin<Vec<String>>>,
+    /// The image's labels, which the service's own labels override.
+    pub(crate) image_labels: BTreeMap<String, String>,
     /// Named volumes shared with other containers, as (mount point, volume name).
     pub volumes: Vec<(String, String)>,
     /// Directories that persist when the container is recreated.
@@ -98,7 +106,8 @@ pub struct ServiceNetworking {
     /// The names of the service's networks in the Compose file. The service's IP address is
     /// allocated from the first.
     pub networks: Vec<String>,
-    /// DNS names shared by all of the service's containers: its name and aliases.
+    /// DNS names shared by all of the service's containers: its name and aliases. With a
+    /// `network_owner`, that service's names.
     pub names: Vec<String>,
     address: Option<WithOrigin<Ipv4Addr>>,
 }
@@ -211,6 +220,7 @@ pub fn plan(
     around: &PlanningContext<'_>,
 ) -> Result<ComposePlan, Diagnostics> {
     project.check_paths()?;
+    check::network_owners(project)?;
     let notes = PlanningNotes::with_existing(&project.warnings, &project.without_effect);
     let services = services::plan_services(project, around, &notes);
     note_unshared_volumes(&services, &notes);
@@ -222,6 +232,7 @@ pub fn plan(
     let mut plan = ComposePlan {
         project: project.name.clone(),
         hosts: hosts(project, &pools, &notes),
+        network_names: network_names(project),
         pools,
         services,
         containers: Vec::new(),
@@ -259,6 +270,7 @@ pub fn plan(
     check::names_required(&plan, &failed, &notes);
     if !around.is_real_platform {
         check::healthchecks(&plan, &failed, around.check_command, &notes);
+        unsupported::report(project, &plan.services, &notes);
     }
     notes.check()?;
     plan.ignored = distinct(notes.ignored.take());
@@ -326,6 +338,16 @@ impl ComposePlan {
         }
     }
 
+    /// Returns the subnet of a network that a service uses.
+    pub(crate) fn subnet(&self, network: &str) -> Option<Ipv4Net> {
+        self.pools.subnet(network)
+    }
+
+    /// Returns true if a container mounts the Docker socket.
+    pub(crate) fn uses_docker_api(&self) -> bool {
+        self.services.iter().any(|service| !service.docker_sockets.is_empty())
+    }
+
     /// Returns the host's address as seen from containers, if any container references it or uses
     /// the host network.
     pub(crate) fn host_address(&self) -> Option<Ipv4Addr> {
@@ -359,7 +381,14 @@ impl ComposePlan {
             return Err(Diagnostic::at(fixed.origin.clone(), message).into());
         }
         let held: Vec<Ipv4Addr> = others.iter().map(|other| other.address).collect();
-        let address = self.address(service, &held).ok_or_else(|| {
+        let address = match &service.network_owner {
+            Some(owner) => {
+                let owner = others.iter().find(|other| other.service.name == owner.value);
+                Some(owner.map_or(Ipv4Addr::UNSPECIFIED, |owner| owner.address))
+            }
+            None => self.address(service, &held),
+        };
+        let address = address.ok_or_else(|| {
             let network = service.network();
             let message =
                 format!("{name}: the subnet of the network `{network}` has no free address");
@@ -369,7 +398,7 @@ impl ComposePlan {
         let hostname = service.hostname.clone().unwrap_or_else(|| name.clone());
         let (launch, loaded) = service.load_program(&name)?;
         let mut names = Vec::new();
-        if !service.host_network {
+        if !service.networks.is_empty() && service.network_owner.is_none() {
             names.push(name.clone());
             // Docker's DNS server also resolves `hostname:`.
             let others = service.names.iter().chain(&service.hostname);
@@ -422,6 +451,16 @@ impl ComposePlan {
         let free = ports.find(|port| !taken.contains(port));
         free.unwrap_or(PORT_EPHEMERAL_FIRST)
     }
+}
+
+fn network_names(project: &ComposeProject) -> BTreeMap<String, String> {
+    let used = project.services.iter().flat_map(|service| &service.networks);
+    let names = used.map(|attachment| {
+        let key = &attachment.value.network;
+        let name = project.networks.get(key).and_then(|network| network.value.name.clone());
+        (key.clone(), name.unwrap_or_else(|| format!("{}_{key}", project.name)))
+    });
+    names.collect()
 }
 
 /// Merges the `extra_hosts` of all services, because the simulation has one name table for all

@@ -12,9 +12,11 @@ mod model;
 mod mounts;
 mod paths;
 mod ports;
+mod references;
 mod scalars;
 mod service;
 mod size;
+mod tags;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -22,24 +24,29 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use squall_container::limits::ExpansionBudget;
-use squall_container::{BaseDirectory, FileSource, WithOrigin, values};
+use squall_container::{BaseDirectory, FileSource, WithOrigin, interpolate, values};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_yaml::{FileProblems, Located as InFile, OrderedMap, YamlNode};
+use squall_yaml::{Either, FileProblems, Located as InFile, OrderedMap, YamlNode};
 
 pub use model::*;
 pub use paths::{check_merged_paths, inherited_environment};
+pub(crate) use references::inherit_mounts;
+pub use tags::parse_yaml;
 
 use file::File;
 use layers::{ComposeLayers, LineOrigins, merge};
+use scalars::Truth;
 use service::{BRIDGE, ServiceReader};
+use tags::Layer;
 
 /// Settings that come from outside the Compose file.
 #[derive(Clone, Debug, Default)]
 pub struct ComposeOptions {
     /// Override files, merged in order as with `docker compose -f A -f B`. If empty,
-    /// `docker-compose.override.yml` is used if it exists.
+    /// `docker-compose.override.yml` is used if it exists. The main file is not merged again, so
+    /// listing only that file disables the default.
     pub override_files: Vec<String>,
     /// A final YAML override that is merged last, with the name of the file that contains it.
     pub inline_override: Option<(Arc<str>, YamlNode)>,
@@ -88,8 +95,13 @@ pub fn read_text(
     options: &ComposeOptions,
 ) -> Result<ComposeProject, Diagnostics> {
     let mut problems = FileProblems::new(path);
+    let layer = Layer::parse(path, text)?;
+    let name = layer.root.get("name").and_then(|name| interpolate(name.text()?, variables).ok());
+    let name = project_name(path, name.map(|name| name.text), variables, options);
+    let mut interpolated = variables.clone();
+    interpolated.insert("COMPOSE_PROJECT_NAME".to_owned(), name);
     let mut layers = ComposeLayers {
-        variables,
+        variables: interpolated,
         source: &options.source,
         problems: &mut problems,
         warnings: Vec::new(),
@@ -98,29 +110,30 @@ pub fn read_text(
         depth: 0,
         budget: ExpansionBudget::default(),
     };
-    let mut root = layers.resolve(path, squall_yaml::parse(path, text)?)?;
+    let mut root = layers.resolve(path, &BaseDirectory::from_file(path), layer)?.root;
     for file in override_files(path, options) {
-        root = merge(Some(root), layers.read(&file)?);
+        root = merge(Some(root), layers.read(&file, &BaseDirectory::from_file(&file))?);
     }
     if let Some((file, node)) = &options.inline_override {
-        root = merge(Some(root), layers.resolve(file, node.clone())?);
+        let layer = Layer::untagged(node.clone());
+        root = merge(Some(root), layers.resolve(file, &BaseDirectory::from_file(file), layer)?);
     }
     let ComposeLayers { warnings, missing_required, sources, .. } = layers;
     let file: Option<File> = problems.read(&root);
     // Cross-key validation runs only if every individual key is valid.
     let file = file.filter(|_| problems.is_empty());
-    let project =
-        file.and_then(|file| project(path, file, &sources, variables, options, &mut problems));
+    let outside = paths::outside_paths(path, &root, &options.source).into_iter();
+    let outside =
+        outside.map(|it| (it.service, Diagnostic::at(sources.origin(it.line), it.message)));
+    let project = file.and_then(|file| {
+        project(path, file, outside.collect(), &sources, variables, options, &mut problems)
+    });
     let mut project = problems.finish(project).map_err(|mut problems| {
         let origins = problems.0.iter_mut().filter_map(|one| one.origin.as_mut());
         origins.for_each(|origin| sources.remap(origin));
         variables::explain(problems, &warnings, &missing_required)
     })?;
     project.warnings = warnings;
-    let outside = paths::outside_paths(path, &root, &options.source).into_iter();
-    let errors =
-        outside.map(|it| (it.service, Diagnostic::at(sources.origin(it.line), it.message)));
-    project.outside_paths = errors.collect();
     Ok(project)
 }
 
@@ -134,7 +147,7 @@ pub fn files(path: &str, options: &ComposeOptions) -> Vec<String> {
 fn override_files(path: &str, options: &ComposeOptions) -> Vec<String> {
     let name = path.rsplit('/').next().unwrap_or(path);
     if !options.override_files.is_empty() || !DEFAULT_FILE_NAMES.contains(&name) {
-        return options.override_files.clone();
+        return options.override_files.iter().filter(|file| *file != path).cloned().collect();
     }
     let directory = BaseDirectory::from_file(path);
     let mut overrides = OVERRIDES.iter().map(|name| directory.resolve(name));
@@ -145,6 +158,7 @@ fn override_files(path: &str, options: &ComposeOptions) -> Vec<String> {
 fn project(
     path: &str,
     file: File,
+    outside_paths: Vec<(String, Diagnostic)>,
     sources: &LineOrigins,
     variables: &BTreeMap<String, String>,
     options: &ComposeOptions,
@@ -155,9 +169,7 @@ fn project(
         return None;
     };
     let directory = BaseDirectory::from_file(path);
-    let given = options.project_name.clone();
-    let given = given.or_else(|| variables.get("COMPOSE_PROJECT_NAME").cloned());
-    let name = project_name(&given.or(file.name).unwrap_or_else(|| directory.name()));
+    let name = project_name(path, file.name, variables, options);
     let mut reader = ServiceReader {
         source: &options.source,
         sources,
@@ -169,6 +181,7 @@ fn project(
         contents: BTreeMap::new(),
         budget: ExpansionBudget::default(),
         port_count: 0,
+        unsupported: Vec::new(),
     };
     reader.declare("configs", file.configs);
     reader.declare("secrets", file.secrets);
@@ -181,17 +194,21 @@ fn project(
         source: options.source.clone(),
         services: Vec::new(),
         inactive: Vec::new(),
-        networks: networks(sources, file.networks),
+        networks: networks(&mut reader, file.networks),
         without_effect: Vec::new(),
         warnings: Vec::new(),
-        outside_paths: Vec::new(),
+        outside_paths,
     };
     let active = active_profiles(variables, options);
     let mut links = Vec::new();
     for (name, mut own) in services.value.0 {
         let profiles = std::mem::take(&mut own.profiles);
         let own_links = std::mem::take(&mut own.links);
-        let service = reader.service(&name, own);
+        let namespaces = [&own.ipc, &own.pid].into_iter().flatten();
+        let owners = namespaces.filter_map(|it| Some((it.line, it.strip_prefix("service:")?)));
+        let owners: Vec<_> = owners.map(|(line, name)| reader.at(line, name.to_owned())).collect();
+        let mut service = reader.service(&name, own);
+        owners.into_iter().for_each(|owner| service.add_implicit_dependency(owner, true));
         let is_active = |profile: &String| active.iter().any(|a| a == profile || a == "*");
         if profiles.is_empty() || profiles.iter().any(is_active) {
             let own_links = own_links.into_iter().map(|link| reader.located(link));
@@ -206,8 +223,8 @@ fn project(
         add_link(&mut project, &service, link, problems);
     }
     check_references(&project, problems);
-    if problems.is_empty() {
-        problems.take(project.check_size());
+    if problems.is_empty() && problems.take(project.check_size()).is_some() {
+        references::resolve(&mut project, problems);
     }
     if project.services.is_empty() {
         let message = "services: no service is active; activate a profile, or add a service without `profiles:`";
@@ -227,8 +244,20 @@ fn ignored_keys(problems: &FileProblems, sources: &LineOrigins) -> Vec<(String, 
     .collect()
 }
 
-/// Normalizes a project name to the characters that Docker allows.
-fn project_name(given: &str) -> String {
+/// Returns true if a build context is a URL or a Git repository instead of a local path.
+pub(crate) fn is_remote_context(context: &str) -> bool {
+    context.contains("://") || context.starts_with("git@") || context.starts_with("github.com/")
+}
+
+/// Returns the project's name, reduced to the characters that Docker allows.
+fn project_name(
+    path: &str,
+    in_file: Option<String>,
+    variables: &BTreeMap<String, String>,
+    options: &ComposeOptions,
+) -> String {
+    let given = options.project_name.as_ref().or(variables.get("COMPOSE_PROJECT_NAME")).cloned();
+    let given = given.or(in_file).unwrap_or_else(|| BaseDirectory::from_file(path).name());
     let lower = given.to_lowercase();
     let is_good = |c: &char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_-".contains(*c);
     let name: String = lower.chars().filter(is_good).collect();
@@ -240,22 +269,38 @@ fn project_name(given: &str) -> String {
 
 /// Returns the top-level networks and Docker's default bridge.
 fn networks(
-    sources: &LineOrigins,
+    reader: &mut ServiceReader<'_>,
     OrderedMap(all): OrderedMap<InFile<String>, file::Network>,
-) -> BTreeMap<String, WithOrigin<Option<Ipv4Net>>> {
-    let network = |line, value| {
-        let origin = sources.origin(line);
-        WithOrigin { value, origin }
-    };
-    let declared = all.into_iter().map(|(name, own)| {
-        let first = own.ipam.config.into_iter().next();
-        let subnet = first.and_then(|config| config.subnet);
-        let network = network(name.line, subnet.map(|subnet| subnet.0));
-        (name.value, network)
-    });
-    let subnet = Ipv4Net::new_assert(Ipv4Addr::new(172, 17, 0, 0), 16);
-    let bridge = (BRIDGE.to_owned(), network(0, Some(subnet)));
-    std::iter::once(bridge).chain(declared).collect()
+) -> BTreeMap<String, WithOrigin<ComposeNetwork>> {
+    let subnet = Some(Ipv4Net::new_assert(Ipv4Addr::new(172, 17, 0, 0), 16));
+    let bridge = ComposeNetwork { name: Some("bridge".to_owned()), subnet, ipv4_disabled: None };
+    let mut networks = BTreeMap::from([(BRIDGE.to_owned(), reader.at(0, bridge))]);
+    for (key, own) in all {
+        let disabled = own.enable_ipv4.filter(|is_enabled| !is_enabled.value.0);
+        let ipv4_disabled = disabled.map(|disabled| reader.sources.origin(disabled.line));
+        let mut network = ComposeNetwork { name: own.name, subnet: None, ipv4_disabled };
+        for InFile { line, value } in own.ipam.config.into_iter().filter_map(|it| it.subnet) {
+            match value.0 {
+                IpNet::V4(subnet) => network.subnet = network.subnet.or(Some(subnet)),
+                IpNet::V6(subnet) => reader.note_ignored(line, format!("the IPv6 subnet {subnet}")),
+            }
+        }
+        let bridges = ["bridge", "default", "overlay"];
+        if let Some(driver) = own.driver.filter(|driver| !bridges.contains(&driver.as_str())) {
+            reader.note_ignored(driver.line, "driver: the network is simulated as a bridge");
+        }
+        if let Some(InFile { line, value }) = own.external
+            && !matches!(value, Either::Left(Truth(false)))
+        {
+            reader.note_ignored(line, "external");
+            if let Either::Right(legacy) = value {
+                network.name = network.name.or(legacy.name);
+            }
+            network.name.get_or_insert_with(|| key.value.clone());
+        }
+        networks.insert(key.value, reader.at(key.line, network));
+    }
+    networks
 }
 
 fn active_profiles(variables: &BTreeMap<String, String>, options: &ComposeOptions) -> Vec<String> {
@@ -292,14 +337,8 @@ fn add_link(
             let help = "choose another alias: in Squall, an alias is visible to all services";
             problems.extend(Diagnostic::at(origin.clone(), message).help(help));
         }
-        let mut known = service.depends_on.iter();
-        if service.name == from && known.all(|known| known.value.service != to) {
-            service.depends_on.push(link.with(ServiceDependency {
-                service: to.to_owned(),
-                condition: DependencyCondition::Started,
-                required: true,
-                restart: true,
-            }));
+        if service.name == from {
+            service.add_implicit_dependency(link.with(to.to_owned()), true);
         }
     }
 }

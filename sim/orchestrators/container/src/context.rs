@@ -42,6 +42,8 @@ pub type FindStep<'a> = dyn Fn(&ContainerSpec<'_>, &str) -> Option<Diagnostic> +
 pub struct StubPolicy<'a> {
     /// Whether the scenario has tests.
     pub is_forbidden: bool,
+    /// Whether the scenario runs a command in a container, which could read a database's schema.
+    pub has_exec_steps: bool,
     /// A directory that holds tests. The stub is forbidden if any container has it.
     pub test_directory: Option<&'a str>,
     /// The containers that may be tests. They run in the shell emulator if it supports their

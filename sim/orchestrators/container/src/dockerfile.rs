@@ -31,6 +31,7 @@ pub struct DockerfileImage {
     /// entries override earlier ones.
     pub copies: Vec<CopySource>,
     pub env: BTreeMap<String, String>,
+    pub labels: BTreeMap<String, String>,
     pub entrypoint: Option<Vec<String>>,
     pub cmd: Option<Vec<String>>,
     /// The `HEALTHCHECK` instruction. `Some(None)` means `NONE`.
@@ -185,7 +186,18 @@ impl Reader<'_> {
                 let all = std::iter::once(rest).chain(documents);
                 image.installed.extend(all.flat_map(|text| [text, "\n"]));
             }
-            "LABEL" | "MAINTAINER" | "VOLUME" | "SHELL" | "ONBUILD" => {}
+            "VOLUME" => {
+                let text = replace(rest, &scope);
+                let words = || text.split_whitespace().map(str::to_owned).collect();
+                image.volumes.extend(json_list(&text).unwrap_or_else(words));
+            }
+            "LABEL" => {
+                let words = values::split_args(rest).unwrap_or_default();
+                let labels = words.iter().filter_map(|word| word.split_once('='));
+                let labels = labels.map(|(key, value)| (key.to_owned(), replace(value, &scope)));
+                image.labels.extend(labels);
+            }
+            "MAINTAINER" | "SHELL" | "ONBUILD" => {}
             _ => return Err(format!("unknown instruction {word}")),
         }
         Ok(())

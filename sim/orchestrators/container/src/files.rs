@@ -29,6 +29,7 @@ struct Reading {
     /// The path substitution, if any, as (original file or directory, path to read instead).
     instead: Option<(PathBuf, PathBuf)>,
     read: Mutex<BTreeMap<String, String>>,
+    generated: Mutex<BTreeMap<String, String>>,
 }
 
 impl FileSource {
@@ -40,8 +41,7 @@ impl FileSource {
     /// Fails if `place` does not exist.
     pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
         let instead = Some((place.canonicalize()?, other.to_owned()));
-        let read = Mutex::default();
-        Ok(Self(Arc::new(Reading { instead, read }), Confinement::default()))
+        Ok(Self(Arc::new(Reading { instead, ..Reading::default() }), Confinement::default()))
     }
 
     /// Restricts this source to `boundary`, and to the substitute if there is one.
@@ -90,6 +90,16 @@ impl FileSource {
     /// Returns the text of every file read so far, keyed by its path before substitution.
     pub fn files_read(&self) -> BTreeMap<String, String> {
         self.0.read.lock().clone()
+    }
+
+    /// Records a text that a program generated from the files, such as a rendered chart.
+    pub fn add_generated(&self, name: &str, text: &str) {
+        self.0.generated.lock().insert(name.to_owned(), text.to_owned());
+    }
+
+    /// Returns the texts from [`Self::add_generated`] by name.
+    pub fn generated(&self) -> BTreeMap<String, String> {
+        self.0.generated.lock().clone()
     }
 
     /// Returns the path that is actually read for `path`, after substitution.

@@ -21,7 +21,7 @@ use crate::{ChosenProgram, ContainerImplementation, scripts};
 pub(crate) use interpreters::{interpreter_names, is_interactive_image, runs_interpreter};
 pub use known::{ImageKind, KnownImage, known, known_executable};
 pub(crate) use known::{known_program, match_mirror, suggest_name};
-pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, WantedImage};
+pub use local::{ComposeBuild, ImageSource, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
 pub use squall_host::launch::plain_image as plain;
 
 /// The name of both the nginx emulator and the nginx executable.

@@ -18,6 +18,8 @@ pub struct Replaced {
     pub text: String,
     /// Variables with neither a value nor a default, which expanded to an empty string.
     pub unset: Vec<String>,
+    /// The first required variable without a value. It is an error unless it is in an unused default.
+    missing: Option<InterpolationError>,
 }
 
 /// An error from [`interpolate`]. Its message has no source location.
@@ -51,7 +53,7 @@ pub fn interpolate(
     let mut replaced = Replaced::default();
     let mut rest = text;
     expand(&mut rest, variables, &mut replaced, 0)?;
-    Ok(replaced)
+    replaced.missing.take().map_or(Ok(replaced), Err)
 }
 
 /// Expands variables up to the end of the value or, inside braces, up to the first unmatched `}`.
@@ -64,14 +66,21 @@ fn expand(
     if depth > DEPTH_MAX {
         return Err(Invalid(format!("variables are nested more than {DEPTH_MAX} levels deep")));
     }
-    while let Some(at) = rest.find(|c| c == '$' || (c == '}' && depth > 0)) {
+    let mut open_braces = 0_usize;
+    while let Some(at) = rest.find(|c| c == '$' || (matches!(c, '{' | '}') && depth > 0)) {
         out.text.push_str(&rest[..at]);
-        if rest[at..].starts_with('}') {
+        let found = char::from(rest.as_bytes()[at]);
+        if found == '}' && open_braces == 0 {
             *rest = &rest[at..];
             return Ok(());
         }
         *rest = &rest[at + 1..];
-        variable(rest, variables, out, depth)?;
+        if found == '$' {
+            variable(rest, variables, out, depth)?;
+        } else {
+            open_braces = if found == '{' { open_braces + 1 } else { open_braces - 1 };
+            out.text.push(found);
+        }
         check_length(out)?;
     }
     out.text.push_str(rest);
@@ -104,11 +113,11 @@ fn variable(
     let inner = rest.strip_prefix('{');
     let name = leading_name(inner.unwrap_or(rest));
     if name.is_empty() {
-        let message = match inner {
-            Some(_) => "missing variable name after `${`",
-            None => "missing variable name after `$`; write `$$` for a dollar sign",
-        };
-        return Err(Invalid(message.to_owned()));
+        if inner.is_some() {
+            return Err(Invalid("missing variable name after `${`".to_owned()));
+        }
+        out.text.push('$');
+        return Ok(());
     }
     let value = variables.get(name);
     let after = &inner.unwrap_or(rest)[name.len()..];
@@ -142,9 +151,10 @@ fn variable(
         ("-", false) | ("+", true) => {
             out.text.push_str(&operand.text);
             out.unset.append(&mut operand.unset);
+            out.missing = out.missing.take().or(operand.missing);
         }
         ("?", false) => {
-            return Err(Required { name: name.to_owned(), message: operand.text });
+            out.missing.get_or_insert(Required { name: name.to_owned(), message: operand.text });
         }
         _ => {}
     }
@@ -192,6 +202,9 @@ mod tests {
             ("${EMPTY?must}", ""),
             ("$$A $${A}", "$A ${A}"),
             ("a}b", "a}b"),
+            ("$5 $ ^a$", "$5 $ ^a$"),
+            ("${A:-{x}}${NO:-{x}}", "one{x}"),
+            ("${A:-${NO:?must}}", "one"),
             ("${NO}", ""),
         ] {
             let replaced = interpolate(text, &variables()).unwrap();
@@ -208,7 +221,6 @@ mod tests {
     #[test]
     fn invalid_interpolation_is_rejected() {
         for (text, part) in [
-            ("cost: $5", "write `$$`"),
             ("${", "missing variable name"),
             ("${A", "invalid interpolation"),
             ("${A:-x", "without a closing `}`"),

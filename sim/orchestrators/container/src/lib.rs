@@ -19,7 +19,7 @@
 //!
 //! # Simplified
 //!
-//! - Images are always present: pulls never fail and take no time.
+//! - Images are pulled before the run. In the simulation, pulls never fail and take no time.
 //! - Without an image, common startup failures are only predicted, and connections between
 //!   containers are inferred from the host names that they mention.
 //! - Memory limits apply only to real programs.
@@ -49,8 +49,8 @@ pub use boundary::{ProjectBoundary, expand_home};
 pub use context::{ChosenProgram, FindStep, PlanningContext, StubPolicy};
 pub use files::{BaseDirectory, FileSource};
 pub use images::{
-    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, REAL, SKIPPED, STUB,
-    WantedImage,
+    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, PullPolicy, REAL, SKIPPED,
+    STUB, WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use machine::Machine;

@@ -180,6 +180,11 @@ pub trait Machine: Send + Sync + 'static {
     fn record_state(&self, state: State);
     /// Adds a control plane event for a host to the run record.
     fn note(&self, node: NodeId, event: Event);
+    /// Reports that the simulation of a container differs from the real platform in a way that
+    /// makes the run inconclusive.
+    fn report_unsupported(&self, container: &str, what: String) {
+        self.record_message(container, what);
+    }
     /// Records a message about a component that has no host. The default implementation does
     /// nothing.
     fn record_message(&self, who: &str, message: String) {

@@ -6,10 +6,11 @@
 //! 1. the program that the scenario selects
 //! 2. the emulator for the image, or for the executable in the command, if all of the container's
 //!    files are known, the emulator accepts them, and it is compatible with the other containers
-//! 3. the image itself, if it is available locally. A broken image is an error
+//! 3. the image itself, if it is available locally or can be pulled. A broken image is an error
 //! 4. the real program, if it is installed locally. This includes `python3` for a user's script
 //!    whose image adds nothing else
-//! 5. the stub, for the user's own services but never for well-known software
+//! 5. the stub, for the user's own services but never for well-known software or after a failed
+//!    pull
 //!
 //! A tool that is not on any request path is skipped. Anything else is rejected with an error that
 //! lists the alternatives.
@@ -18,12 +19,15 @@ mod choose;
 mod command;
 mod fallback;
 mod implementation;
+mod init_scripts;
+mod not_pulled;
 mod peers;
 mod spec;
 
 use squall_host::Diagnostics;
 
 use crate::PlanningContext;
+use ContainerImplementation::Shell;
 use choose::Selection;
 pub use implementation::{ContainerImplementation, ResolvedContainer};
 pub use spec::{ContainerSpec, ProbeSpec};
@@ -57,13 +61,23 @@ pub fn resolve_system(
     if context.is_real_platform {
         return resolutions;
     }
+    let mut load_errors = Vec::new();
     if resolutions.iter().flatten().any(|one| one.implementation.is_emulator()) {
-        let load_errors = load_emulators(&resolutions);
-        for ((spec, resolution), errors) in specs.iter().zip(&mut resolutions).zip(load_errors) {
-            fallback::check_emulator(spec, resolution, errors, context);
+        load_errors = load_emulators(&resolutions);
+        for ((spec, resolution), errors) in specs.iter().zip(&mut resolutions).zip(&load_errors) {
+            let is_rejected = errors.is_some();
+            fallback::check_emulator(spec, resolution, errors.clone(), context);
+            // Unlike a configuration error, a script that the shell emulator rejects is common.
+            if is_rejected && resolution.as_ref().is_ok_and(|it| it.implementation == Shell) {
+                not_pulled::defer(spec, resolution, context);
+            }
         }
     }
+    for (spec, resolution) in specs.iter().zip(&mut resolutions).filter(|(_, it)| it.is_err()) {
+        not_pulled::defer(spec, resolution, context);
+    }
     fallback::check_system(specs, &mut resolutions, context);
+    init_scripts::skip_unsupported(specs, &mut resolutions, &load_errors, context);
     for (spec, resolution) in specs.iter().zip(&mut resolutions) {
         if let Ok(resolved) = resolution {
             crate::lints::report(spec, resolved);

@@ -123,7 +123,7 @@ pub fn env_file(
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let Some((key, value)) = line.split_once('=') else {
+        let Some((key, value)) = line.split_once(['=', ':']) else {
             if let Some(value) = outer.get(line) {
                 budget.charge(value.len()).map_err(|message| (number, message))?;
                 values.insert(line.to_owned(), value.clone());

@@ -4,6 +4,8 @@
 //! [`super::fields`]).
 
 mod container;
+mod gateway;
+mod network_policy;
 mod placement;
 mod pod;
 mod scalar;
@@ -24,6 +26,12 @@ pub(super) use container::{
     Container, EnvVarSource, ExecAction, LifecycleHandler, ObjectFieldSelector, Probe,
     ResourceFieldSelector, ResourceRequirements,
 };
+pub(super) use gateway::{
+    GatewayListener, GatewaySpec, HTTPBackendRef, HTTPHeaderFilter, HTTPPathModifier,
+    HTTPRequestRedirectFilter, HTTPRouteMatch, HTTPRouteRule, HTTPRouteSpec, HTTPValueMatch,
+    ParentReference, ReferenceGrantSpec,
+};
+pub(super) use network_policy::{NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec};
 pub(super) use placement::{
     NodeSelectorRequirement, NodeSelectorTerm, PodAffinity, PodAffinityTerm, PodLabelSelector,
 };
@@ -35,8 +43,8 @@ pub(super) use service::{
 };
 pub(super) use volume::{DownwardAPIVolumeFile, KeyToPath, Volume};
 pub(super) use workload::{
-    DeploymentSpec, DeploymentStrategy, JobSpec, LabelSelector, PersistentVolumeClaimSpec,
-    StatefulSetSpec,
+    CronJobSpec, DaemonSetSpec, DeploymentSpec, DeploymentStrategy, HorizontalPodAutoscalerSpec,
+    JobSpec, LabelSelector, PersistentVolumeClaimSpec, StatefulSetSpec,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -62,6 +70,8 @@ const NO_API_SERVER: FieldHandling = Ignored("there is no API server");
 const ROLES: &str = "Accepted but ignored: there is no API server to control access to.";
 
 const RUNTIME: FieldHandling = Irrelevant("there is only one container runtime");
+
+const GATEWAY_API: &str = "gateway.networking.k8s.io/v1, gateway.networking.k8s.io/v1beta1";
 
 const DISK: FieldHandling = Irrelevant("every claim is bound");
 const DISKS: &str =
@@ -106,6 +116,10 @@ kinds! {
     }
     StatefulSet("apps/v1", "Pods with stable names and persistent volumes.") {
         spec: Option<StatefulSetSpec>,
+        status = STATUS,
+    }
+    DaemonSet("apps/v1", "One pod on each eligible node.") {
+        spec: Option<DaemonSetSpec>,
         status = STATUS,
     }
     Pod("v1", "A single pod without a controller.") {
@@ -154,6 +168,28 @@ kinds! {
         spec: IngressSpec,
         status = STATUS,
     }
+    HTTPRoute(GATEWAY_API, "Rules for the same controller as an Ingress, on the ports of its Gateways.") {
+        spec: HTTPRouteSpec,
+        status = STATUS,
+    }
+    Gateway(GATEWAY_API, "Its listeners become ports of the Service `ingress-nginx-controller`.") {
+        spec: GatewaySpec,
+        status = STATUS,
+    }
+    GatewayClass(GATEWAY_API, "Accepted but ignored: a single controller serves every Gateway.") {
+        spec = Irrelevant("there is only one controller"),
+        status = STATUS,
+    }
+    ReferenceGrant(
+        "gateway.networking.k8s.io/v1beta1, gateway.networking.k8s.io/v1",
+        "Allows HTTPRoutes in other namespaces to use a Service."
+    ) {
+        spec: ReferenceGrantSpec,
+    }
+    NetworkPolicy("networking.k8s.io/v1", "Drops the connections and datagrams that it does not allow.") {
+        spec: NetworkPolicySpec,
+        status = STATUS,
+    }
     PodDisruptionBudget("policy/v1", "Limits how many pods can be evicted.") {
         spec: PodDisruptionBudgetSpec,
         status = STATUS,
@@ -193,13 +229,13 @@ kinds! {
     }
     HorizontalPodAutoscaler(
         "autoscaling/v2, autoscaling/v1",
-        "Accepted but ignored: use a `scale` step instead."
+        "Keeps the replica count within its limits. Scaling under load is not simulated."
     ) {
-        spec = Ignored("the workload's own replica count is used"),
+        spec: HorizontalPodAutoscalerSpec,
         status = STATUS,
     }
-    CronJob("batch/v1", "Accepted but ignored: use a Job for work that a run needs.") {
-        spec = Ignored("scheduled jobs are not started"),
+    CronJob("batch/v1", "Starts Jobs on the simulated clock, which begins on 2025-01-01 at 00:00 UTC.") {
+        spec: Option<CronJobSpec>,
         status = STATUS,
     }
     PriorityClass("scheduling.k8s.io/v1", "Accepted but ignored: pods are never preempted.") {
@@ -215,17 +251,13 @@ kinds! {
     }
 }
 
-/// Known but unsupported kinds, each with a help line.
+/// Built-in kinds that are skipped and make runs inconclusive, each with a help line.
 #[rustfmt::skip]
 pub(super) const UNSUPPORTED_KINDS: &[(&str, &str)] = &[
-    ("IngressClass", "remove it: a single controller serves every Ingress"),
     ("ReplicaSet", "use a Deployment with the same template, which creates the ReplicaSet"),
     ("ReplicationController", "use a Deployment with the same template"),
-    ("DaemonSet", "use a Deployment with as many replicas as there are nodes"),
     ("Endpoints", "give the Service a selector; for an external service, use `type: ExternalName`"),
     ("EndpointSlice", "give the Service a selector; for an external service, use `type: ExternalName`"),
-    ("NetworkPolicy", "cut links with a network fault in the scenario instead"),
-    ("CustomResourceDefinition", "write the objects that its operator would create: Deployments, StatefulSets, Services"),
     ("ResourceQuota", "remove it: quotas are not enforced"),
     ("LimitRange", "set the limits on the containers"),
 ];

@@ -9,16 +9,20 @@
 //! once, whereas a real one sees them individually.
 
 mod addresses;
+mod autoscaler;
 mod bring_up;
 mod budgets;
 mod commands;
 mod container;
+mod cron_job;
+mod daemon_set;
 mod deployment;
 mod endpoints;
 mod forward;
 mod job;
 mod kubelet;
 mod names;
+mod network_policies;
 mod nodes;
 mod owners;
 mod pods;
@@ -44,7 +48,9 @@ use squall_host::Mutex;
 use squall_record::Event;
 use tokio::sync::Notify;
 
+use super::plan::WorkloadKind;
 use super::{ClusterParameters, KubePlan};
+pub use network_policies::{FilteredFlow, PolicyDenial, PolicyFilter};
 use pods::PodId;
 pub use pods::PodPhase;
 use random::RandomStreams;
@@ -135,6 +141,13 @@ impl Kube {
         let state = self.inner.lock();
         let owners = state.owners.iter();
         owners.map(|owner| owner.shown.clone()).collect()
+    }
+
+    /// Returns true if a target is the name of a CronJob.
+    pub fn is_cron_job(&self, target: &str) -> bool {
+        let state = self.inner.lock();
+        let kind = state.owner(target).map(|owner| &state.owners[owner].workload.kind);
+        matches!(kind, Ok(WorkloadKind::CronJob(_)))
     }
 
     /// Returns the workload whose pod has this address, or had it most recently.

@@ -1,17 +1,22 @@
 //! Converts typed objects to a plan: resolves references, loads programs and assigns addresses.
 
 mod addresses;
+mod autoscalers;
 mod container;
+mod cron_jobs;
 mod env;
 mod guest;
 mod loading;
 mod local_image;
+mod network_policies;
 mod placement;
 mod probes;
+mod process_namespace;
 mod references;
 mod resolution;
 mod selection;
 mod services;
+mod skipped;
 mod sources;
 mod storage;
 mod template;
@@ -29,6 +34,7 @@ use squall_host::{Diagnostic, Diagnostics};
 
 use super::api::Typed;
 use super::documents::{ManifestObject, ParsedManifests};
+use super::http_routes;
 use super::plan::{KubePlan, KubeService, PodContainer};
 use super::rules::ApiRules;
 use super::source;
@@ -63,7 +69,7 @@ pub fn plan(
     let services = services::all(objects, &notes);
     let mut around = ConversionContext {
         surroundings,
-        sources: ConfigSources::new(objects),
+        sources: ConfigSources::new(objects, manifests.may_create_secrets),
         claims: objects
             .iter()
             .filter_map(|object| {
@@ -86,22 +92,30 @@ pub fn plan(
     for object in objects {
         let kind = object.subject.split(' ').next();
         rules.check(kind.unwrap_or_default(), &object.place(&notes));
-        plan.workloads.extend(workloads::workload(object, &around, &notes).map(Arc::new));
+        // An excluded workload never starts, so it needs no implementation.
+        let discarded = PlanningNotes::default();
+        let own = if manifests.exclude.contains(&object.name) { &discarded } else { &notes };
+        plan.workloads.extend(workloads::workload(object, &around, own).map(Arc::new));
         plan.budgets.extend(selection::budget(object, &notes));
     }
     plan.services = services;
+    plan.network_policies = network_policies::all(objects, &notes);
+    autoscalers::apply(&mut plan, objects, &notes);
+    http_routes::check(objects, &notes);
     plan.objects = source::objects(manifests);
     topology::attach_topology(&mut plan);
     workloads::distinct_names(&plan, &notes);
     selection::check(&plan, objects, &notes);
+    skipped::report(manifests, &plan, surroundings.is_real_platform, &notes);
     if notes.problems.borrow().is_empty() {
         let unknown = unknown_programs(&plan, surroundings);
         notes.problems.replace(unknown);
     }
     // Loading programs is pointless while their input is invalid.
     notes.check()?;
-    plan.container_info = loading::check(&plan, surroundings, &notes);
+    plan.container_info = loading::check(&plan, surroundings, &manifests.exclude, &notes);
     notes.check()?;
+    notes.warnings.borrow_mut().extend(notes.unsupported.borrow().iter().cloned());
     plan.warnings = distinct(notes.warnings.take());
     plan.unsupported = distinct(notes.unsupported.take());
     plan.ignored = distinct(notes.ignored.take());

@@ -1,26 +1,29 @@
 //! Parses manifest files into typed objects with source locations.
 //!
 //! A path is a file with one or more documents, a directory whose files are read in name order as
-//! by `kubectl apply -f`, or a directory with a `kustomization.yaml`. Every document is read, so
-//! that all errors are reported together.
+//! by `kubectl apply -f`, a kustomization or a chart. Every document is read, so that all errors
+//! are reported together.
 //!
 //! Out of scope: relations between objects; see [`super::plan::plan`].
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
-use squall_container::FileSource;
 use squall_container::limits::ExpansionBudget;
 use squall_container::notes::PlanningNotes;
+use squall_container::{BaseDirectory, FileSource};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_yaml::{YamlNode, YamlValue, nearest};
+use squall_yaml::{YamlNode, YamlValue};
 
-use super::api::{KINDS, ResourceKind, Typed, UNSUPPORTED_KINDS};
+use super::api::{ResourceKind, Typed};
 use super::field_path::FieldPath;
 use super::fields;
 use super::ingress;
 use super::kustomize;
 use super::names;
+use super::unmodeled::{self, ObjectHeader, SkippedObjects};
+use super::{ManifestOptions, helm, input};
 
 /// The namespace of objects that do not set one.
 pub(super) const NAMESPACE_DEFAULT: &str = "default";
@@ -31,6 +34,14 @@ pub struct ParsedManifests {
     /// Fields that are accepted but ignored.
     pub without_effect: Vec<(String, Origin)>,
     pub warnings: Vec<Diagnostic>,
+    /// Every object as `KIND/NAME`, including skipped and excluded ones.
+    pub references: Vec<String>,
+    /// Skipped objects and annotations that make runs inconclusive.
+    pub(super) unsupported: Vec<Diagnostic>,
+    /// Whether a pod or a controller may create Secrets that the manifests do not define.
+    pub(super) may_create_secrets: bool,
+    /// See [`ManifestOptions::exclude`].
+    pub(super) exclude: Vec<String>,
 }
 
 impl ParsedManifests {
@@ -57,6 +68,8 @@ pub(super) struct ManifestObject {
     pub(super) subject: String,
     pub(super) file: Arc<str>,
     pub(super) node: YamlNode,
+    /// Skipped fields that make runs inconclusive.
+    pub(super) unsupported: Vec<Diagnostic>,
 }
 
 impl ManifestObject {
@@ -69,17 +82,30 @@ impl ManifestObject {
     }
 }
 
-/// Reads manifests from `source`: files, directories, and directories with a kustomization.
+/// Reads manifests from `source`: files, directories, kustomizations and charts.
 ///
 /// # Errors
-/// All errors in all files, each with file and line: invalid YAML, unknown or unsupported kinds and
+/// All errors in all files, each with file and line: invalid YAML, unknown kinds and
 /// fields, values of the wrong type, names that the API server would reject, and duplicate objects.
 pub fn read(paths: &[String], source: &FileSource) -> Result<ParsedManifests, Diagnostics> {
-    let mut reading = ManifestReader { source: source.clone(), ..ManifestReader::default() };
+    read_with(paths, source, &ManifestOptions::default())
+}
+
+/// Like [`read`], with options.
+///
+/// # Errors
+/// Same as [`read`].
+pub fn read_with(
+    paths: &[String],
+    source: &FileSource,
+    options: &ManifestOptions,
+) -> Result<ParsedManifests, Diagnostics> {
+    let exclude = options.exclude.clone();
+    let mut reader = ManifestReader { source: source.clone(), exclude, ..Default::default() };
     for path in paths {
-        reading.path(path);
+        reader.path(path, options);
     }
-    reading.finish()
+    reader.finish()
 }
 
 /// Parses manifests from a string. `file` is the name used in diagnostics.
@@ -99,27 +125,62 @@ pub(super) struct ManifestReader {
     pub(super) notes: PlanningNotes,
     /// A kustomization's `namespace:`, which overrides each object's own.
     namespace: Option<String>,
+    /// The namespace of a Helm release, for objects that do not set one.
+    pub(super) default_namespace: Option<String>,
+    exclude: Vec<String>,
+    references: Vec<String>,
+    skipped: SkippedObjects,
     budget: ExpansionBudget,
 }
 
 impl ManifestReader {
-    fn path(&mut self, path: &str) {
-        let shown = path.trim_end_matches('/');
-        let shown = if shown.is_empty() { path } else { shown };
-        if let Some(file) = kustomize::find_file(shown) {
+    fn path(&mut self, path: &str, options: &ManifestOptions) {
+        let trimmed = path.trim_end_matches('/');
+        let path = if trimmed.is_empty() { path } else { trimmed };
+        if let Some(file) = kustomize::find_file(path) {
             kustomize::read(&file, self);
-        } else if self.source.is_dir(shown) {
-            let names: Vec<String> =
-                (self.source.list(shown)).into_iter().filter(|name| is_manifest(name)).collect();
-            if names.is_empty() {
-                let message = "no manifests found: no file ends in .yaml or .yml";
-                self.notes.report_error(&Origin::new(shown, 0), message, "");
-            }
-            for name in names {
-                self.file(&format!("{shown}/{name}"));
-            }
+        } else if let Some(file) = helm::find_file(path) {
+            helm::read(&file, &options.chart, self);
+        } else if Path::new(path).ends_with(input::ALL_FILES) {
+            self.directory(&BaseDirectory::from_file(path).resolve("."));
+        } else if self.source.is_dir(path) {
+            self.directory(path);
         } else {
-            self.file(shown);
+            self.file(path);
+        }
+    }
+
+    /// Reads the manifests in a directory. Other YAML files, such as scenarios, are skipped.
+    fn directory(&mut self, directory: &str) {
+        let origin = Origin::new(directory, 0);
+        if let Err(message) = self.source.check(&self.source.find(directory)) {
+            return self.notes.report_error(&origin, message, "");
+        }
+        let mut has_manifests = false;
+        for name in self.source.list(directory).iter().filter(|name| input::is_yaml(name)) {
+            let file = format!("{directory}/{name}");
+            let text = self.read_text(&file);
+            if text.as_deref().is_none_or(may_be_manifest) {
+                has_manifests = true;
+                text.inspect(|text| self.text(&file, text));
+            }
+        }
+        if !has_manifests {
+            let message = "no manifests found: no .yaml or .yml file has a Kubernetes object";
+            self.notes.report_error(&origin, message, "");
+        }
+    }
+
+    /// Returns a reader for the same files without any objects, for a trial read.
+    pub(super) fn empty(&self) -> Self {
+        Self { source: self.source.clone(), ..Self::default() }
+    }
+
+    /// Reads the output of `helm` or `kustomize`. `name` identifies it in diagnostics.
+    pub(super) fn rendered(&mut self, name: &str, text: &str) {
+        self.source.add_generated(name, text);
+        if self.charge(name, |budget| budget.charge_file(text)) {
+            self.text(name, text);
         }
     }
 
@@ -189,7 +250,7 @@ impl ManifestReader {
             let origin = Origin::new(file.clone(), line);
             self.notes.report_error(&origin, message, help);
         };
-        let YamlValue::Map(mut entries) = node.value else {
+        let YamlValue::Map(entries) = &node.value else {
             if node.value != YamlValue::Null {
                 let message = format!("expected an object, found {}", node.value.kind());
                 report_error(
@@ -210,24 +271,25 @@ impl ManifestReader {
         else {
             return report_error(node.line, "an object requires apiVersion and kind", "");
         };
-        if kind == "List" || kind.ends_with("List") && api != "v1" {
-            let items = entries.into_iter().find(|(key, _)| key.text == "items");
-            if let Some(YamlValue::List(items)) = items.map(|(_, node)| node.value) {
-                items.into_iter().for_each(|item| self.document(file, item));
+        // Unlike a custom resource such as `AllowList`, a list has no name.
+        let has_name = node.get("metadata").is_some_and(|metadata| metadata.get("name").is_some());
+        if kind == "List" || (kind.ends_with("List") && node.get("items").is_some() && !has_name) {
+            if let Some(YamlValue::List(items)) = node.get("items").map(|items| &items.value) {
+                items.iter().for_each(|item| self.document(file, item.clone()));
             }
             return;
         }
-        let Some(known) = KINDS.iter().find(|known| known.name == kind) else {
-            let names: Vec<&str> = KINDS.iter().map(|known| known.name).collect();
-            let help = match UNSUPPORTED_KINDS.iter().find(|(name, _)| *name == kind) {
-                Some((_, help)) => (*help).to_owned(),
-                None => match nearest(&kind, &names) {
-                    Some(near) => format!("did you mean {near}?"),
-                    None => format!("supported kinds: {}", names.join(", ")),
-                },
-            };
-            let message = format!("the kind {kind} is not supported");
-            return report_error(kind_line, &message, &help);
+        let name = node.get("metadata").and_then(|metadata| metadata.get("name")?.text());
+        let (name, origin) = (name.unwrap_or_default(), Origin::new(file.clone(), kind_line));
+        let header = ObjectHeader { api: &api, kind: &kind, name, origin, node: &node };
+        let reference = header.reference();
+        let is_excluded = self.exclude.iter().any(|it| unmodeled::matches_object(it, &reference));
+        self.references.push(reference);
+        if is_excluded || header.skip_hook(&self.notes) {
+            return;
+        }
+        let Some(known) = header.modeled_kind() else {
+            return self.skipped.add(&header, &self.notes);
         };
         if !known.api.split(", ").any(|one| one == api) {
             let message = format!("{kind}: no such apiVersion: `{api}`");
@@ -235,8 +297,10 @@ impl ManifestReader {
             return report_error(api_line, &message, &help);
         }
         let line = entries.first().map_or(node.line, |(key, _)| key.line);
-        entries.retain(|(key, _)| !["apiVersion", "kind"].contains(&key.text.as_str()));
-        let value = YamlValue::Map(entries);
+        let mut value = node.value;
+        if let YamlValue::Map(entries) = &mut value {
+            entries.retain(|(key, _)| !["apiVersion", "kind"].contains(&key.text.as_str()));
+        }
         self.object(known, file, YamlNode { line, value });
     }
 
@@ -247,7 +311,9 @@ impl ManifestReader {
         let place = FieldPath::root(file, &subject, &node, &self.notes);
         crate::host_paths::check(&self.source, file, &node, &self.notes);
         let mut read = node.clone();
+        let unsupported_before = self.notes.unsupported.borrow().len();
         fields::filter_fields(&place, &mut read, kind.table);
+        let unsupported = self.notes.unsupported.borrow_mut().split_off(unsupported_before);
         let problems = &self.notes.problems;
         let typed = (kind.read)(&read, file, &subject, &mut problems.borrow_mut());
         let Some(typed) = typed else {
@@ -259,7 +325,9 @@ impl ManifestReader {
             // kustomize renames the Namespace (its default `namespace` field specs).
             Typed::Namespace(_) => ("", chosen.unwrap_or(&metadata.name)),
             _ => match chosen.unwrap_or(&metadata.namespace).as_str() {
-                "" => (NAMESPACE_DEFAULT, &metadata.name),
+                "" => {
+                    (self.default_namespace.as_deref().unwrap_or(NAMESPACE_DEFAULT), &metadata.name)
+                }
                 namespace => (namespace, &metadata.name),
             },
         };
@@ -278,6 +346,7 @@ impl ManifestReader {
             file: file.clone(),
             node,
             typed,
+            unsupported,
         };
         self.objects.push(object);
     }
@@ -286,8 +355,14 @@ impl ManifestReader {
         if let Some(text) = ingress::controller(&self.objects, &self.notes) {
             self.text(ingress::FILE, &text);
         }
+        self.skipped.check_webhooks(&self.objects, &self.notes);
         Diagnostics::check(self.notes.problems.take())?;
         Ok(ParsedManifests {
+            may_create_secrets: self.skipped.may_create_secrets
+                || self.objects.iter().any(unmodeled::permits_creating_secrets),
+            references: self.references,
+            unsupported: self.notes.unsupported.take(),
+            exclude: self.exclude,
             objects: self.objects,
             without_effect: self.notes.ignored.take(),
             warnings: self.notes.warnings.take(),
@@ -295,7 +370,10 @@ impl ManifestReader {
     }
 }
 
-/// Returns true if a file in a manifest directory should be read.
-fn is_manifest(name: &str) -> bool {
-    name.ends_with(".yaml") || name.ends_with(".yml")
+/// Returns false for valid YAML in which no document has a key of a Kubernetes object.
+fn may_be_manifest(text: &str) -> bool {
+    const KEYS: [&str; 4] = ["apiVersion", "kind", "metadata", "spec"];
+    let has_key = |root: &YamlNode| KEYS.iter().any(|key| root.get(key).is_some());
+    text.lines().any(|line| line.starts_with("apiVersion:"))
+        || squall_yaml::parse_all("", text).map_or(true, |roots| roots.iter().any(has_key))
 }

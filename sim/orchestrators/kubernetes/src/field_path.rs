@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use squall_container::notes::PlanningNotes;
-use squall_host::Origin;
+use squall_host::{Diagnostic, Origin};
 use squall_yaml::{YamlNode, YamlValue};
 
 /// The path and location of an object's field. An absent field uses its parent's line.
@@ -108,10 +108,22 @@ impl<'a> FieldPath<'a> {
         self.notes.warn(&self.origin(), self.format_message(message), help);
     }
 
+    /// Records a difference from a real cluster that makes a simulated run inconclusive.
+    pub(super) fn report_unsupported(&self, message: impl AsRef<str>) {
+        let difference = Diagnostic::at(self.origin(), self.format_message(message));
+        self.notes.unsupported.borrow_mut().push(difference);
+    }
+
     /// Records that this field is accepted but ignored, with the reason and location.
     pub(super) fn note_ignored(&self, why: &str) {
         let key = self.path.rsplit('.').next().unwrap_or_default();
         self.notes.note_ignored(&self.origin(), format!("{key}: {why}"));
+    }
+
+    /// Records that this field is skipped, and that this makes runs inconclusive.
+    pub(super) fn report_unmodeled(&self, message: impl AsRef<str>, help: &str) {
+        let (message, reference) = (self.format_message(message), self.subject.replace(' ', "/"));
+        crate::unmodeled::report(self.notes, &self.origin(), message, help, &reference);
     }
 
     /// Prefixes a message with the object and path: `Deployment backend: spec.replicas: is

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use squall_yaml::{YamlNode, YamlValue, nearest};
 
 use super::field_path::FieldPath;
+use super::unmodeled;
 
 /// A field of an API object.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +34,7 @@ pub(super) enum FieldHandling {
     /// The field is ignored silently, because it has no effect in a real cluster either or because
     /// the Squall book documents the difference.
     Irrelevant(&'static str),
-    /// The field is rejected, with this help line.
+    /// The field is skipped, which makes runs inconclusive. Contains a help line.
     Unsupported(&'static str),
     /// A nested object with its own fields.
     Object(ObjectFields),
@@ -98,7 +99,7 @@ impl<T: FieldType> FieldType for Vec<T> {
 ///         periodSeconds: Option<i32>,                 // deserialized
 ///         protocol: String = Only(&["TCP"]),          // deserialized, only these values
 ///         priority = Ignored("no preemption"),        // ignored
-///         .. "resizePolicy volumeDevices"             // valid in the API, but rejected
+///         .. "resizePolicy volumeDevices"             // valid in the API, but not modeled
 ///     }
 /// }
 /// ```
@@ -176,18 +177,23 @@ fn filter_field(
     if node.value == YamlValue::Null {
         return false;
     }
+    let is_empty = matches!(&node.value, YamlValue::List(items) if items.is_empty())
+        || matches!(&node.value, YamlValue::Text(text) if text.is_empty());
+    let is_modeled = known.is_some_and(|it| !matches!(it.handling, FieldHandling::Unsupported(_)));
+    if is_empty && !is_modeled {
+        return false;
+    }
     let Some(known) = known else {
-        let help = "remove it; the book's chapter on Kubernetes lists the supported fields";
-        place.report_error_with("not supported", help);
+        place.report_unmodeled("not simulated", "remove it");
         return false;
     };
     match known.handling {
         FieldHandling::Supported => {}
-        FieldHandling::Only(values) if only_these(place, node, values) => {}
+        FieldHandling::Only(values) if only_these(place, name, node, values) => {}
         FieldHandling::Only(_) => return false,
         FieldHandling::Ignored(reason) => place.note_ignored(reason),
         FieldHandling::Irrelevant(_) => {}
-        FieldHandling::Unsupported(help) => place.report_error_with("not supported", help),
+        FieldHandling::Unsupported(help) => place.report_unmodeled("not simulated", help),
         FieldHandling::Object(table) => filter_fields(place, node, table),
         FieldHandling::List(table) => {
             if let YamlValue::List(items) = &mut node.value {
@@ -200,17 +206,30 @@ fn filter_field(
     known.is_read
 }
 
-/// Returns true if the value, or every item of a list, is in `values`. Otherwise reports an error.
-fn only_these(place: &FieldPath<'_>, node: &YamlNode, values: &[&str]) -> bool {
+/// Returns true if the value, or every item of a list, is in `values`. Otherwise reports it as
+/// skipped or invalid.
+fn only_these(place: &FieldPath<'_>, name: &str, node: &YamlNode, values: &[&str]) -> bool {
     if let YamlValue::List(items) = &node.value {
         let mut items = items.iter().enumerate();
-        return items.all(|(index, item)| only_these(&place.item(index), item, values));
+        return items.all(|(index, item)| only_these(&place.item(index), name, item, values));
     }
     let text = node.text().unwrap_or("");
-    let is_good = values.contains(&text);
-    if !is_good {
-        let message = format!("the value `{text}` is not supported");
-        place.report_error_with(message, format!("supported: {}", values.join(", ")));
+    if values.contains(&text) {
+        return true;
     }
-    is_good
+    let supported = values.join(", ");
+    match unmodeled::value(name, text) {
+        Some(Some(reason)) => place.note_ignored(reason),
+        Some(None) => {
+            let message = format!("the value `{text}` is not simulated");
+            place.report_unmodeled(message, &format!("use {supported}"));
+        }
+        // The API server replaces an empty string with the default.
+        None if node.value == YamlValue::Text(String::new()) => {}
+        None => {
+            let message = format!("the value `{text}` is not supported");
+            place.report_error_with(message, format!("supported: {supported}"));
+        }
+    }
+    false
 }

@@ -1,4 +1,4 @@
-//! Generates the manifests of an ingress controller that serves all Ingresses.
+//! Generates the manifests of an ingress controller that serves all Ingresses and HTTPRoutes.
 //!
 //! The controller is an nginx Deployment with the ClusterIP Service `ingress-nginx-controller` in
 //! the namespace `ingress-nginx`. Its configuration is derived from the rules as in ingress-nginx
@@ -10,18 +10,20 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::net::IpAddr;
 
+use itertools::Itertools;
 use squall_container::notes::PlanningNotes;
 
 use super::api::{HTTPIngressPath, IngressBackend, IngressSpec, Typed};
 use super::documents::ManifestObject;
 use super::field_path::FieldPath;
+use super::http_routes::RouteConfig;
 
 /// The file name shown in messages about the generated manifests.
 pub(super) const FILE: &str = "(the controller of all Ingresses)";
 
 const NAMESPACE: &str = "ingress-nginx";
 /// Substrings of annotation keys that configure an ingress controller. Such annotations are
-/// unsupported.
+/// skipped.
 const ANNOTATED: [&str; 3] = ["ingress", "traefik", "haproxy"];
 /// The deprecated annotation that `ingressClassName` replaces.
 const CLASS: &str = "kubernetes.io/ingress.class";
@@ -30,11 +32,13 @@ const CLASS: &str = "kubernetes.io/ingress.class";
 type Hosts = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Generates the manifests of an nginx ingress controller. Returns `None` if there is no Ingress or
-/// an error was reported.
+/// HTTPRoute, or if an error was reported.
 pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> Option<String> {
     let mut hosts = Hosts::new();
     let before = notes.problems.borrow().len();
-    let mut any = false;
+    // The problems of HTTPRoutes are reported during planning.
+    let routes = RouteConfig::new(objects, &PlanningNotes::default());
+    let mut any = routes.is_some();
     for object in objects {
         if let Typed::Ingress(ingress) = &object.typed {
             any = true;
@@ -51,7 +55,7 @@ pub(super) fn controller(objects: &[ManifestObject], notes: &PlanningNotes) -> O
         format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {NAMESPACE}}}\n---\n")
     };
     let is_good = any && notes.problems.borrow().len() == before;
-    is_good.then(|| namespace + &manifests(&hosts))
+    is_good.then(|| namespace + &manifests(&hosts, &routes.unwrap_or_default()))
 }
 
 fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
@@ -62,9 +66,15 @@ fn annotations(object: &ManifestObject, notes: &PlanningNotes) {
     if let squall_yaml::YamlValue::Map(entries) = &node.value {
         for (key, _) in entries {
             let is_about = ANNOTATED.iter().any(|word| key.text.contains(word));
-            if key.text != CLASS && is_about {
+            if key.text == CLASS || !is_about {
+                continue;
+            }
+            if crate::unmodeled::is_harmless_annotation(&key.text) {
+                let note = format!("annotations: {} does not affect HTTP requests", key.text);
+                notes.note_ignored(&place.key(&key.text).origin(), note);
+            } else {
                 let help = "replace the Ingress with an nginx Deployment that has the same rules";
-                place.key(&key.text).report_error_with("is not supported", help);
+                place.key(&key.text).report_unmodeled("not simulated", help);
             }
         }
     }
@@ -181,14 +191,16 @@ fn target(
     Some(format!("{name}.{namespace}.svc.cluster.local:{number}"))
 }
 
-fn manifests(hosts: &Hosts) -> String {
-    let mut servers = String::new();
-    let mut server = |host: &str, locations: &BTreeMap<String, String>| {
+fn manifests(hosts: &Hosts, routes: &RouteConfig) -> String {
+    let indented = |text: &str| text.lines().map(|line| format!("        {line}\n")).join("");
+    let mut servers = indented(&routes.upstreams);
+    let mut server = |port: u16, host: &str, locations: &BTreeMap<String, String>| {
         let default = if host == "_" { " default_server" } else { "" };
         let _ = write!(
             servers,
-            "        server {{\n            listen 80{default};\n            server_name {host};\n"
+            "        server {{\n            listen {port}{default};\n            server_name {host};\n"
         );
+        servers.push_str(&indented(&routes.directives(port, host == "_")));
         for (pattern, to) in locations {
             let _ =
                 writeln!(servers, "            location {pattern} {{ proxy_pass http://{to}; }}");
@@ -199,12 +211,17 @@ fn manifests(hosts: &Hosts) -> String {
         servers.push_str("        }\n");
     };
     if !hosts.contains_key("_") {
-        server("_", &BTreeMap::new());
+        server(80, "_", &BTreeMap::new());
     }
     for (host, locations) in hosts {
-        server(host, locations);
+        server(80, host, locations);
     }
-    TEMPLATE.replace("SERVERS\n", &servers)
+    let mut ports = String::new();
+    for port in routes.ports().filter(|port| *port != 80) {
+        server(port, "_", &BTreeMap::new());
+        let _ = write!(ports, ", {{name: http-{port}, port: {port}}}");
+    }
+    TEMPLATE.replace(", PORTS", &ports).replace("SERVERS\n", &servers)
 }
 
 /// The controller's manifests, with the default timeouts and headers of ingress-nginx
@@ -254,5 +271,5 @@ kind: Service
 metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
 spec:
   selector: {app.kubernetes.io/name: ingress-nginx}
-  ports: [{name: http, port: 80, targetPort: http}]
+  ports: [{name: http, port: 80, targetPort: http}, PORTS]
 ";

@@ -2,9 +2,10 @@
 //! objects.
 //!
 //! A generated ConfigMap keeps its declared name. kustomize appends a hash to the name and to every
-//! reference, which has no effect here. Out of scope: patches. Run `kustomize build` and use its
-//! output as a manifest.
+//! reference, which has no effect here. A kustomization that uses any other field is left to the
+//! installed program ([`build`]).
 
+mod build;
 mod generate;
 
 use std::path::{Path, PathBuf};
@@ -20,11 +21,11 @@ use super::documents::ManifestReader;
 use generate::ObjectGenerator;
 
 /// The file names that kustomize looks for.
-const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub(super) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// Maximum nesting depth of kustomizations.
 const DEPTH_MAX: usize = 16;
 
-unsupported! { LeftToKustomize = "it modifies objects or loads them from another source", "run `kustomize build` and use its output as the manifest"; }
+unsupported! { LeftToKustomize = "it modifies objects or loads them from another source", "Squall builds such a kustomization with `kustomize` or `kubectl`, if one is installed"; }
 
 /// A `kustomization.yaml`, with all fields of kustomize version 5.
 #[derive(Default, Deserialize)]
@@ -49,8 +50,10 @@ struct KustomizationFile {
         alias = "configurations",
         alias = "crds",
         alias = "generators",
+        alias = "helmChartInflationGenerator",
         alias = "helmCharts",
         alias = "helmGlobals",
+        alias = "imageTags",
         alias = "images",
         alias = "labels",
         alias = "metadata",
@@ -62,7 +65,10 @@ struct KustomizationFile {
         alias = "patchesStrategicMerge",
         alias = "replacements",
         alias = "replicas",
-        alias = "transformers"
+        alias = "sortOptions",
+        alias = "transformers",
+        alias = "validators",
+        alias = "vars"
     )]
     _left: LeftToKustomize,
 }
@@ -90,6 +96,17 @@ pub(super) fn find_file(path: &str) -> Option<String> {
 
 /// Reads all objects that a kustomization lists or generates.
 pub(super) fn read(file: &str, reading: &mut ManifestReader) {
+    let mut trial = reading.empty();
+    descend(file, None, &[], &mut trial);
+    let errors = trial.notes.problems.take();
+    let has_error = |part: &str| errors.iter().any(|error| error.message.contains(part));
+    // kustomize rejects unknown keys too, but suggests no correction.
+    if has_error("not supported: it modifies objects")
+        && !has_error("unknown key")
+        && let Some(program) = build::find_program()
+    {
+        return build::read(file, program, reading);
+    }
     descend(file, None, &[], reading);
 }
 

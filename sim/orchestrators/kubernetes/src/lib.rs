@@ -5,9 +5,11 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`read`] | parses files, directories and kustomizations into typed objects, with located errors |
+//! | [`read`] | parses files, directories, kustomizations and charts into typed objects, with located errors |
+//! | `unmodeled` | decides whether a skipped object or value makes runs inconclusive |
 //! | `rules` | the API server's validation rules for single values |
 //! | `ingress` | generates the manifests of one controller for all Ingresses |
+//! | `http_routes` | adds the HTTPRoutes to that controller |
 //! | [`plan`] | the validated workloads, pod templates and services |
 //! | [`parameters`] | the latencies of control plane operations |
 //! | [`control`] | controllers, kubelets, endpoints and `kubectl` commands |
@@ -19,7 +21,7 @@
 //!
 //! - The control plane (API server, scheduler) never fails.
 //! - There is no memory-pressure eviction.
-//! - Autoscalers, volume attach delays and admission webhooks are not modelled.
+//! - Scaling under load, volume attach delays and admission webhooks are not modelled.
 
 mod api;
 pub mod control;
@@ -28,21 +30,30 @@ mod documents;
 mod expand;
 mod field_path;
 mod fields;
+mod helm;
 mod host_paths;
+mod http_routes;
 mod ingress;
+mod input;
 mod kustomize;
 mod names;
 pub mod parameters;
 pub mod plan;
 mod quantity;
 mod rules;
+mod schedule;
 mod source;
 mod start;
+mod subprocess;
 mod supported;
+mod unmodeled;
 
-pub use control::{Kube, PodPhase, PodStatus};
-pub use documents::{ParsedManifests, read, read_text};
+pub use control::{FilteredFlow, Kube, PodPhase, PodStatus, PolicyDenial, PolicyFilter};
+pub use documents::{ParsedManifests, read, read_text, read_with};
+pub use helm::ChartOptions;
+pub use input::{ManifestOptions, find_systems, represents_directory};
 pub use parameters::ClusterParameters;
 pub use plan::KubePlan;
 pub use source::SourceObject;
 pub use supported::supported;
+pub use unmodeled::matches_object;

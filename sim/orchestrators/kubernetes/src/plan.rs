@@ -3,6 +3,7 @@
 //!
 //! Out of scope: state that changes at run time.
 
+pub(crate) mod network_policy;
 mod placement;
 
 use std::collections::BTreeMap;
@@ -16,9 +17,11 @@ use squall_host::launch::{ImageFiles, MountedFile, ProgramLoader, ServiceTopolog
 use squall_host::{Diagnostic, Origin};
 use squall_record::ContainerInfo;
 
+use super::schedule::CronSchedule;
 use super::source::SourceObject;
 
 pub use super::convert::plan;
+pub use network_policy::NetworkPolicies;
 pub use placement::PodPlacement;
 pub(super) use placement::{AffinityTerm, ResourceRequests, SpreadConstraint};
 
@@ -33,11 +36,12 @@ pub(super) fn selects(
 
 #[derive(Clone, Debug, Default)]
 pub struct KubePlan {
-    /// Deployments, StatefulSets, Jobs and single pods, in the order of the manifests.
+    /// The workloads, in the order of the manifests.
     pub workloads: Vec<Arc<WorkloadPlan>>,
     /// Services, with their cluster IPs assigned.
     pub services: Vec<Arc<KubeService>>,
     pub budgets: Vec<DisruptionBudget>,
+    pub network_policies: NetworkPolicies,
     /// The objects to apply when running on a real cluster.
     pub objects: Vec<Arc<SourceObject>>,
     /// Fields that are accepted but ignored in simulation.
@@ -49,7 +53,20 @@ pub struct KubePlan {
     pub container_info: Vec<ContainerInfo>,
 }
 
-/// A Deployment, StatefulSet, Job or standalone pod.
+impl KubePlan {
+    /// Sets the replica count of each DaemonSet for a cluster with these nodes.
+    pub fn count_daemon_pods(&mut self, nodes: &[String]) {
+        for workload in &mut self.workloads {
+            if matches!(workload.kind, WorkloadKind::DaemonSet(_)) {
+                let eligible =
+                    nodes.iter().filter(|node| workload.template.fits_node(node)).count();
+                Arc::make_mut(workload).replicas = eligible as u32;
+            }
+        }
+    }
+}
+
+/// A Deployment, StatefulSet, DaemonSet, Job, CronJob or standalone pod.
 #[derive(Clone, Debug)]
 pub struct WorkloadPlan {
     /// The workload's kind and kind-specific settings.
@@ -58,12 +75,19 @@ pub struct WorkloadPlan {
     pub name: String,
     pub origin: Origin,
     pub replicas: u32,
+    /// The limits of the workload's HorizontalPodAutoscaler, if it has one.
+    pub autoscaler: Option<ReplicaLimits>,
     pub template: Arc<PodTemplate>,
     /// Pod templates for the scenario's `kubectl set image` steps, keyed by image.
     pub revisions: BTreeMap<String, Arc<PodTemplate>>,
 }
 
 impl WorkloadPlan {
+    /// Returns true for the generated ingress controller, which is not in the user's manifests.
+    pub fn is_generated(&self) -> bool {
+        &*self.origin.file == super::ingress::FILE
+    }
+
     /// Parses the ordinal from the name of a StatefulSet pod.
     pub(super) fn ordinal(&self, pod: &str) -> Option<u32> {
         let is_numbered = matches!(self.kind, WorkloadKind::StatefulSet(_));
@@ -78,7 +102,9 @@ pub enum WorkloadKind {
     Deployment(RolloutPolicy),
     /// A StatefulSet, whose pods have stable names and volumes.
     StatefulSet(StatefulPolicy),
+    DaemonSet(DaemonPolicy),
     Job(JobCompletion),
+    CronJob(CronPolicy),
     Pod,
 }
 
@@ -88,9 +114,74 @@ impl WorkloadKind {
     pub fn first_number(&self) -> u32 {
         match self {
             Self::StatefulSet(_) => 0,
-            Self::Deployment(_) | Self::Job(_) | Self::Pod => 1,
+            _ => 1,
         }
     }
+
+    /// Returns the value of `kind` in the manifest.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Deployment(_) => "Deployment",
+            Self::StatefulSet(_) => "StatefulSet",
+            Self::DaemonSet(_) => "DaemonSet",
+            Self::Job(_) => "Job",
+            Self::CronJob(_) => "CronJob",
+            Self::Pod => "Pod",
+        }
+    }
+
+    /// Returns true if `kubectl scale` accepts this kind.
+    pub fn is_scalable(&self) -> bool {
+        matches!(self, Self::Deployment(_) | Self::StatefulSet(_))
+    }
+
+    /// Returns true if the pods run to completion.
+    pub fn is_job(&self) -> bool {
+        matches!(self, Self::Job(_) | Self::CronJob(_))
+    }
+}
+
+/// The `minReplicas` and `maxReplicas` of a HorizontalPodAutoscaler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicaLimits {
+    pub(crate) min: u32,
+    pub(crate) max: u32,
+}
+
+impl ReplicaLimits {
+    /// Clamps a replica count. A count of 0 disables the autoscaler.
+    pub(crate) fn apply(self, replicas: u32) -> u32 {
+        if replicas == 0 { 0 } else { replicas.clamp(self.min, self.max) }
+    }
+}
+
+/// How a DaemonSet replaces its pods (apps/v1 DaemonSetSpec).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DaemonPolicy {
+    /// Rolling update limits, or `None` for the OnDelete strategy.
+    pub rolling: Option<RollingStrategy>,
+    pub min_ready: Duration,
+}
+
+/// When a CronJob starts its Jobs (batch/v1 CronJobSpec).
+#[derive(Clone, Debug)]
+pub struct CronPolicy {
+    pub(crate) schedule: CronSchedule,
+    pub(crate) concurrency: CronConcurrency,
+    pub(crate) is_suspended: bool,
+    pub(crate) starting_deadline: Option<Duration>,
+    /// The number of completed Jobs, and of failed Jobs, whose pods are retained.
+    pub(crate) successful_history: u32,
+    pub(crate) failed_history: u32,
+    pub(crate) job: JobCompletion,
+}
+
+/// A CronJob's `concurrencyPolicy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CronConcurrency {
+    Allow,
+    Forbid,
+    Replace,
 }
 
 /// How a Deployment replaces its pods (apps/v1 DeploymentSpec).
@@ -254,6 +345,7 @@ pub struct PodContainerAccess {
     pub(super) has_read_only_root: bool,
     pub(super) read_only_mounts: Vec<String>,
     pub(super) writable_volumes: Vec<String>,
+    pub(super) executable_mounts: Vec<String>,
 }
 
 /// The startup settings that a container takes from its real image rather than from the manifest.
@@ -295,6 +387,8 @@ pub struct PodField {
 pub struct PodMount {
     pub volume: String,
     pub directory: String,
+    /// The mounted directory's relative path within the volume. Empty for the whole volume.
+    pub sub_path: String,
     /// The backing directory, if other pods can mount the volume concurrently.
     pub shared: Option<SharedDirectory>,
 }
@@ -318,6 +412,8 @@ pub enum ProbeCheck {
         port: u16,
         path: String,
         headers: Vec<(String, String)>,
+        /// Whether the request uses TLS. The certificate is not verified.
+        is_https: bool,
     },
     /// Succeeds if a TCP connection can be established.
     Tcp {

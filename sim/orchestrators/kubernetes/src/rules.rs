@@ -97,7 +97,7 @@ fn between(words: &[&str], place: &FieldPath<'_>) {
     // `FIELD`, or `FIELD=VALUE`
     let is_so = |what: &str| {
         let (name, wanted) = what.split_once('=').unwrap_or((what, ""));
-        let found = place.key(name).node().filter(|node| node.value != YamlValue::Null);
+        let found = place.key(name).node().filter(|node| !is_empty(node));
         found.is_some_and(|node| wanted.is_empty() || node.text() == Some(wanted))
     };
     let named = |what: &str| place.key(what.split('=').next().unwrap_or_default());
@@ -282,6 +282,14 @@ fn check_keyword(rule: &str, place: &FieldPath<'_>, node: &YamlNode) {
         "size" => {
             quantity(text).or_else(|| (text == "0").then(|| "must be greater than 0".to_owned()))
         }
+        "ip" => {
+            let is_valid = text.parse::<std::net::IpAddr>().is_ok();
+            (!is_valid).then(|| format!("`{text}` is not an IP address"))
+        }
+        "no-parent" => text
+            .split('/')
+            .any(|part| part == "..")
+            .then(|| format!("`{text}` must not contain `..`")),
         "key" => names::file_key(text),
         "qualified" => names::qualified(text),
         "label-value" => names::label_value(text),

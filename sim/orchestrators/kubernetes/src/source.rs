@@ -54,8 +54,11 @@ pub(super) fn objects(manifests: &ParsedManifests) -> Vec<Arc<SourceObject>> {
     let source = objects.filter_map(|object| {
         let kind = object.subject.split(' ').next()?;
         let kind = KINDS.iter().find(|known| known.name == kind)?;
+        // This field of a HorizontalPodAutoscaler exists only in the older version.
+        let spec = object.node.get("spec");
+        let is_older = spec.and_then(|spec| spec.get("targetCPUUtilizationPercentage")).is_some();
         Some(Arc::new(SourceObject {
-            api_version: kind.api.split(", ").next()?,
+            api_version: kind.api.split(", ").nth(is_older.into())?,
             kind: kind.name,
             namespace: object.namespace.clone(),
             name: object.name.clone(),

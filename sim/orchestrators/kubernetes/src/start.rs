@@ -55,6 +55,10 @@ impl PodContainer {
         if self.deployed.is_some() && !writable.is_empty() {
             env.insert(guest_env::WRITABLE_VOLUMES.to_owned(), writable.join("\n"));
         }
+        let executable = &self.access.executable_mounts;
+        if self.implementation.is_real() && !executable.is_empty() {
+            env.insert(guest_env::EXECUTABLE_MOUNTS.to_owned(), executable.join("\n"));
+        }
         let directories = self.mounts.iter().map(|mount| mount.directory.clone());
         let of_image: Vec<String> = match &self.deployed {
             Some(deployed) => deployed.volumes.clone(),
@@ -113,6 +117,9 @@ impl PodContainer {
 impl fmt::Display for ProbeCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Http { port, path, is_https: true, .. } => {
+                write!(f, "GET {path} with TLS on port {port}")
+            }
             Self::Http { port, path, .. } => write!(f, "GET {path} on port {port}"),
             Self::Tcp { port } => write!(f, "a connection to port {port}"),
             Self::Grpc { port, .. } => write!(f, "a gRPC health check on port {port}"),
@@ -128,7 +135,7 @@ impl ProbeCheck {
         let seconds = timeout.as_secs_f64().to_string();
         let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
         match self {
-            Self::Http { port, path, headers } => {
+            Self::Http { port, path, headers, is_https } => {
                 let mut command: Vec<String> =
                     words(&["curl", "-fsS", "-o", "/dev/null", "-m", &seconds]);
                 let names = |(name, _): &(String, String)| name.eq_ignore_ascii_case("user-agent");
@@ -138,7 +145,11 @@ impl ProbeCheck {
                 for (name, value) in headers {
                     command.extend(["-H".to_owned(), format!("{name}: {value}")]);
                 }
-                command.push(format!("http://{address}:{port}{path}"));
+                if *is_https {
+                    command.push("-k".to_owned());
+                }
+                let scheme = if *is_https { "https" } else { "http" };
+                command.push(format!("{scheme}://{address}:{port}{path}"));
                 command
             }
             Self::Tcp { port } => {

@@ -82,6 +82,7 @@ pub async fn run_plan<W: RealPlatform>(
         progress,
         seed: options.seed,
         may_miss: plan.allow_ineffective_faults,
+        records_exchanges: options.records_exchanges,
     }
     .run()
     .await;

@@ -33,6 +33,9 @@ use crate::disks::LoopDisk;
 use crate::preflight;
 use crate::sdk::SdkMounts;
 
+/// The prefix of the names of the images that Squall builds.
+const BUILT: &str = "squall-built/";
+
 /// Maximum number of bytes copied for one bind mount.
 const COPY_BYTES_MAX: u64 = 1 << 30;
 
@@ -139,6 +142,12 @@ impl ComposeStack {
         let source = scenario_plan.permissions.source_for_file(Path::new(&*scenario.file));
         let mut root = stack.merge_files(scenario, plan, &source).await?;
         stack.adapt(&mut root, plan, owner)?;
+        if let Some(policy) = scenario_plan.permissions.pull {
+            let is_built = |service: &Value| image(service).is_some_and(|it| it.starts_with(BUILT));
+            for (_, service) in entries(&mut root, "services").filter(|(_, it)| !is_built(it)) {
+                service["pull_policy"] = policy.as_str().into();
+            }
+        }
         check_container_names(docker, &mut root).await?;
         for service in preflight::services_with_full_disk(scenario, plan) {
             stack.attach_loop_disks(&mut root, service)?;
@@ -206,7 +215,7 @@ impl ComposeStack {
         let is_planned = |name: &str| plan.services.iter().any(|service| service.name == name);
         // Rename built images, or they would replace the user's image of the same name, such as
         // `postgres:15`. The new names are the same for all runs, so nothing is built twice.
-        let ours = |service: &str| format!("squall-built/{}-{service}", plan.project);
+        let ours = |service: &str| format!("{BUILT}{}-{service}", plan.project);
         let built: BTreeMap<String, String> = entries(root, "services")
             .filter(|(_, service)| service.get("build").is_some())
             .filter_map(|(name, service)| Some((image(service)?, ours(name))))
@@ -232,6 +241,7 @@ impl ComposeStack {
             }
         }
         retain(root.get_mut("services"), is_planned);
+        self.rename_networks_in_labels(root);
         // The default network is implicit. Declare it so that it can be labelled.
         let _: &Value = &mut root["networks"]["default"];
         for kind in ["networks", "volumes"] {
@@ -246,6 +256,25 @@ impl ComposeStack {
         }
         root.as_object_mut().and_then(|keys| keys.remove("name"));
         Ok(())
+    }
+
+    /// Updates labels such as `traefik.docker.network`, because networks get new names in a run.
+    fn rename_networks_in_labels(&self, root: &mut Value) {
+        let own = entries(root, "networks")
+            .filter(|(_, network)| network.get("external") != Some(&Value::Bool(true)));
+        let renamed: BTreeMap<String, String> = own
+            .filter_map(|(key, network)| {
+                Some((network.get("name")?.as_str()?.to_owned(), format!("{}_{key}", self.project)))
+            })
+            .collect();
+        for (_, service) in entries(root, "services") {
+            for (_, value) in entries(service, "labels").filter(|(key, _)| key.ends_with("network"))
+            {
+                if let Some(name) = value.as_str().and_then(|name| renamed.get(name)) {
+                    *value = name.as_str().into();
+                }
+            }
+        }
     }
 
     /// Replaces a service's volumes with loop devices that can be filled.
@@ -534,7 +563,7 @@ services:
     build: /db
     labels: [a=b]
     volumes: ['data:/var/lib/postgresql/data', 'OWN:/import', 'OWN:/read:ro']
-  other: {image: 'postgres:15', pull_policy: always}
+  other: {image: 'postgres:15', pull_policy: always, labels: {traefik.docker.network: back}}
   cache: {image: 'redis:7', volumes: [{type: bind, source: OWN, target: /data}]}
 networks: {theirs: {external: true, name: shared}, back: {name: back}}
 volumes: {data: {name: precious}}
@@ -591,6 +620,7 @@ volumes: {data: {name: precious}}
             assert_eq!(text(&format!("{ours}/labels/dev.squall.run")), label, "{ours}");
             assert_eq!(text(&format!("{ours}/name")), None, "{ours}");
         }
+        assert_eq!(text("services/other/labels/traefik.docker.network").as_deref(), Some("p_back"));
         assert_eq!(text("networks/theirs/name").as_deref(), Some("shared"));
         assert!(at("networks/theirs/labels").is_none(), "an external network is not labelled");
         let mounts = at("services/db/volumes").unwrap();

@@ -155,7 +155,13 @@ fn prepared(
     versions: &BTreeSet<&str>,
     label: &Value,
 ) -> Option<Value> {
+    if object.kind == "GatewayClass" {
+        return None; // it belongs to the cluster's own controller
+    }
     let mut value = Value::from(&object.node);
+    if ["NetworkPolicy", "Gateway", "HTTPRoute", "ReferenceGrant"].contains(&object.kind) {
+        value.get_mut("spec").into_iter().for_each(|spec| rename_namespaces(spec, false));
+    }
     value["apiVersion"] = version(object.api_version, versions).into();
     value["kind"] = object.kind.into();
     let metadata = &mut value["metadata"];
@@ -164,7 +170,7 @@ fn prepared(
     if !CLUSTER_WIDE.contains(&object.kind) {
         metadata["namespace"] = namespace(&object.namespace).into();
     }
-    if ["Deployment", "StatefulSet", "Job", "Pod"].contains(&object.kind) {
+    if ["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod"].contains(&object.kind) {
         let mut all = plan.workloads.iter();
         let workload =
             all.find(|one| (&one.namespace, &one.name) == (&object.namespace, &object.name))?;
@@ -185,6 +191,24 @@ fn prepared(
         }
     }
     Some(value)
+}
+
+/// Applies [`namespace`] to references and selectors. `is_name` is true if the strings in `value`
+/// are namespace names.
+fn rename_namespaces(value: &mut Value, is_name: bool) {
+    const NAME_LABEL: &str = "kubernetes.io/metadata.name";
+    match value {
+        Value::String(name) if is_name => *name = namespace(name).to_owned(),
+        Value::Array(items) => items.iter_mut().for_each(|item| rename_namespaces(item, is_name)),
+        Value::Object(fields) => {
+            let selects_names = fields.get("key").is_some_and(|key| key == NAME_LABEL);
+            for (key, field) in fields {
+                let is_name = key == "namespace" || key == NAME_LABEL || selects_names;
+                rename_namespaces(field, is_name);
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Returns the API version that the cluster supports, falling back to beta versions, which have the
@@ -217,6 +241,20 @@ fn rejection(object: &SourceObject, output: &str) -> Diagnostic {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn references_to_the_default_namespace_are_renamed() {
+        let spec = |name| {
+            json!({
+                "parentRefs": [{"name": "default", "namespace": name}],
+                "matchLabels": {"kubernetes.io/metadata.name": name, "tier": "default"},
+                "matchExpressions": [{"key": "kubernetes.io/metadata.name", "values": [name, "a"]}],
+            })
+        };
+        let mut value = spec("default");
+        rename_namespaces(&mut value, false);
+        assert_eq!(value, spec("squall"));
+    }
 
     #[test]
     fn api_version_falls_back_to_beta_on_older_clusters() {

@@ -345,9 +345,19 @@ impl ClusterPlatform {
             format!("wait {{}} --for=condition={condition} --timeout={limit_s}s")
         };
         let command = match workload.kind {
-            WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => {
-                "rollout status {}".into()
+            // A real cluster has its own controller, and a CronJob has no pods at first.
+            _ if workload.is_generated() => return Ok(()),
+            WorkloadKind::CronJob(_) => return Ok(()),
+            // `rollout status` rejects the OnDelete strategy.
+            WorkloadKind::DaemonSet(policy) if policy.rolling.is_none() => {
+                let (ready, limit_s) = (workload.replicas, self.system().startup_timeout.as_secs());
+                format!(
+                    "wait {{}} --for=jsonpath={{.status.numberReady}}={ready} --timeout={limit_s}s"
+                )
             }
+            WorkloadKind::Deployment(_)
+            | WorkloadKind::StatefulSet(_)
+            | WorkloadKind::DaemonSet(_) => "rollout status {}".into(),
             WorkloadKind::Job(_) => wait("complete"),
             WorkloadKind::Pod => wait("ready"),
         };
@@ -383,6 +393,13 @@ impl ClusterPlatform {
             ))
         })?;
         for one in system.manifests.forward.clone() {
+            let name = one.to.value.rsplit('/').next().unwrap_or_default();
+            if self.workload(name).is_ok_and(WorkloadPlan::is_generated) {
+                return Err(format!(
+                    "{name} exists only in the simulation: on a cluster, forward to a backend's \
+                     Service, or send requests to the address of the cluster's own controller"
+                ));
+            }
             let (open, is_open) = oneshot::channel();
             tokio::spawn(self.clone().forward(one, open));
             is_open.await.unwrap_or_else(|_| Err("cannot run kubectl".to_owned()))?;
@@ -449,12 +466,7 @@ impl ClusterPlatform {
 
 /// Returns the `kubectl` arguments that identify a workload.
 fn resource(workload: &WorkloadPlan) -> String {
-    let kind = match workload.kind {
-        WorkloadKind::Deployment(_) => "deployment",
-        WorkloadKind::StatefulSet(_) => "statefulset",
-        WorkloadKind::Job(_) => "job",
-        WorkloadKind::Pod => "pod",
-    };
+    let kind = workload.kind.name().to_ascii_lowercase();
     format!("{kind}/{} --namespace {}", workload.name, namespace(&workload.namespace))
 }
 
@@ -577,6 +589,10 @@ impl SystemUnderTest for ClusterPlatform {
         let pods = self.targets(target);
         let mut state = self.lock();
         pods.iter().map(|pod| state.node_id(&pod.name)).collect()
+    }
+
+    fn is_recurring(&self, target: &str) -> bool {
+        self.workload(target).is_ok_and(|it| matches!(it.kind, WorkloadKind::CronJob(_)))
     }
 
     /// Returns the name of the pod at an address, rather than its workload, because scenarios check

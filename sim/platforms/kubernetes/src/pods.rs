@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 use squall_chaos::{ChaosPodPhase, SelectablePod};
+use squall_kubernetes::KubePlan;
+use squall_kubernetes::plan::WorkloadKind;
 use squall_record::{Name, Pod};
 
 use crate::objects::scenario_namespace;
@@ -14,8 +16,7 @@ pub(crate) struct ClusterPod {
     pub(crate) uid: String,
     pub(crate) name: String,
     pub(crate) namespace: String,
-    /// The Deployment, StatefulSet or Job that owns the pod, or the pod's own name if it has no
-    /// owner.
+    /// The workload that owns the pod, or the pod's own name if it has no owner.
     pub(crate) workload: String,
     pub(crate) node: Option<String>,
     pub(crate) address: Option<IpAddr>,
@@ -96,6 +97,17 @@ impl ClusterPod {
             containers,
             name,
             labels,
+        }
+    }
+
+    /// Replaces the name of the pod's Job, `CRONJOB-MINUTE`, with that of its CronJob.
+    pub(crate) fn attribute_to_cron_job(&mut self, plan: &KubePlan) {
+        let find = |name: &str| plan.workloads.iter().find(|workload| workload.name == name);
+        let parent = self.workload.rsplit_once('-').and_then(|(name, _)| find(name));
+        if let Some(parent) = parent.filter(|it| matches!(it.kind, WorkloadKind::CronJob(_)))
+            && find(&self.workload).is_none()
+        {
+            self.workload.clone_from(&parent.name);
         }
     }
 

@@ -66,6 +66,10 @@ impl SystemUnderTest for KubernetesSystem {
         self.kube.nodes(&self.target(target)).unwrap_or_default()
     }
 
+    fn is_recurring(&self, target: &str) -> bool {
+        self.kube.is_cron_job(&self.target(target))
+    }
+
     /// Returns the name of the pod at an address, rather than its workload, because scenarios check
     /// which replica responds.
     fn service_at(&self, address: IpAddr) -> Option<String> {

@@ -7,6 +7,9 @@
 //! | `platform` | hosts, links and DNS, on top of the engine's `Control` |
 //! | `system` | the system under test on Compose |
 //! | `kubernetes` | the system under test on Kubernetes |
+//! | `policy_net` | NetworkPolicies on the sockets of a host |
+//! | `https_probe` | TLS for the kubelet's probes |
+//! | `docker_api` | the HTTP server behind a mounted Docker socket |
 //! | `pods` | pod faults applied to Compose containers |
 //! | `commands` | commands that a process spawns |
 //! | `run_command` | workload commands and `exec` steps |
@@ -15,6 +18,7 @@
 //! | `warm` | warm starts from cached files |
 //! | `http` | interceptors for HTTP faults |
 //! | `request_trace` | request tracing |
+//! | `traffic` | which hosts communicate, for discovery |
 //! | `trace_file` | the event trace as a file |
 //!
 //! DNS is served by a dedicated host outside the system. Every host has a route to it from the
@@ -22,11 +26,14 @@
 
 mod command_words;
 mod commands;
+mod docker_api;
 mod http;
+mod https_probe;
 mod kubernetes;
 mod package;
 mod platform;
 mod pods;
+mod policy_net;
 mod programs;
 mod request_trace;
 mod run_command;
@@ -34,6 +41,7 @@ mod shell;
 mod startup;
 mod system;
 mod trace_file;
+mod traffic;
 mod warm;
 
 use std::collections::BTreeMap;
@@ -51,7 +59,7 @@ use squall_host::Host;
 use squall_host::command::CommandOutput;
 use squall_host::preemption::PreemptionLedger;
 use squall_kubernetes::Kube;
-use squall_record::{IgnoredSetting, RunRecord};
+use squall_record::{Failure, HttpResult, IgnoredSetting, RunRecord};
 
 use squall_runner::journal::Journal;
 use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
@@ -70,6 +78,7 @@ pub use squall_guest::{
 use squall_runner::platform::SystemUnderTest;
 use startup::StartupTimes;
 use system::ComposeSystem;
+pub use traffic::TrafficLog;
 use warm::WarmFiles;
 
 /// Runs a command in a container, with the container's environment.
@@ -199,6 +208,7 @@ fn run_plan(
         (plan.scenario.clone(), plan.cluster.clone(), journal.clone());
     let (workloads, seed, may_miss) =
         (plan.workloads.clone(), options.seed, plan.allow_ineffective_faults);
+    let records_exchanges = options.records_exchanges;
     let startup_times = Arc::new(StartupTimes::new(plan));
     let times = startup_times.clone();
     let outcome = squall_engine::run(config, async move |control| {
@@ -223,12 +233,16 @@ fn run_plan(
             PlannedSystem::Compose(plan) => {
                 let compose =
                     Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, seed));
+                docker_api::start(&platform, &compose);
                 Arc::new(ComposeSystem::new(compose, warm, times))
             }
             PlannedSystem::Kubernetes(plan, of) => {
                 platform.set_name(CLUSTER_DNS_NAME, vec![CLUSTER_DNS.ip()]);
                 let parameters = of.parameters.clone();
                 let kube = Kube::new(plan, platform.clone(), parameters, seed);
+                if let Some(filter) = kube.policy_filter(CLUSTER_DNS) {
+                    platform.enforce_policies(filter);
+                }
                 Arc::new(KubernetesSystem::new(kube, of, startup_timeout, times))
             }
         };
@@ -241,6 +255,7 @@ fn run_plan(
             progress,
             seed,
             may_miss,
+            records_exchanges,
         };
         match shell {
             Some(shell) => shell.run_scenario(runner, platform).await,
@@ -267,6 +282,7 @@ fn run_plan(
         let origin = difference.origin.as_ref().map(|origin| format!("{origin}: "));
         record.summary.unsupported.push(origin.unwrap_or_default() + &difference.message);
     }
+    record.summary.unsupported.extend(unterminated_tls(plan, &record));
     record.summary.verdict = record.summary.compute_verdict();
     let switches = preemptions.counts_by_host();
     let searched = preemption_note(&switches, plan.scenario.system.preemptions.is_some());
@@ -283,6 +299,16 @@ fn run_plan(
         .collect();
     record.origin.containers.clone_from(&plan.outline.containers);
     Ok(record)
+}
+
+/// Describes failed TLS handshakes that the generated ingress controller may have caused.
+fn unterminated_tls(plan: &ScenarioPlan, record: &RunRecord) -> Option<String> {
+    let PlannedSystem::Kubernetes(system, _) = &plan.cluster else { return None };
+    let controller = system.workloads.iter().find(|workload| workload.is_generated())?;
+    let mut outcomes = record.requests.iter().map(|request| &request.outcome);
+    outcomes.any(|outcome| matches!(outcome, HttpResult::Failure(Failure::Tls))).then(|| {
+        format!("{} does not terminate TLS: send `http://` requests to it", controller.name)
+    })
 }
 
 /// Describes a probable port mismatch between a program and its clients.

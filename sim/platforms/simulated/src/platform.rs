@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard};
+use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, TryFutureExt};
@@ -18,14 +18,17 @@ use squall_fault::cpu::CpuModel;
 use squall_fault::{Link, MachineFault, disk, dns as names, http};
 use squall_guest::{Console, GuestHandle};
 use squall_host::command::CommandOutput;
-use squall_host::launch::{chain, status};
-use squall_host::{Files, Mutex, ProcessSpec, Program};
+use squall_host::launch::{BoxError, chain, status};
+use squall_host::output::MAIN_PROCESS;
+use squall_host::{Files, Host, Mutex, ProcessSpec, Program};
+use squall_kubernetes::PolicyFilter;
 use squall_record::{Event, State as Seen};
 use tokio::sync::{Notify, oneshot};
 
 use super::http::Interceptors;
+use super::policy_net::PolicyEnforcer;
 use super::startup::StartupTimes;
-use super::{commands, run_command};
+use super::{commands, https_probe, run_command};
 use crate::ContainerExec;
 use squall_runner::journal::Journal;
 use squall_runner::platform::{CommandError, CommandFuture, ContainerCommand, HostUsage, Platform};
@@ -73,6 +76,7 @@ pub(super) struct SimulatedPlatform {
     /// See [`crate::command_words`].
     command_words: Arc<[String]>,
     startup_times: Arc<StartupTimes>,
+    policies: OnceLock<Arc<PolicyEnforcer>>,
 }
 
 #[derive(Default)]
@@ -180,6 +184,7 @@ impl SimulatedPlatform {
             has_sdk: false,
             command_words: Arc::default(),
             startup_times: Arc::default(),
+            policies: OnceLock::new(),
             control,
             exec,
             journal,
@@ -202,6 +207,44 @@ impl SimulatedPlatform {
     /// Sets whether guests get the Antithesis SDK protocol.
     pub(super) fn with_sdk(self, has_sdk: bool) -> Self {
         Self { has_sdk, ..self }
+    }
+
+    /// Applies NetworkPolicies to all processes that start from now on.
+    pub(super) fn enforce_policies(&self, filter: PolicyFilter) {
+        let state = self.state.clone();
+        let backends = Box::new(move |source, address| {
+            let state = state.lock();
+            let is_client = state.clients.iter().any(|(_, client)| *client == source);
+            let published = state.published.get(&address).filter(|_| is_client);
+            published.or(state.balanced.get(&address)).cloned().unwrap_or_else(|| vec![address])
+        });
+        let random = Mutex::new(SeededRandom::new(self.seed, "network policies"));
+        let journal = self.journal.clone();
+        self.policies
+            .get_or_init(|| Arc::new(PolicyEnforcer { filter, backends, random, journal }));
+    }
+
+    /// Returns a function that applies the NetworkPolicies, if any, to a process on a host.
+    fn policies_of(&self, node: NodeId) -> impl FnOnce(Host) -> Host + Send + use<> {
+        let address = self.lock().nodes.get(&node).map(|node| node.address);
+        let policies = self.policies.get().cloned().zip(address);
+        move |host| match policies {
+            Some((policies, address)) => policies.apply(host, address),
+            None => host,
+        }
+    }
+
+    /// Starts a server on a new host that no fault affects, and returns its address.
+    pub(super) fn start_outside(
+        &self,
+        name: &str,
+        serve: impl FnOnce(Host) -> BoxFuture<'static, Result<(), BoxError>> + Send + 'static,
+    ) -> IpAddr {
+        let address = self.lock().next_outside();
+        let spec =
+            HostSpec { name: name.to_owned(), addresses: vec![address], ..HostSpec::default() };
+        self.control.start(self.control.add_host(spec), move |host, _| serve(host));
+        address
     }
 
     fn add_host(&self, spec: HostSpec, address: IpAddr) -> HostId {
@@ -378,10 +421,10 @@ impl Machine for SimulatedPlatform {
     fn set_address(&self, node: NodeId, address: Ipv4Addr) {
         let address = address.into();
         self.control.set_address(host(node), address);
-        self.change(node, |node| {
-            node.address = address;
-            self.zone.set_place(address, node.place.clone());
-        });
+        self.change(node, |node| self.zone.set_place(address, node.place.clone()));
+        for joined in self.lock().nodes.values_mut().filter(|other| other.network == node) {
+            joined.address = address;
+        }
         self.apply_dns_rules(node);
     }
 
@@ -439,11 +482,11 @@ impl Machine for SimulatedPlatform {
     }
 
     fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, self.guest(node), command)
+        self.run_check(node, self.guest(node), command, |_, _| {})
     }
 
     fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, GuestHandle::default(), command)
+        self.run_check(node, GuestHandle::default(), command, https_probe::prepare)
     }
 
     fn plug(&self, node: NodeId, plugged: bool) {
@@ -499,6 +542,11 @@ impl Machine for SimulatedPlatform {
         self.journal.record_event(now, &self.name(node), event);
     }
 
+    fn report_unsupported(&self, container: &str, what: String) {
+        let json = serde_json::json!({ "squall_unsupported": what }).to_string();
+        self.journal.record_message(self.control.now(), container, MAIN_PROCESS, &json);
+    }
+
     fn record_message(&self, who: &str, message: String) {
         let now = self.control.now();
         self.journal.record_event(now, who, Event::Note(message));
@@ -539,8 +587,9 @@ impl Platform for SimulatedPlatform {
         let (spec, exec) = (self.last_spec(node), self.exec);
         let guest = self.guest(node);
         let has_started = Arc::new(AtomicBool::new(false));
-        let started = has_started.clone();
+        let (started, policies) = (has_started.clone(), self.policies_of(node));
         let result = self.control.exec(host(node), move |host| {
+            let host = policies(host);
             started.store(true, Ordering::Relaxed);
             Box::pin(async move {
                 let host = host.with_spec(&spec);
@@ -661,9 +710,9 @@ impl SimulatedPlatform {
         });
         self.apply_http_rules(node);
         let exec = self.exec;
-        let state = self.state.clone();
+        let (state, policies) = (self.state.clone(), self.policies_of(node));
         self.control.start(host(node), move |host, shutdown| {
-            let host = host.with_spec(&launch);
+            let host = policies(host).with_spec(&launch);
             let env = launch.env;
             let commands = commands::ContainerCommands { host: host.clone(), env, exec };
             let running = program.start(host.with_commands(commands), shutdown);
@@ -691,8 +740,9 @@ impl SimulatedPlatform {
         node: NodeId,
         console: Console,
     ) -> BoxFuture<'static, Result<(), String>> {
-        let launch = self.last_spec(node);
+        let (launch, policies) = (self.last_spec(node), self.policies_of(node));
         let shell = self.control.exec(host(node), move |host| {
+            let host = policies(host);
             let shell = squall_guest::shell(host.with_spec(&launch), launch, console);
             Box::pin(async move { shell.await.map_err(|error| chain(&error)) })
         });
@@ -754,11 +804,13 @@ impl SimulatedPlatform {
         &self,
         node: NodeId,
         guest: GuestHandle,
-        command: Vec<String>,
+        mut command: Vec<String>,
+        prepare: fn(&mut Host, &mut [String]),
     ) -> BoxFuture<'static, CommandOutput> {
-        let (spec, exec) = (self.last_spec(node), self.exec);
+        let (spec, exec, policies) = (self.last_spec(node), self.exec, self.policies_of(node));
         let status = self.control.exec(host(node), move |host| {
-            let host = host.with_spec(&spec);
+            let mut host = policies(host).with_spec(&spec);
+            prepare(&mut host, &mut command);
             Box::pin(async move { run_command::check(&host, &guest, exec, &spec, command).await })
         });
         Box::pin(async move {

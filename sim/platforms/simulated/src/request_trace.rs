@@ -50,7 +50,7 @@ pub fn trace_requests(
     let spans = requests.iter().map(|index| exchange::capture_span(samples, *index));
     let seen = Arc::new(Mutex::new(ObservedTraffic::during(spans.collect())));
     let observer = seen.clone();
-    let options = RunOptions { seed: record.summary.seed, trace: None };
+    let options = RunOptions { seed: record.summary.seed, ..RunOptions::default() };
     let again = run_plan(
         plan,
         exec,

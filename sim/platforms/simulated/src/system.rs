@@ -118,6 +118,10 @@ impl SystemUnderTest for ComposeSystem {
         Box::pin(async move { compose.kill_process_only(&target).await })
     }
 
+    fn on_power_lost(&self, target: &str) {
+        self.compose.on_power_lost(target);
+    }
+
     fn scale(&self, service: &str, replicas: u32) -> SystemFuture {
         let (compose, service) = (self.compose.clone(), service.to_owned());
         Box::pin(async move { compose.scale(&service, replicas).await })

@@ -88,7 +88,8 @@ fn boot(
         let platform = SimulatedPlatform::new(control.clone(), exec, journal, cpu, names, 0);
         let words = crate::command_words::from_compose(&plan);
         let platform = Arc::new(platform.with_sdk(has_sdk).with_command_words(words));
-        let compose = Compose::new(plan, platform, DaemonTiming::new(startup_timeout, 0));
+        let compose = Compose::new(plan, platform.clone(), DaemonTiming::new(startup_timeout, 0));
+        crate::docker_api::start(&platform, &compose);
         compose.up().await?;
         sleep(SETTLE).await;
         let containers = compose.containers();

@@ -1,14 +1,14 @@
-//! The chart data as JSON, and the compressed logs.
+//! The chart data as JSON, and the compressed logs, headers and bodies.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::io::{self, Write};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use serde::Serialize;
-use squall_record::{Name, PlatformKind, Pod, RequestRecord, RunRecord};
+use squall_record::{HttpExchange, Name, PlatformKind, Pod, RequestRecord, RunRecord};
 
 use super::selection::{self, NotableRequest};
 use super::served::ServedCounts;
@@ -99,7 +99,8 @@ impl<'a> PageContent<'a> {
         let end = watch.end_us();
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
-        for place in selection::points(&record.requests, notable, points_max) {
+        let detailed = notable.iter().map(|one| one.index).chain(record.exchanges.keys().copied());
+        for place in selection::points(&record.requests, &Vec::from_iter(detailed), points_max) {
             let sample = &record.requests[place];
             let points = if sample.is_ok() { &mut ok } else { &mut failed };
             points.push(names.point(place, sample));
@@ -151,25 +152,37 @@ impl<'a> PageContent<'a> {
     }
 }
 
-/// Returns each container's log lines, with the milliseconds since the previous line, as
-/// zlib-compressed JSON in Base64. Logs are repetitive: 700 kB shrink to 30 kB.
-pub(super) fn log(record: &RunRecord) -> io::Result<String> {
-    let mut last_ms: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut lines: BTreeMap<&str, Vec<(u64, &str)>> = BTreeMap::new();
+/// The input of the viewer, which the page decompresses on first use.
+#[derive(Debug, Serialize)]
+struct ViewerContent<'a> {
+    /// Each container's lines, with the microseconds since its previous line.
+    log: BTreeMap<&'a str, Vec<(u64, &'a str)>>,
+    dropped_lines: u64,
+    exchanges: &'a BTreeMap<usize, HttpExchange>,
+}
+
+/// Returns the [`ViewerContent`] as zlib-compressed JSON in Base64. Logs and headers are
+/// repetitive: they shrink to less than a tenth.
+pub(super) fn compressed(record: &RunRecord) -> io::Result<String> {
+    let mut last_us: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut log: BTreeMap<&str, Vec<(u64, &str)>> = BTreeMap::new();
     for line in &record.log.lines {
-        let (name, at_ms) = (line.host.as_str(), line.at_us / 1000);
-        let before_ms = last_ms.insert(name, at_ms).unwrap_or(0);
-        lines.entry(name).or_default().push((at_ms.saturating_sub(before_ms), &line.text));
+        let name = line.host.as_str();
+        let previous_us = last_us.insert(name, line.at_us).unwrap_or(0);
+        log.entry(name).or_default().push((line.at_us.saturating_sub(previous_us), &line.text));
     }
-    let mut packed = ZlibEncoder::new(Vec::new(), Compression::best());
-    serde_json::to_writer(&mut packed, &lines)?;
-    Ok(BASE64_STANDARD.encode(packed.finish()?))
+    let content =
+        ViewerContent { log, dropped_lines: record.log.dropped, exchanges: &record.exchanges };
+    let mut encoder = ZlibEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(&serde_json::to_vec(&content)?)?;
+    Ok(BASE64_STANDARD.encode(encoder.finish()?))
 }
 
 fn details(one: &NotableRequest, record: &RunRecord) -> Details {
     let sample = &record.requests[one.index];
     let text = |text: &Option<Name>| {
-        let text = text.as_ref()?.as_str();
+        // An exchange has the same text, with its credentials masked.
+        let text = text.as_ref().filter(|_| !record.exchanges.contains_key(&one.index))?.as_str();
         Some(text.chars().take(TEXT_MAX).collect())
     };
     let operation = sample.operation.as_ref().map(|one| {

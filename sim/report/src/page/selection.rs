@@ -61,21 +61,19 @@ pub(super) fn notable(record: &RunRecord) -> Vec<NotableRequest> {
 }
 
 /// Returns the sorted indices of the requests to plot. Above the limit, it keeps the first and the
-/// slowest request of each chunk, sampling successes and failures separately.
-pub(super) fn points(
-    samples: &[RequestRecord],
-    notable: &[NotableRequest],
-    most: usize,
-) -> Vec<usize> {
+/// slowest request of each chunk, sampling successes and failures separately. The `detailed`
+/// requests are always included.
+pub(super) fn points(samples: &[RequestRecord], detailed: &[usize], most: usize) -> Vec<usize> {
     if samples.len() <= most {
         return (0..samples.len()).collect();
     }
+    let most = most.saturating_sub(detailed.len()).max(most / 2);
     let (ok, failed): (Vec<usize>, Vec<usize>) =
         (0..samples.len()).partition(|place| samples[*place].is_ok());
     let failed = downsample(&failed, samples, most / 2);
     let ok = downsample(&ok, samples, most - failed.len());
-    let notable = notable.iter().map(|one| one.index);
-    let kept: BTreeSet<usize> = ok.into_iter().chain(failed).chain(notable).collect();
+    let detailed = detailed.iter().copied().filter(|index| *index < samples.len());
+    let kept: BTreeSet<usize> = ok.into_iter().chain(failed).chain(detailed).collect();
     kept.into_iter().collect()
 }
 
@@ -126,5 +124,7 @@ mod tests {
         let failed = kept.iter().filter(|at| !samples[**at].is_ok()).count();
         assert_eq!(failed, 100, "all failures fit within the limit");
         assert!(kept.is_sorted());
+        let detailed = points(&samples, &[4321, 10_000], 1000);
+        assert!(detailed.contains(&4321) && !kept.contains(&4321) && !detailed.contains(&10_000));
     }
 }

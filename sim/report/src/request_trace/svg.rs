@@ -1,8 +1,9 @@
 //! Renders a request trace as a space-time diagram: one lane per host, time running down, and an
 //! arrow per message.
 //!
-//! The diagram is not to scale, because a 3 s request consists of 0.2 ms messages: each timestamp
-//! gets a row, and long gaps are labelled between rows. Colours come from the enclosing page's
+//! The diagram is not to scale, because a 3 s request consists of 0.2 ms messages: each message
+//! and note gets its own row, so labels cannot overlap, and long gaps are labelled between rows.
+//! Colours come from the enclosing page's
 //! `--ink`, `--quiet`, `--bad` and `--paper`, with light and dark defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,8 @@ const LANE: usize = 200;
 const TOP: usize = 64;
 const ROW: usize = 18;
 const WAIT: usize = 22;
+/// The distance of a label's baseline above its row.
+const BASELINE: usize = 3;
 /// Character width, in tenths of a pixel.
 const CHAR_WIDTH: usize = 73;
 /// Minimum gap between labels of adjacent lanes, in pixels.
@@ -58,33 +61,37 @@ pub fn svg(trace: &RequestTrace) -> String {
     let sent = trace.messages.iter().map(|message| message.sent_us);
     let reported: BTreeSet<u64> = sent.chain(trace.notes.iter().map(|one| one.at_us)).collect();
     for (us, y) in rows.at.iter().filter(|(us, _)| reported.contains(us)) {
-        text(&mut svg, 4, y + 4, "quiet", &clock(*us), TIMES);
+        text(&mut svg, 4, y - BASELINE, "quiet", &clock(*us), TIMES);
     }
     for (us, y) in &rows.waits {
         let wait = match us {
             us if *us < 1_000_000 => format!("⋮ {} ms", us / 1000),
             us => format!("⋮ {:.2} s", *us as f64 / 1e6),
         };
-        text(&mut svg, 4, y + 4, "quiet", &wait, TIMES);
+        text(&mut svg, 4, y - BASELINE, "quiet", &wait, TIMES);
     }
-    for message in &trace.messages {
-        arrow(&mut svg, message, &rows);
+    for (message, y) in trace.messages.iter().zip(&rows.messages) {
+        arrow(&mut svg, message, *y, &rows);
     }
-    // Notes for the same host and time share one label.
-    let mut notes: BTreeMap<(usize, u64), Vec<&str>> = BTreeMap::new();
-    for note in &trace.notes {
-        let place = notes.entry((note.host, note.at_us)).or_default();
-        place.push(&note.what);
+    // Labels come last, so that no arrow is drawn over them. Each is next to its sender.
+    for (message, y) in trace.messages.iter().zip(&rows.messages) {
+        let (from, to) = (x(message.from), x(message.to));
+        let neighbor = to.clamp(from.saturating_sub(LANE), from + LANE);
+        text(&mut svg, from.midpoint(neighbor), y - BASELINE, "middle", &message.what, LANE);
     }
-    for ((host, at_us), what) in notes {
-        let (x, y) = (x(host), rows.y(at_us));
-        text(&mut svg, x, y + 4, "middle", &what.join(", "), LANE);
+    for (note, y) in trace.notes.iter().zip(&rows.notes) {
+        text(&mut svg, x(note.host), y - BASELINE, "middle", &note.what, LANE);
     }
     svg + "</svg>\n"
 }
 
 struct Rows {
+    /// The y position of the first row of each timestamp.
     at: BTreeMap<u64, usize>,
+    /// The y position of each note.
+    notes: Vec<usize>,
+    /// The y position at which each message is sent.
+    messages: Vec<usize>,
     /// The duration and y position of each long gap.
     waits: Vec<(u64, usize)>,
     end: usize,
@@ -92,21 +99,30 @@ struct Rows {
 
 impl Rows {
     fn new(trace: &RequestTrace) -> Self {
-        let sent = trace.messages.iter().map(|message| message.sent_us);
-        let arrived = trace.messages.iter().filter_map(|one| one.arrived_us);
-        let notes = trace.notes.iter().map(|note| note.at_us);
-        let instants: BTreeSet<u64> = sent.chain(arrived).chain(notes).collect();
+        let (mut notes, mut messages) = (vec![0; trace.notes.len()], vec![0; trace.messages.len()]);
+        let arrivals = trace.messages.iter().filter_map(|message| message.arrived_us);
+        let mut labels = BTreeMap::from_iter(arrivals.map(|us| (us, Vec::new())));
+        // At equal times, notes come first because they cause the messages.
+        let noted = trace.notes.iter().map(|note| note.at_us).zip(&mut notes);
+        let sent = trace.messages.iter().map(|message| message.sent_us).zip(&mut messages);
+        for (us, label_y) in noted.chain(sent) {
+            labels.entry(us).or_default().push(label_y);
+        }
         let (mut at, mut waits, mut y) = (BTreeMap::new(), Vec::new(), TOP);
-        let mut before = instants.first().copied().unwrap_or_default();
-        for us in instants {
-            if us - before >= LONG_US {
-                waits.push((us - before, y));
+        let mut previous_us = labels.keys().next().copied().unwrap_or_default();
+        for (us, labels) in labels {
+            if us - previous_us >= LONG_US {
+                waits.push((us - previous_us, y));
                 y += WAIT;
             }
             at.insert(us, y);
-            (before, y) = (us, y + ROW);
+            let row_count = labels.len().max(1);
+            for (row, label_y) in labels.into_iter().enumerate() {
+                *label_y = y + row * ROW;
+            }
+            (previous_us, y) = (us, y + row_count * ROW);
         }
-        Self { at, waits, end: y }
+        Self { at, notes, messages, waits, end: y }
     }
 
     /// Returns the y position of a timestamp that occurs in the trace.
@@ -147,13 +163,13 @@ fn lane(svg: &mut String, trace: &RequestTrace, host: usize, rows: &Rows) {
     text(svg, x, 34, "bad middle", &labels.join(", "), LANE);
 }
 
-fn arrow(svg: &mut String, message: &Message, rows: &Rows) {
+fn arrow(svg: &mut String, message: &Message, sent_y: usize, rows: &Rows) {
     let (from, to) = (x(message.from), x(message.to));
-    let start = (from, rows.y(message.sent_us));
+    let start = (from, sent_y);
     let again = if message.is_repeated { " again" } else { "" };
     let forth = if to >= from { 1_isize } else { -1 };
     let (tip, class) = match message.arrived_us {
-        Some(us) => ((to, rows.y(us)), "ink"),
+        Some(us) => ((to, rows.y(us).max(sent_y)), "ink"),
         None => ((from.midpoint(to), start.1 + ROW / 2), "bad"),
     };
     line(svg, start, tip, &format!("{class}{again}"), "");
@@ -175,8 +191,6 @@ fn arrow(svg: &mut String, message: &Message, rows: &Rows) {
             y + 5
         ),
     };
-    let (middle, above) = (from.midpoint(to), start.1.midpoint(tip.1) - 6);
-    text(svg, middle, above, "middle", &message.what, LANE);
 }
 
 fn line(svg: &mut String, from: (usize, usize), to: (usize, usize), class: &str, more: &str) {

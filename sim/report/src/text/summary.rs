@@ -11,12 +11,16 @@ use squall_record::{
 };
 
 use super::{BAD, GOOD, OPEN, PLAIN, QUIET, STRONG, TextTable, VALUE, checks};
+use crate::findings::FindingSeverity;
 use crate::time::{clock, span};
 use crate::untrusted::printable;
-use crate::{containers, operation, outages, reasons, sparkline};
+use crate::{containers, findings, operation, outages, reasons, sparkline};
 
 /// Maximum number of faults in a report that is not verbose.
 const ROWS_MAX: usize = 8;
+
+/// Maximum number of ranked findings.
+const FINDINGS_MAX: usize = 10;
 
 /// Maximum number of distinct stub configurations that are described.
 const STUBS_MAX: usize = 2;
@@ -105,8 +109,8 @@ pub(super) fn write_requests(
     write_section(out, &format!("{noun}s").to_uppercase(), &table)
 }
 
-/// Writes the impact of each fault in time order. If there are too many, keeps those with the most
-/// failed requests.
+/// Writes the ranked findings of a run with requests and several faults. Otherwise writes the
+/// impact of each fault in time order, omitting those with the fewest failed requests.
 pub(super) fn write_faults(
     out: &mut impl Write,
     record: &RunRecord,
@@ -114,7 +118,9 @@ pub(super) fn write_faults(
 ) -> io::Result<()> {
     let mut all = outages::all_impacts(record);
     let count = all.len();
-    if !is_verbose {
+    if !is_verbose && count > 1 && !record.requests.is_empty() {
+        return write_findings(out, &findings::ranked(record, all));
+    } else if !is_verbose {
         all.sort_by_key(|one| Reverse(one.failed));
         all.truncate(ROWS_MAX);
         all.sort_by_key(|one| one.at_us);
@@ -127,6 +133,21 @@ pub(super) fn write_faults(
     }
     write_section(out, "FAULTS", &table)?;
     write_omitted(out, count - all.len())
+}
+
+fn write_findings(out: &mut impl Write, all: &[findings::RankedFinding]) -> io::Result<()> {
+    let mut table = TextTable::new();
+    for one in all.iter().take(FINDINGS_MAX) {
+        let style = match one.severity {
+            FindingSeverity::Errors | FindingSeverity::Latency => OPEN,
+            FindingSeverity::NoImpact | FindingSeverity::Untested => QUIET,
+            _ => BAD,
+        };
+        let severity = format!("{style}{}{style:#}", one.severity.label());
+        table.row(PLAIN, [&severity, &one.subject, &one.description]);
+    }
+    write_section(out, "FINDINGS, worst first", &table)?;
+    write_omitted(out, all.len().saturating_sub(FINDINGS_MAX))
 }
 
 pub(super) fn write_checks(

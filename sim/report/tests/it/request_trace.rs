@@ -61,3 +61,28 @@ fn svg_draws_a_lane_for_each_host_and_a_cross_for_each_lost_message() {
     assert!(svg.contains("GET /data?a=1&amp;b=&lt;2&gt;"), "{svg}");
     assert!(svg.contains("⋮ 2.00 s"), "{svg}");
 }
+
+#[test]
+fn svg_labels_do_not_overlap_if_events_are_simultaneous() {
+    let (mut trace, label) = (example_trace(), "x".repeat(100));
+    for (from, to, arrived_us) in [(0, 1, 200), (0, 1, 200), (1, 0, 0), (0, 2, 400), (2, 2, 200)] {
+        trace.messages.push(message(from, to, 13_000_000, Some(13_000_000 + arrived_us), &label));
+        trace.notes.push(TraceNote { host: to, at_us: 13_000_200, what: label.clone() });
+    }
+    let svg = svg(&trace);
+    let document = roxmltree::Document::parse(&svg).unwrap();
+    let texts = document.descendants().filter(|node| node.has_tag_name("text"));
+    let boxes = Vec::from_iter(texts.map(|node| {
+        let [x, y] = ["x", "y"].map(|name| node.attribute(name).unwrap().parse::<f64>().unwrap());
+        let width = 7.3 * node.text().unwrap().chars().count() as f64;
+        let is_centered = node.attribute("class").unwrap().contains("middle");
+        (if is_centered { x - width / 2.0 } else { x }, width, y)
+    }));
+    assert!(boxes.len() > trace.messages.len() + trace.notes.len());
+    for (index, a) in boxes.iter().enumerate() {
+        for b in &boxes[..index] {
+            let overlaps = a.0 < b.0 + b.1 && b.0 < a.0 + a.1 && (a.2 - b.2).abs() < 14.0;
+            assert!(!overlaps, "{a:?} and {b:?}");
+        }
+    }
+}

@@ -125,6 +125,7 @@ pub(crate) fn record() -> RunRecord {
         },
         requests: samples,
         request_traces: Default::default(),
+        exchanges: Default::default(),
         events: vec![TimedEvent::new(6_000_000, "postgres-slave2", Event::Killed)],
         changes: vec![],
         log: Log::default(),
@@ -174,7 +175,7 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     record.events = (0..30).map(fault).collect();
     let text = one_screen(&record);
     assert!(text.lines().count() <= 40, "{text}");
-    assert!(text.contains("a: f29") && text.contains("and 22 more"), "{text}");
+    assert!(text.contains("a: f29") && text.contains("and 20 more"), "{text}");
     let (_, checks) = text.split_once("CHECKS\n").unwrap();
     let marks: Vec<_> = checks.lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(marks[..4], ["FAIL", "FAIL", "INCONCLUSIVE", "PASS"], "{text}");

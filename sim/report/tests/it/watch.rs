@@ -100,6 +100,7 @@ fn record() -> RunRecord {
         },
         requests: vec![],
         request_traces: Default::default(),
+        exchanges: Default::default(),
         events: vec![],
         changes: vec![],
         log: Log::default(),

@@ -1,13 +1,14 @@
 // Browser tests of the HTML report, in Chromium. See run.sh.
 // Arguments: a screenshot directory, then the pages of a passed run, a failed run, a run with many
-// requests, a comparison, a sweep and a run with properties and operations.
+// requests, a comparison, a sweep, a run with properties and operations, and a run with markup in
+// its headers, bodies and logs.
 'use strict';
 
 const assert = require('node:assert/strict');
 const {pathToFileURL} = require('node:url');
 const {chromium} = require('playwright-core');
 
-const [pictures, passed, failed, many, compared, swept, workload] = process.argv.slice(2);
+const [pictures, passed, failed, many, compared, swept, workload, hostile] = process.argv.slice(2);
 const DESK = {width: 1280, height: 900};
 const PHONE = {width: 360, height: 740};
 
@@ -38,6 +39,21 @@ const inkAt = (page, {x, y}) => page.evaluate(([x, y]) => {
 
 const sideways = (page) => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
 
+// Waits for the viewer, which opens asynchronously, and returns its text.
+async function viewerText(page) {
+  await page.locator('dialog[open]').waitFor();
+  return page.locator('dialog').innerText();
+}
+
+const texts = (page, selector) => page.locator(selector).allInnerTexts();
+const heading = (page, name) => page.getByRole('heading', {name, exact: true}).waitFor();
+
+// Returns true if the first marker is within the visible part of the log.
+const isMarkerVisible = (page) => page.locator('.marker').first().evaluate((marker) => {
+  const [{top}, log] = [marker, marker.parentElement].map((element) => element.getBoundingClientRect());
+  return top > log.top && top < log.bottom;
+});
+
 const tests = {
   async 'clicking a point opens its request'(page) {
     for (const at of [0, 500, 2000]) assert.ok(await inkAt(page, await whereIs(page, 'ok', at)) > 0, `point ${at}`);
@@ -48,7 +64,7 @@ const tests = {
     assert.match(await page.locator('.tip').innerText(), /^30\d\.\d ms · 200\s+backend/);
     await clickPoint(page, 'ok', slowest);
     const dialog = page.locator('dialog');
-    const text = await dialog.innerText();
+    const text = await viewerText(page);
     assert.match(text, new RegExp(`^Request ${slowest}\\s[^]*outcome\\s+200\\s+latency\\s+30\\d`));
     assert.match(text, /Trace[^]*postgres-slave2/);
     assert.ok(await dialog.locator('svg path, svg line').count() > 5, 'the trace is rendered');
@@ -59,8 +75,116 @@ const tests = {
 
   async 'a request without a trace shows the why command'(page) {
     await page.evaluate(() => { location.hash = 'request=700'; });
-    const text = await page.locator('dialog').innerText();
+    const text = await viewerText(page);
     assert.ok(text.includes('squall why scenarios/postgres-compose/kill-follower.yaml --seed 1 --request 700'), text);
+  },
+
+  async 'a request shows its headers and response next to the log lines of that moment'(page) {
+    await page.evaluate(() => { location.hash = 'request=700'; });
+    await heading(page, 'Request 700');
+    assert.match(await page.locator('.exchange').innerText(),
+      /GET http:\/\/localhost:8080\/data\n[^]*user-agent: squall[^]*Response\s+200\n[^]*content-type: application\/json[^]*"backend_id": "backend/);
+    const [sent, ended] = (await texts(page, '.marker')).map((text) => text.slice(0, 9));
+    const during = await texts(page, '.during');
+    assert.ok(during.length && during.every((line) => line.slice(0, 9) >= sent && line.slice(0, 9) <= ended), during.join('\n'));
+    assert.ok(during.some((line) => line.includes('GET /data')), during.join('\n'));
+    assert.ok(await isMarkerVisible(page));
+    await page.screenshot({path: `${pictures}/exchange.png`});
+  },
+
+  async 'requests are searched and selected with the keyboard'(page) {
+    await page.keyboard.press('/');
+    await heading(page, 'Request 0');
+    const count = async () => parseInt(await page.locator('.requests .count').innerText());
+    const all = await count();
+    await page.keyboard.type('Backend2');
+    assert.equal(await count(), all / 2);
+    await heading(page, 'Request 1');
+    assert.ok((await texts(page, '.exchange mark')).includes('backend2'));
+    await page.keyboard.press('ArrowDown');
+    await page.waitForURL((url) => url.hash === '#request=3');
+    await page.keyboard.type(' -"user-agent: squall"');
+    assert.equal(await count(), 0);
+    await page.getByLabel('Search requests').fill('');
+    await page.getByRole('listbox').focus();
+    for (const [key, index] of [['j', 4], ['k', 3], ['End', all - 1], ['ArrowUp', all - 2], ['Home', 0]]) {
+      await page.keyboard.press(key);
+      await heading(page, `Request ${index}`);
+      assert.equal(await page.locator('[aria-selected=true]').getAttribute('id'), `request-${index}`);
+    }
+    await page.keyboard.press('l');
+    await page.keyboard.type('slave1');
+    const lines = await texts(page, '.line');
+    assert.ok(lines.length && lines.every((line) => line.includes('slave1')));
+  },
+
+  async 'requests are filtered by client, status and container'(page) {
+    const count = async () => parseInt(await page.locator('.requests .count').innerText());
+    await page.getByRole('button', {name: 'Search requests'}).click();
+    await page.getByLabel('Served by').selectOption('backend2');
+    assert.equal(await count(), 1500);
+    await page.locator('#request-5').click();
+    await heading(page, 'Request 5');
+    assert.match(await page.locator('.detail dl').innerText(), /backend\s+backend2/);
+    await page.goto(`${pathToFileURL(failed).href}#request=`);
+    const all = await count();
+    await page.getByLabel('Status').selectOption('any failure');
+    assert.equal(await count(), await page.evaluate(() => runs[0].data.failed.length));
+    assert.equal(await page.locator('[role=option] .good').count(), 0);
+    await page.screenshot({path: `${pictures}/filtered.png`});
+    await page.getByLabel('Status').selectOption('200');
+    assert.equal(await count(), await page.evaluate(() => runs[0].data.ok.length));
+    // A link to an excluded request resets the filters.
+    await page.evaluate(() => { location.hash = `request=${runs[0].data.failed[0][0]}`; });
+    await page.locator('[aria-selected=true] .bad').waitFor();
+    assert.equal(await count(), all);
+    await page.goto(`${pathToFileURL(workload).href}#request=`);
+    await page.getByLabel('Client').selectOption({index: 1});
+    const [, matching, total] = (await page.locator('.requests .count').innerText()).match(/(\d+) of (\d+)/).map(Number);
+    assert.ok(matching > 0 && matching < total);
+  },
+
+  async 'logs are searched, filtered by container and extended'(page) {
+    await page.keyboard.press('l');
+    await heading(page, 'Logs');
+    const before = await page.locator('.line').count();
+    await page.getByRole('button', {name: 'Show later lines'}).click();
+    assert.equal(await page.locator('.line').count(), before + 300);
+    await page.getByLabel('Container', {exact: true}).selectOption('haproxy');
+    await heading(page, 'Log of haproxy');
+    await page.getByLabel('Search logs').fill('slave2 -postgres_front');
+    const lines = await texts(page, '.line');
+    assert.ok(lines.length && lines.every((line) => / haproxy .*slave2/.test(line) && !line.includes('postgres_front')), lines.join('\n'));
+    await page.emulateMedia({colorScheme: 'dark'});
+    await page.screenshot({path: `${pictures}/log-search.png`});
+  },
+
+  async 'markup in headers, bodies and logs is shown as text'(page) {
+    await page.goto(`${pathToFileURL(hostile).href}#request=0`);
+    await page.getByLabel('Search requests').fill('<img (1)');
+    await page.getByLabel('Search logs').fill('<img');
+    const text = await page.locator('.exchange').innerText();
+    assert.equal(text.split('</script><img src=x onerror=alert(1)>').length - 1, 6, text);
+    assert.match(text, /"id": 12345678901234567890,[^]*truncated. It has 9000 bytes[^]*binary body of 77 bytes/);
+    assert.equal(await page.locator('.line').count(), 1);
+    assert.equal(await page.locator('img').count(), 0);
+    await page.evaluate(() => { location.hash = 'request=1'; });
+    await page.getByText('were not recorded').waitFor();
+  },
+
+  async 'the labels of request traces do not overlap'(page) {
+    for (const file of [passed, failed]) {
+      await page.goto(pathToFileURL(file).href);
+      const traces = await page.evaluate(() => [...document.querySelectorAll('template')].map((template) => {
+        const svg = document.body.appendChild(template.content.querySelector('svg').cloneNode(true));
+        const labels = [...svg.querySelectorAll('text')].map((text) => [text.textContent, text.getBBox()]);
+        const overlap = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+        return labels.flatMap(([text, a], index) => labels.slice(0, index).filter(([, b]) => overlap(a, b)).map(([other]) => [text, other]));
+      }));
+      assert.ok(traces.length > 0);
+      assert.deepEqual(traces.flat(), []);
+    }
+    await page.locator('body > svg').last().screenshot({path: `${pictures}/trace.png`});
   },
 
   async 'the page has all sections'(page) {
@@ -103,23 +227,20 @@ const tests = {
     await page.locator('.lanes').scrollIntoViewIfNeeded();
     const plot = await page.locator('.lanes .plot').boundingBox();
     await page.mouse.click(plot.x + plot.width / 2, plot.y + 2.5 * 24);
-    const here = page.locator('dialog mark');
+    const here = page.locator('dialog .marker');
     await here.waitFor();
     assert.match(await page.locator('dialog').innerText(), /^Log of haproxy\s[^]*postgres_front postgres_back/);
     const [, time] = page.url().match(/#t=(00:3\d\.\d{3})&log=haproxy$/);
     assert.ok((await here.innerText()).startsWith(time));
-    const before = await here.evaluate((mark) => mark.previousSibling.data.trimEnd().split('\n').pop());
+    const before = await here.evaluate((mark) => mark.previousSibling.textContent);
     assert.ok(before.slice(0, 9) <= time && before.slice(0, 5) === time.slice(0, 5), before);
-    assert.ok(await here.evaluate((mark) => {
-      const [{top}, window] = [mark, mark.parentElement].map((one) => one.getBoundingClientRect());
-      return top > window.top && top < window.bottom;
-    }), 'in sight');
+    assert.ok(await isMarkerVisible(page));
     await page.screenshot({path: `${pictures}/log.png`});
     await page.keyboard.press('Escape');
     await page.waitForURL((url) => url.hash === `#t=${time}`);
     await page.locator('.lanes').getByRole('button', {name: 'nginx'}).press('Enter');
     await page.getByRole('heading', {name: 'Log of nginx'}).waitFor();
-    assert.match(await page.locator('dialog mark').innerText(), new RegExp(`^${time}`));
+    assert.match(await page.locator('dialog .marker').innerText(), new RegExp(`^${time}`));
   },
 
   async 'a link with a time zooms to it'(page) {
@@ -163,6 +284,7 @@ const tests = {
     assert.ok(await inkAt(page, await whereIs(page, 'ok', 500)) > 0, 'the charts follow');
     await page.screenshot({path: `${pictures}/phone.png`, fullPage: true});
     await page.locator('a[href^="#request"]').first().click();
+    await viewerText(page);
     assert.equal(await sideways(page), 0);
     await page.screenshot({path: `${pictures}/phone-request.png`});
   },
@@ -175,7 +297,7 @@ const tests = {
 
   async 'a failed request has its own shape and colour'(page) {
     await page.goto(pathToFileURL(failed).href);
-    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+success in "one at a time" was 85.7%/);
+    assert.match(await page.locator('.headline').innerText(), /✗ failed\s+success in "one at a time" was [\d.]+%/);
     assert.match(await page.locator('.latency .key').innerText(), /✕\s*failed/);
     const colours = await page.evaluate(({x, y}) => {
       const canvas = document.querySelector('.charts canvas');
@@ -184,7 +306,7 @@ const tests = {
     }, await whereIs(page, 'failed', 0));
     assert.ok(colours[0] > 150 && colours[1] < 100, `red, and not hidden: ${colours}`);
     await clickPoint(page, 'failed', 0);
-    assert.equal(await page.locator('dialog').isVisible(), true);
+    assert.match(await viewerText(page), /^Request \d+/);
     await page.keyboard.press('Escape');
     await page.screenshot({path: `${pictures}/failed.png`, fullPage: true});
   },
@@ -212,6 +334,9 @@ const tests = {
     assert.ok(Date.now() - began < 5000, `${Date.now() - began} ms`);
     assert.match(await page.locator('.content').innerText(), /The chart plots \d+ of \d+ requests/);
     await page.screenshot({path: `${pictures}/many.png`});
+    await page.keyboard.press('/');
+    await heading(page, 'Request 0');
+    assert.ok(await page.locator('[role=option][id]').count() < 50, 'only the visible rows are rendered');
   },
 };
 

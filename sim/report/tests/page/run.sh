@@ -47,10 +47,21 @@ record.requests = record.requests.flatMap((one) => Array.from({length: 100}, (_,
 fs.writeFileSync(1, JSON.stringify(record));' <"$reports/run.json" >"$reports/many.json"
 "$squall" report "$reports/many.json" --html "$reports/many.html"
 
+# Add markup, a truncated body and a binary body.
+node -e '
+const fs = require("node:fs");
+const record = JSON.parse(fs.readFileSync(0));
+const markup = "</script><img src=x onerror=alert(1)>";
+const request = {headers: [[markup, markup]], body: `{"id":12345678901234567890,"a":"${markup}…`, body_bytes: 9000};
+record.exchanges = {0: {method: markup, url: markup, request, response: [200, {headers: [], body: "", body_bytes: 77}], error: markup}};
+record.log.lines.unshift({at_us: 0, host: markup, text: markup});
+fs.writeFileSync(1, JSON.stringify(record));' <"$reports/run.json" >"$reports/hostile.json"
+"$squall" report "$reports/hostile.json" --html "$reports/hostile.html"
+
 "$squall" run "$system/kill-follower.yaml" --seed 2 --record "$reports/other.json" >/dev/null
 "$squall" compare "$reports/run.json" "$reports/other.json" --html "$reports/compared.html" >/dev/null || [ $? -eq 1 ]
 "$squall" sweep "$system/shrunk-restless.yaml" --seeds 1 --html "$reports/swept.html" >/dev/null 2>&1 || [ $? -eq 1 ]
 "$squall" report sim/report/tests/it/workload.json --html "$reports/workload.html"
 
-NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload}.html
+NODE_PATH=$work/node_modules node sim/report/tests/page/page.js "$reports" "$reports"/{passed,failed,many,compared,swept,workload,hostile}.html
 [ "${1:-}" != --picture ] || cp "$reports/picture.png" docs/src/report.png

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response, header};
+use http::{HeaderMap, HeaderValue, Request, Response, header};
 use squall_clients::http::{Error as CallError, IdlePool};
 use squall_host::net::Net;
 use squall_host::{Host, Mutex};
@@ -117,19 +117,7 @@ impl RequestSender {
         *request.method_mut() = draft.method.clone();
         *request.uri_mut() =
             url.path.parse().map_err(|_| CallError::Address(Default::default()))?;
-        let headers = request.headers_mut();
-        headers
-            .extend(HeaderValue::try_from(url.authority()).ok().map(|host| (header::HOST, host)));
-        headers.insert(header::USER_AGENT, HeaderValue::from_static("squall"));
-        headers.insert(header::ACCEPT, HeaderValue::from_static("*/*"));
-        for (name, value) in &draft.headers {
-            headers.insert(name, value.clone());
-        }
-        if let Some(stored) = cookies.header(url) {
-            let own = headers.get(header::COOKIE).and_then(|own| own.to_str().ok());
-            let all = own.map_or(stored.clone(), |own| format!("{own}; {stored}"));
-            headers.extend(HeaderValue::try_from(all).ok().map(|all| (header::COOKIE, all)));
-        }
+        *request.headers_mut() = request_headers(draft, cookies);
         let origin = self.origin(url).map_err(CallError::Connect)?;
         let (net, idle) = &*origin;
         let response = idle.send((net, &url.host, url.port), &request, BODY_BYTES_MAX).await?;
@@ -152,6 +140,47 @@ impl RequestSender {
         }
         Ok(origin)
     }
+}
+
+/// Returns a network whose connections use TLS with the server `host`, without verifying its
+/// certificate. The error is a user-facing message.
+pub fn tls_net(net: Net, host: &str) -> Result<Net, String> {
+    with_tls(net, host).map_err(|error| error.0)
+}
+
+/// Sends one request to the server of `url` on a new connection, without cookies and redirects.
+pub async fn send_once(
+    net: &Net,
+    url: &HttpUrl,
+    request: &Request<Bytes>,
+    timeout: Duration,
+) -> Result<Response<Bytes>, Failure> {
+    let net = net.clone();
+    let net = if url.is_https { with_tls(net, &url.host).map_err(|_| Failure::Tls)? } else { net };
+    let pool = IdlePool::new(0, Duration::MAX);
+    let response = pool.send((&net, &url.host, url.port), request, BODY_BYTES_MAX);
+    match tokio::time::timeout(timeout, response).await {
+        Ok(Err(CallError::Connect(error))) if is_handshake_error(&error) => Err(Failure::Tls),
+        Ok(result) => result.map_err(|error| failure(&error)),
+        Err(_) => Err(Failure::Timeout),
+    }
+}
+
+/// Returns the headers with which a request is sent.
+pub(super) fn request_headers(draft: &RequestDraft, cookies: &CookieJar) -> HeaderMap {
+    let (url, mut headers) = (&draft.url, HeaderMap::new());
+    headers.extend(HeaderValue::try_from(url.authority()).ok().map(|host| (header::HOST, host)));
+    headers.insert(header::USER_AGENT, HeaderValue::from_static("squall"));
+    headers.insert(header::ACCEPT, HeaderValue::from_static("*/*"));
+    for (name, value) in &draft.headers {
+        headers.insert(name, value.clone());
+    }
+    if let Some(stored) = cookies.header(url) {
+        let own = headers.get(header::COOKIE).and_then(|own| own.to_str().ok());
+        let all = own.map_or(stored.clone(), |own| format!("{own}; {stored}"));
+        headers.extend(HeaderValue::try_from(all).ok().map(|all| (header::COOKIE, all)));
+    }
+    headers
 }
 
 #[cfg(not(feature = "tls"))]

@@ -68,6 +68,12 @@ pub(super) fn check(
         }
         _ => {}
     }
+    if let Some(text) = request.operation.as_ref().and_then(|one| one.confirmed_by.as_ref())
+        && status < 400
+        && !String::from_utf8_lossy(exchange.response.body()).contains(&scope.text(text))
+    {
+        return Err(format!("the body does not contain `{text}`").into());
+    }
     let captured = check_content(request, exchange, reader, scope).map_err(|reason| {
         if is_expected_url {
             Mismatch { reason, is_violation: status < 400 && reader.is_complete() }

@@ -115,7 +115,7 @@ pub(super) fn describe(extractor: &ResponseExtractor) -> String {
 
 /// Returns the value at `path`. With a `*` step the result is a flat array, or `None` if an element
 /// lacks the rest of the path: a partial result would look like lost data.
-fn select(json: &Value, path: &[String]) -> Option<Value> {
+pub(super) fn select(json: &Value, path: &[String]) -> Option<Value> {
     let Some((step, rest)) = path.split_first() else {
         return Some(json.clone());
     };

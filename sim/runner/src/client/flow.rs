@@ -5,17 +5,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 use squall_host::{Host, Shutdown};
-use squall_record::{Failure, HttpResult, Name, Operation, Outcome, PropertyExample};
+use squall_record::{Failure, HttpExchange, HttpResult, Name, Operation, Outcome, PropertyExample};
 use squall_scenario::file::ScenarioClient;
-use squall_scenario::file::client::{FlowRequest, FlowStep, OperationValue, StatusRange};
+use squall_scenario::file::client::{
+    FlowRequest, FlowStep, OperationValue, Pagination, StatusRange,
+};
 use squall_scenario::file::generate::{ID_VARIABLE, USER_VARIABLE};
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::call::{CallFailure, RequestSender};
+use crate::client::capture;
 use crate::client::check::{Accepted, check};
 use crate::client::cookies::CookieJar;
 use crate::client::extract::{Patterns, ResponseReader, normalize};
 use crate::client::generate::VariableGenerator;
+use crate::client::pagination::PageReader;
 use crate::client::results::{StepViolation, step_name};
 use crate::client::session::{ClientSessions, Session};
 use crate::client::template::{Scope, Variables};
@@ -54,6 +58,7 @@ struct Attempt {
     is_unexpected: bool,
     /// The start of the body, if the response violates the step's checks.
     wrong_body: Option<String>,
+    body: Bytes,
 }
 
 impl FlowRunner {
@@ -142,7 +147,17 @@ impl FlowRunner {
                     self.sleep_until(end.map_or(at, |end| end.min(at))).await;
                 }
                 FlowStep::Request(request) => {
-                    let values = self.request(request, self.scope(variables), session).await?;
+                    let values = match &request.paginate {
+                        Some(pagination) => {
+                            self.read_pages(request, pagination, variables.clone(), session).await?
+                        }
+                        None => self.request(request, self.scope(variables), session).await?,
+                    };
+                    for capture in request.capture.iter().filter(|capture| capture.collect) {
+                        if let Some(value) = values.get(&capture.name) {
+                            self.sessions.collect(&capture.name, value);
+                        }
+                    }
                     variables.extend(values.clone());
                     captured.extend(values);
                 }
@@ -174,8 +189,7 @@ impl FlowRunner {
                 record.operation.clone_from(&operation);
             });
             let mut attempt =
-                self.attempt(request, scope, &mut session.cookies, may_have_effect).await;
-            self.recorder.record_outcome(ticket, attempt.result, &attempt.values);
+                self.recorded_attempt(ticket, request, scope, session, may_have_effect).await;
             self.tally(request, ticket, &attempt);
             may_have_effect |= attempt.effect != Outcome::Failed;
             let is_answered = matches!(
@@ -203,17 +217,93 @@ impl FlowRunner {
         }
     }
 
+    /// Requests each page, and attaches the operation to the last request. Returns the values that
+    /// the last accepted response captured, if the read succeeded.
+    async fn read_pages(
+        &self,
+        request: &FlowRequest,
+        pagination: &Pagination,
+        mut variables: Variables,
+        session: &mut Session,
+    ) -> Option<Variables> {
+        let values = match pagination {
+            Pagination::Each { variable } => self.sessions.collected(variable),
+            _ => Vec::new(),
+        };
+        let mut reader = PageReader::new(request, pagination, values);
+        let mut operation = self.invoke(request, self.scope(&variables), session)?;
+        self.sessions.update_tally(&self.name, |tally| tally.has_sent = true);
+        let (mut last, mut captured) = (None, Variables::new());
+        while let Some(page) = reader.next_request(&mut variables) {
+            let scope = self.scope(&variables);
+            let ticket = self.recorder.record_sent(&self.name, Some(scope.recorded(&page)));
+            if last.replace(ticket).is_none() {
+                self.recorder.update(ticket, |record| operation.invoked_us = record.sent_us);
+            }
+            let attempt = self.recorded_attempt(ticket, &page, scope, session, false).await;
+            self.tally(request, ticket, &attempt);
+            session.login.take_if(|_| attempt.needs_login);
+            let output = attempt.accepted.and_then(|accepted| {
+                captured = accepted.captured;
+                let output = accepted.output.filter(|_| attempt.effect == Outcome::Ok);
+                output.ok_or_else(|| format!("status {}", attempt.result))
+            });
+            operation.error = reader.add(attempt.result, output, &attempt.body).err();
+            if self.shutdown.is_requested() {
+                operation.error.get_or_insert_with(|| "the phase ended".to_owned());
+            }
+            if let Some(error) = &operation.error {
+                self.sessions.update_tally(&self.name, |tally| {
+                    let reason = || format!("{}: {error}", step_name(request));
+                    tally.first_rejection.get_or_insert_with(reason);
+                });
+                break;
+            }
+        }
+        let is_ok = operation.error.is_none();
+        operation.complete_index = Some(self.recorder.next_index());
+        (operation.outcome, operation.output) = if is_ok {
+            (Outcome::Ok, reader.elements.into())
+        } else {
+            (Outcome::Failed, Value::Null)
+        };
+        self.recorder.update(last?, |record| record.operation = Some(operation));
+        is_ok.then_some(captured)
+    }
+
+    /// Sends a request once and records the result.
+    async fn recorded_attempt(
+        &self,
+        ticket: Ticket,
+        request: &FlowRequest,
+        scope: Scope<'_>,
+        session: &mut Session,
+        is_repeated: bool,
+    ) -> Attempt {
+        let (cookies, mut captured) = (&mut session.cookies, None);
+        let attempt = self.attempt(request, scope, cookies, is_repeated, &mut captured).await;
+        self.recorder.record_outcome(ticket, attempt.result, &attempt.values);
+        if let Some(exchange) = captured {
+            let error = attempt.accepted.as_ref().err().map(|reason| capture::field(reason));
+            self.recorder.record_exchange(ticket, HttpExchange { error, ..exchange });
+        }
+        attempt
+    }
+
+    /// Sends a request once. Sets `captured` if the run records headers and bodies.
     async fn attempt(
         &self,
         request: &FlowRequest,
         scope: Scope<'_>,
         cookies: &mut CookieJar,
         is_repeated: bool,
+        captured: &mut Option<HttpExchange>,
     ) -> Attempt {
         let draft = match scope.request(request) {
             Ok(draft) => draft,
             Err(why) => return Attempt::failed(Failure::Unexpected, Outcome::Failed, Some(why)),
         };
+        *captured = self.recorder.records_exchanges().then(|| capture::request(&draft, cookies));
         let exchange = match self.sender.call(draft.clone(), &request.expect, cookies).await {
             Ok(exchange) => exchange,
             Err(CallFailure { failure, redirects, detail }) => {
@@ -228,6 +318,9 @@ impl FlowRunner {
                 return Attempt::failed(failure, effect, detail);
             }
         };
+        if let Some(captured) = captured {
+            capture::add_response(captured, &exchange);
+        }
         let (client, body) = (&self.client, exchange.response.body());
         let status = exchange.response.status().as_u16();
         let reader = ResponseReader::new(&exchange.response, &self.patterns);
@@ -262,7 +355,8 @@ impl FlowRunner {
             && (exchange.redirects > 0 || matches!(status, 300..=399 | 401 | 403));
         let is_unexpected = accepted.is_err() && (exchange.redirects > 0 || status < 400);
         let wrong_body = is_violation.then(|| String::from_utf8_lossy(&example(body)).into_owned());
-        Attempt { result, effect, values, accepted, needs_login, is_unexpected, wrong_body }
+        let body = body.clone();
+        Attempt { result, effect, values, accepted, needs_login, is_unexpected, wrong_body, body }
     }
 
     /// Adds an attempt whose outcome has been recorded to the client's tally.
@@ -270,8 +364,16 @@ impl FlowRunner {
         let mut at_us = 0;
         self.recorder.update(ticket, |record| at_us = record.ended_us());
         let has_status = matches!(attempt.result, HttpResult::Status(_));
+        let is_request = |step: &FlowStep| matches!(step, FlowStep::Request(one) if std::ptr::eq(&**one, request));
         self.sessions.update_tally(&self.name, |tally| {
             tally.has_regular_response |= has_status && !attempt.is_unexpected;
+            match attempt.result {
+                HttpResult::Status(401 | 403) => tally.denied_count += 1,
+                HttpResult::Status(..=399) if self.client.flow.iter().any(is_request) => {
+                    tally.denied_count = 0;
+                }
+                _ => {}
+            }
             let Err(reason) = &attempt.accepted else {
                 return;
             };
@@ -376,6 +478,7 @@ impl Attempt {
             needs_login: false,
             is_unexpected: false,
             wrong_body: None,
+            body: Bytes::new(),
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::client::template::RequestDraft;
 pub(super) const REDIRECTS_MAX: u32 = 10;
 
 /// Returns the URL that a response to a request for `from` redirects to, if it is a valid redirect.
-pub(super) fn location(from: &HttpUrl, response: &Response<Bytes>) -> Option<HttpUrl> {
+pub fn location(from: &HttpUrl, response: &Response<Bytes>) -> Option<HttpUrl> {
     if !matches!(response.status().as_u16(), 301..=303 | 307 | 308) {
         return None;
     }

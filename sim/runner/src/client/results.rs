@@ -4,10 +4,13 @@
 use std::collections::BTreeMap;
 
 use squall_record::{Invariant, Property, PropertyExample, PropertyKind};
-use squall_scenario::file::client::{FlowRequest, ResponseCheck};
+use squall_scenario::file::client::{FlowRequest, ResponseCheck, StatusRange};
 use squall_scenario::file::{Scenario, ScenarioClient};
 
 use crate::runner::run_check;
+
+/// The number of denied requests that an expired session does not explain, for each user.
+const DENIED_MAX: u32 = 3;
 
 /// What one client observed during a run.
 #[derive(Default)]
@@ -20,6 +23,8 @@ pub(super) struct FlowTally {
     pub(super) first_rejection: Option<String>,
     /// The reason for the first step that failed without a response.
     pub(super) first_error: Option<String>,
+    /// The number of responses with status 401 or 403 since a step of `flow` last succeeded.
+    pub(super) denied_count: u32,
     /// The first wrong response of each step, by [`step_name`].
     pub(super) violations: BTreeMap<String, StepViolation>,
 }
@@ -48,6 +53,18 @@ impl FlowTally {
             let reason = self.first_rejection.as_deref().or(self.first_error.as_deref());
             let reason = reason.unwrap_or("its load ended before the last step");
             let detail = format!("{name} completed no iteration: {reason}");
+            return vec![run_check("flows-complete", None, detail)];
+        }
+        // Ignoring the status of an expired session must not hide that logins no longer work.
+        let is_ignored = |status| StatusRange::any_contains(&client.ignore_status, status);
+        if self.violations.is_empty()
+            && self.denied_count > DENIED_MAX * client.users
+            && (is_ignored(401) || is_ignored(403))
+        {
+            let count = self.denied_count;
+            let detail = format!(
+                "{name} lost access: {count} requests got status 401 or 403 since its last success"
+            );
             return vec![run_check("flows-complete", None, detail)];
         }
         let results = self.violations.iter().map(|(step, violation)| Invariant {

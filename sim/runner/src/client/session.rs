@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use serde_json::Value;
 use squall_host::Mutex;
 use squall_record::{Invariant, Name};
 use squall_scenario::file::Scenario;
+use squall_scenario::file::client::PAGES_MAX;
 
 use crate::client::cookies::CookieJar;
 use crate::client::results::FlowTally;
@@ -24,6 +26,8 @@ struct Shared {
     /// The sessions of users that are not running, by client and user number.
     suspended: BTreeMap<(Name, u32), Session>,
     tallies: BTreeMap<Name, FlowTally>,
+    /// The distinct values of each capture with `collect`, by variable name.
+    collected: BTreeMap<String, Vec<Value>>,
 }
 
 /// The state that one user retains between iterations.
@@ -49,6 +53,20 @@ impl ClientSessions {
 
     pub(super) fn update_tally(&self, client: &Name, change: impl FnOnce(&mut FlowTally)) {
         change(self.0.lock().tallies.entry(client.clone()).or_default());
+    }
+
+    /// Retains a captured value. Stops at one more value than a read can request, so that the read
+    /// fails instead of omitting items.
+    pub(super) fn collect(&self, variable: &str, value: &Value) {
+        let mut shared = self.0.lock();
+        let values = shared.collected.entry(variable.to_owned()).or_default();
+        if values.len() <= PAGES_MAX && !values.contains(value) {
+            values.push(value.clone());
+        }
+    }
+
+    pub(super) fn collected(&self, variable: &str) -> Vec<Value> {
+        self.0.lock().collected.get(variable).cloned().unwrap_or_default()
     }
 
     /// Returns the next value of `${id}`, starting at 1.

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, header};
 use serde_json::Value;
@@ -50,6 +52,11 @@ impl Scope<'_> {
                 Err(_) => value.clone(),
             };
             headers.push((name.clone(), value));
+        }
+        if let Some((user, password)) = &request.auth {
+            let credentials = STANDARD.encode(self.text(&format!("{user}:{password}")));
+            let value = HeaderValue::try_from(format!("Basic {credentials}"));
+            headers.extend(value.ok().map(|value| (header::AUTHORIZATION, value)));
         }
         Ok(RequestDraft {
             method: request.method.clone(),

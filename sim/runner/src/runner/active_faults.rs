@@ -174,6 +174,14 @@ impl RouteEffect {
     }
 }
 
+/// A fault's target whose later hosts are also affected. See [`SystemUnderTest::is_recurring`].
+pub(super) struct RecurringTarget {
+    pub(super) fault_id: usize,
+    pub(super) name: String,
+    /// For a link fault, whether the target is at the `from` end.
+    pub(super) is_source: bool,
+}
+
 /// All active faults, in the order in which they started.
 pub(super) struct ActiveFaults {
     pub(super) all: Vec<ActiveFault>,
@@ -244,6 +252,40 @@ impl ActiveFaults {
         for node in machines {
             self.refresh_machine(node, &MachineFault::Http(Vec::new()), platform);
         }
+    }
+
+    /// Extends a fault, if it is still active, to the current hosts of a recurring target.
+    pub(super) fn extend(
+        &mut self,
+        target: &RecurringTarget,
+        hosts: &[NodeId],
+        all_hosts: &[NodeId],
+        platform: &dyn Platform,
+    ) {
+        let Some(fault) = self.all.iter_mut().find(|it| it.id == target.fault_id) else { return };
+        match &mut fault.effect {
+            FaultEffect::Links(LinkEffect { between, pairs, .. }) => {
+                let end = if target.is_source { &mut between.from } else { &mut between.towards };
+                let Some(known) = end else { return };
+                let added = Vec::from_iter(hosts.iter().filter(|host| !known.contains(host)));
+                known.extend(added);
+                // Earlier pairs remain, because their packets count as affected.
+                pairs.extend(between.pairs(all_hosts, platform));
+                pairs.sort_unstable();
+                pairs.dedup();
+            }
+            FaultEffect::Machines(known, _) => {
+                let hosts = hosts.iter().map(|host| (target.name.clone(), *host));
+                let added = Vec::from_iter(hosts.filter(|host| !known.contains(host)));
+                if added.is_empty() {
+                    return;
+                }
+                known.extend(added);
+            }
+            FaultEffect::Route(_) | FaultEffect::NoProcess(_) => return,
+        }
+        let effect = fault.effect.clone();
+        self.refresh(&effect, platform);
     }
 
     pub(super) fn begin(&mut self, mut fault: ActiveFault, platform: &dyn Platform) {

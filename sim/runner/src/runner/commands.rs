@@ -313,7 +313,7 @@ impl<'a> CommandRunner<'a> {
         Ok(pods.map(|pod| (pod.member.name.into(), pod.node)).collect())
     }
 
-    /// Compares a command's result with the required one. Returns whether it matches, a description
+    /// Compares a command's result with the expected result. Returns whether it matches, a description
     /// and the evidence.
     fn check(
         &self,

@@ -14,7 +14,9 @@ use squall_record::{Event, Name, TimedEvent};
 use tokio::time::sleep;
 
 use super::Runner;
-use super::active_faults::{ActiveFault, ActiveFaults, FaultEffect, LinkEffect, LinkSet};
+use super::active_faults::{
+    ActiveFault, ActiveFaults, FaultEffect, LinkEffect, LinkSet, RecurringTarget,
+};
 use super::choose::TargetChooser;
 use super::fault_coverage::{FaultCoverage, INSTANT_ID};
 use super::roles::RoleBindings;
@@ -54,6 +56,7 @@ pub(super) struct FaultInjector<'a> {
     missed: BTreeSet<(usize, String)>,
     /// The targets that a step killed or stopped, and that none has started since.
     stopped: BTreeSet<String>,
+    recurring: Vec<RecurringTarget>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +86,7 @@ impl<'a> FaultInjector<'a> {
             numbers: 0,
             missed: BTreeSet::new(),
             stopped: BTreeSet::new(),
+            recurring: Vec::new(),
         };
         faults.machines_changed();
         faults
@@ -92,7 +96,8 @@ impl<'a> FaultInjector<'a> {
     /// hosts or a service's backends, to the current hosts.
     pub(super) fn machines_changed(&mut self) {
         let (links, platform) = (&self.runner.scenario.links, &*self.runner.platform);
-        if links.is_empty() && !self.active.affects_new_hosts() {
+        self.recurring.retain(|target| self.active.has(target.fault_id));
+        if links.is_empty() && !self.active.affects_new_hosts() && self.recurring.is_empty() {
             return;
         }
         let all_hosts = self.all_hosts();
@@ -103,6 +108,9 @@ impl<'a> FaultInjector<'a> {
         }
         self.active.set_normal(normal, platform);
         let system = &*self.runner.system;
+        for target in &self.recurring {
+            self.active.extend(target, &system.nodes(&target.name), &all_hosts, platform);
+        }
         self.active.machines_changed(&all_hosts, system, platform);
         self.coverage.lock().update_targets(&self.active.all);
     }
@@ -190,6 +198,8 @@ impl<'a> FaultInjector<'a> {
                 let place = format!(": {}", describe(links));
                 let effect = self.on_links(self.between(links), vec![*fault], place);
                 self.begin(id, Event::Fault(fault.to_string()), effect, self.ends(links));
+                self.track_recurring(id, links.from.iter().flatten(), true);
+                self.track_recurring(id, links.to.iter().flatten(), false);
             }
             StepAction::Machine(names, fault) => {
                 let nodes = names.iter().flat_map(|name| {
@@ -199,6 +209,7 @@ impl<'a> FaultInjector<'a> {
                 let effect =
                     FaultEffect::Machines(nodes.collect(), fault.clone().with_hits_reset());
                 self.begin(id, Event::Fault(fault.to_string()), effect, AffectedHosts::default());
+                self.track_recurring(id, names.iter(), false);
             }
             StepAction::Reset(links) => {
                 let what = format!("connections reset: {}", describe(links));
@@ -243,6 +254,18 @@ impl<'a> FaultInjector<'a> {
         self.active.begin(fault, &*self.runner.platform);
         if let Some(fault) = self.active.all.last() {
             self.track_fault(fault);
+        }
+    }
+
+    /// Remembers the targets of a fault whose later hosts it also affects.
+    fn track_recurring<'n>(
+        &mut self,
+        fault_id: usize,
+        names: impl Iterator<Item = &'n Located<String>>,
+        is_source: bool,
+    ) {
+        for name in names.filter(|name| self.runner.system.is_recurring(name)) {
+            self.recurring.push(RecurringTarget { fault_id, name: name.value.clone(), is_source });
         }
     }
 
@@ -413,7 +436,16 @@ impl<'a> FaultInjector<'a> {
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
             trials.track_hosts(INSTANT_ID, target, system.nodes(target), &**platform);
         }
-        if !matches!(process, ProcessAction::Kill | ProcessAction::Stop | ProcessAction::Pause) {
+        let lasts = match process {
+            // The kubelet restarts a killed container.
+            ProcessAction::Kill => matches!(
+                self.runner.scenario.system.manifests,
+                squall_scenario::file::SystemManifests::Compose(_)
+            ),
+            ProcessAction::Stop | ProcessAction::Pause => true,
+            _ => false,
+        };
+        if !lasts {
             trials.end_for_target(target, platform.now());
         }
     }
@@ -621,6 +653,9 @@ impl<'a> FaultInjector<'a> {
 type AffectedHosts = (Vec<Name>, Vec<Name>);
 
 fn describe(links: &Links) -> String {
+    if links.from.is_none() && links.to.is_none() {
+        return "all links".to_owned();
+    }
     let [from, towards] = [&links.from, &links.to].map(|names| match names {
         Some(names) => texts(names).join(", "),
         None => "all hosts".to_owned(),

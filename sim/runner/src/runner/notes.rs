@@ -4,9 +4,35 @@
 use std::collections::BTreeMap;
 
 use squall_record::{Event, HttpResult, Invariant, Name, RunRecord};
+use squall_scenario::THE_SYSTEM_STARTS;
 use squall_scenario::file::Scenario;
 
 use super::run_check;
+use crate::diagnosis;
+
+/// Adds the errors in the logs of unhealthy containers to a failed startup check.
+pub(super) fn explain_failed_startup(record: &mut RunRecord) {
+    let mut checks = record.summary.invariants.iter();
+    if let Some(index) = checks.position(|check| check.name == THE_SYSTEM_STARTS) {
+        let hosts = diagnosis::unhealthy_hosts(record, u64::MAX);
+        let detail = &record.summary.invariants[index].detail;
+        let detail = diagnosis::with_log_errors(detail, record, &hosts, u64::MAX);
+        record.summary.invariants[index].detail = detail;
+    }
+}
+
+/// Returns a note with the probable cause if every request before the first fault failed.
+pub(super) fn failures_without_faults(record: &RunRecord) -> Option<String> {
+    let fault_us = record.fault_intervals().first().map(|fault| fault.from_us);
+    let until_us = fault_us.unwrap_or(u64::MAX);
+    let before = record.requests.iter().filter(|one| one.ended_us() < until_us);
+    let last = before.clone().next_back().filter(|_| before.clone().all(|one| !one.is_ok()))?;
+    let mut hosts = diagnosis::unhealthy_hosts(record, until_us);
+    hosts.extend(diagnosis::hosts_with_errors(record, until_us));
+    let period = if fault_us.is_some() { "before the first fault" } else { "without any fault" };
+    let note = format!("every request failed {period}, the last with {}", last.outcome);
+    Some(diagnosis::with_log_errors(&note, record, &hosts, until_us))
+}
 
 /// Returns a note for each container that exited with an unexpected status and was not restarted.
 pub(super) fn crashed_containers(record: &RunRecord) -> Vec<String> {

@@ -56,12 +56,21 @@ impl Runner {
                 sleep(proxy_log::SLACK).await;
                 self.read_databases(&sources, &bounds, offset, recorder, &workloads);
             }
-            let answers = recorder.response_examples(from, to);
+            let mut answers = recorder.response_examples(from, to);
+            squall_scenario::mask_body_credentials(answers.values_mut().flatten());
             let phase = recorder.with_range(from, to, |samples, range| {
                 let phase = &self.scenario.phases[bounds.phase];
                 let (from, to) = (offset + from, offset + to);
-                let mut phase =
-                    expectations::check_phase(phase, from, to, samples, range, &workloads);
+                let check = |samples: &[_], range| {
+                    expectations::check_phase(phase, from, to, samples, range, &workloads)
+                };
+                let mut phase = check(samples, range.clone());
+                let is_ignored = |one: &_| crate::client::is_ignored(&self.scenario.clients, one);
+                if samples[range.clone()].iter().any(is_ignored) {
+                    let mut counted = samples[range].to_vec();
+                    counted.retain(|one| !is_ignored(one));
+                    phase.expectations = check(&counted, 0..counted.len()).expectations;
+                }
                 let (unnoticed, is_all) =
                     trials.lock().ineffective_faults(from, to, &*self.platform);
                 if let Some(why) = unnoticed.first().filter(|_| is_all) {

@@ -56,6 +56,7 @@ async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) 
         progress: progress.clone(),
         seed: fake.seed,
         may_miss: false,
+        records_exchanges: false,
     };
     // Run the scenario as a separate task, as the engine does.
     let reported = tokio::spawn(runner.run()).await.unwrap();

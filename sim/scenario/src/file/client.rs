@@ -4,6 +4,7 @@ mod environment;
 mod extract;
 mod flow;
 mod operation;
+mod pagination;
 mod response;
 mod url;
 
@@ -26,6 +27,7 @@ pub use environment::{ClientEnvironment, encode_form_value, encode_url, is_envir
 pub use extract::ResponseExtractor;
 pub use flow::{BodyTemplate, FlowRequest, FlowStep};
 pub use operation::{OperationTemplate, OperationValue};
+pub use pagination::{PAGES_MAX, Pagination};
 pub use response::{ResponseCapture, ResponseCheck, StatusRange};
 pub use url::HttpUrl;
 
@@ -50,6 +52,10 @@ pub struct ScenarioClient {
     pub follow_redirects: bool,
     /// The statuses which guarantee that a request had no effect.
     pub no_effect: Vec<StatusRange>,
+    /// The statuses that a phase's `expect` and the `recovers` invariant disregard.
+    pub ignore_status: Vec<StatusRange>,
+    /// Whether the client's load is off until a phase or a step turns it on.
+    pub idle: bool,
     /// Whether connections are reused across requests.
     pub keep_alive: bool,
     /// Whether response bodies are stored in the run record, up to a size limit.
@@ -106,6 +112,8 @@ impl ScenarioClient {
             retries: 0,
             follow_redirects: true,
             no_effect: NO_EFFECT.to_vec(),
+            ignore_status: Vec::new(),
+            idle: false,
             keep_alive: false,
             keep_body: false,
             backend: None,
@@ -172,6 +180,9 @@ pub(super) struct RawClient {
     login: Vec<RawFlowStep>,
     /// Prefix for the URLs in `flow` and `login` that start with `/`. Default: none.
     base_url: Option<HttpUrl>,
+    /// The `Host` header of all requests, including those of `login`, for a proxy that routes by
+    /// name. Default: the host of the URL.
+    host: Option<Located<String>>,
     /// Request headers in addition to `host` and `user-agent`, for all requests except those of
     /// `login`. Values may contain `${NAME}` (see `generate`). Default: none.
     #[serde(default, skip_serializing_if = "usual")]
@@ -213,6 +224,12 @@ pub(super) struct RawClient {
     /// Statuses which guarantee that a request had no effect: `[400-499, 503]`. Any other error
     /// status makes its outcome indeterminate. Default: `[400-499]`.
     no_effect: Option<Located<SingleOrMany<StatusRange>>>,
+    /// Statuses that are not a sign of an outage: `[401, 429]`. Such requests are reported, but a
+    /// phase's `expect` and the `recovers` invariant disregard them. Default: none.
+    ignore_status: Option<SingleOrMany<StatusRange>>,
+    /// Send nothing until a `load` turns the client on. Default: false.
+    #[serde(default, skip_serializing_if = "usual")]
+    idle: bool,
     /// Reuse connections across requests. Default: false.
     #[serde(default, skip_serializing_if = "usual")]
     keep_alive: bool,
@@ -249,7 +266,23 @@ pub(super) fn read_all(forms: Vec<RawClient>, problems: &mut FileProblems) -> Ve
             None => clients.push(client),
         }
     }
+    check_collected(&clients, problems);
     clients
+}
+
+/// Reports each `paginate.each` whose variable no client collects.
+fn check_collected(clients: &[ScenarioClient], problems: &mut FileProblems) {
+    let requests = || clients.iter().flat_map(ScenarioClient::requests);
+    for request in requests() {
+        let mut captures = requests().flat_map(|request| &request.capture);
+        if let Some(Pagination::Each { variable }) = &request.paginate
+            && !captures.any(|capture| capture.collect && capture.name == *variable)
+        {
+            let message = format!("no client collects the variable `{variable}`");
+            let help = format!("write `capture: {{json: $.id, as: {variable}, collect: true}}`");
+            problems.add_with_help(request.url.line, message, help);
+        }
+    }
 }
 
 impl RawClient {
@@ -266,7 +299,10 @@ impl RawClient {
         let generated = steps.as_ref().map(|_| generate::read(&self, &templates, problems));
         let mut read_steps = |steps: Vec<RawStep>| -> Vec<FlowStep> {
             let steps = steps.into_iter().filter_map(|step| match step {
-                Either::Left((method, request)) => {
+                Either::Left((method, mut request)) => {
+                    let host =
+                        self.host.iter().map(|host| ("host".to_owned().into(), host.clone()));
+                    request.headers.0.splice(0..0, host);
                     let request = request.read(method, self.base_url.as_ref(), problems)?;
                     Some(FlowStep::Request(Box::new(request)))
                 }
@@ -320,6 +356,8 @@ impl RawClient {
             retries: self.retries.map_or(0, |retries| retries.0),
             follow_redirects: self.follow_redirects.unwrap_or(true),
             no_effect: self.no_effect.map_or(NO_EFFECT.to_vec(), |list| list.value.0),
+            ignore_status: self.ignore_status.map(|list| list.0).unwrap_or_default(),
+            idle: self.idle,
             keep_alive: self.keep_alive,
             keep_body: self.keep_body,
             backend: self.backend,
@@ -371,9 +409,9 @@ impl RawClient {
                 body: self.body.clone(),
                 json: self.json.clone(),
                 form: self.form.clone(),
-                capture: None,
                 expect: self.expect.clone(),
                 operation: self.operation.clone(),
+                ..RawRequest::default()
             };
             return Ok(vec![Either::Left((method.clone(), request))]);
         };
@@ -413,7 +451,8 @@ type RawStep = Either<(Method, RawRequest), Duration>;
 fn templates(requests: &[RawRequest]) -> Vec<TemplateSource> {
     let (mut templates, mut captured) = (Vec::new(), Vec::new());
     for request in requests {
-        templates.extend(request.templates(&captured));
+        let each = request.paginate.as_ref().and_then(|paginate| paginate.each.clone());
+        templates.extend(request.templates(&Vec::from_iter(captured.iter().cloned().chain(each))));
         let captures = request.capture.iter().flat_map(|list| &list.0);
         captured.extend(captures.map(|capture| capture.name.value.clone()));
     }
@@ -437,7 +476,13 @@ pub(super) fn closed_loop(pause: Duration) -> Result<RequestPace, InvalidValue> 
 
 pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
     let single = match &client.flow[..] {
-        [FlowStep::Request(request)] if request.capture.is_empty() => Some(&**request),
+        [FlowStep::Request(request)]
+            if request.capture.is_empty()
+                && request.auth.is_none()
+                && request.paginate.is_none() =>
+        {
+            Some(&**request)
+        }
         _ => None,
     };
     let url = |method| single.filter(|one| one.method == method).map(|one| one.url.clone());
@@ -459,6 +504,7 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         flow: single.is_none().then(|| client.flow.iter().map(Into::into).collect()),
         login: client.login.iter().map(Into::into).collect(),
         base_url: None,
+        host: None,
         headers: request.headers,
         body: request.body,
         json: request.json,
@@ -476,6 +522,10 @@ pub(super) fn to_raw(client: &ScenarioClient) -> RawClient {
         no_effect: non_default(&NO_EFFECT[..], &client.no_effect, |list| {
             SingleOrMany(list.to_vec()).into()
         }),
+        ignore_status: non_default(&[][..], &client.ignore_status, |list| {
+            SingleOrMany(list.to_vec())
+        }),
+        idle: client.idle,
         keep_alive: client.keep_alive,
         keep_body: client.keep_body,
         backend: client.backend.clone(),

@@ -1,5 +1,6 @@
 //! `expect`: assertions on the requests sent during a phase.
 
+mod percentile;
 mod sequence;
 
 use std::borrow::Cow;
@@ -15,6 +16,7 @@ use super::Located;
 use super::values::{BoundedInteger, NonEmptyList, RawNames};
 use crate::units::{Comparison, CountIs, ShareIs, TimeIs};
 
+pub use percentile::LatencyPercentile;
 pub use sequence::RequestRun;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -33,7 +35,7 @@ pub enum ExpectedQuantity {
     OnlyStatus(Vec<u16>),
     /// The exact set of `value`s in successful responses. Every successful response must have one.
     Values(Vec<i64>),
-    /// Fraction of requests with this status or failure (`502`, `timeout`).
+    /// Fraction of requests with this status, status class or failure (`502`, `5xx`, `timeout`).
     StatusShare(String, Comparison),
     /// Fraction of successful responses served by the named backend or database.
     Share(ServingLayer, Located<String>, Comparison),
@@ -44,8 +46,8 @@ pub enum ExpectedQuantity {
     /// Longest interval without a successful response, including those at the start and end of the
     /// phase.
     LongestOutage(Comparison),
-    /// A latency percentile of the requests that got a response, by its name in reports.
-    Latency(&'static str, Comparison),
+    /// A latency percentile of the requests that got a response.
+    Latency(LatencyPercentile, Comparison),
     Requests(Comparison),
     /// Number of requests that did not get a status from 200 to 399.
     Failed(Comparison),
@@ -136,10 +138,11 @@ fn shares(
 }
 
 keys! {
-    /// Percentage of requests with a status from 200 to 399: `100%`, `>= 99%`, `40%..60%`.
-    success: ShareIs, |is| vec![(0, ExpectedQuantity::Success(is.0))];
+    /// Percentage of requests with a status from 200 to 399: `99%` (at least), `40%..60%`,
+    /// `= 50%`. `0%` is exact.
+    success: ShareIs, |is| vec![(0, ExpectedQuantity::Success(is.0.or_higher()))];
     /// The allowed statuses, `[200, 503]`, or the percentage of requests per status or failure:
-    /// `{200: '> 99%', timeout: 0%}`.
+    /// `{200: '> 99%', 5xx: 0%, timeout: 0%}`.
     status: Either<NonEmptyList<BoundedInteger<100, 599>>, Shares>, |status| match status {
         Either::Left(NonEmptyList(only)) => {
             vec![(0, ExpectedQuantity::OnlyStatus(only.into_iter().map(|one| one.0 as u16).collect()))]
@@ -166,37 +169,18 @@ keys! {
     max_latency: TimeIs, |is| vec![(0, ExpectedQuantity::MaxLatency(is.0))];
     /// Longest interval without a successful response: `< 5s`.
     longest_outage: TimeIs, |is| vec![(0, ExpectedQuantity::LongestOutage(is.0))];
-    /// Latency percentiles of the requests that got a response: `{p50: < 5ms, p99: < 1s}`. Also
-    /// accepts `p90` and `max`.
-    latency: OrderedMap<Located<Percentile>, TimeIs>, |all| {
-        let all = all.0.into_iter();
-        all.map(|(which, time)| (which.line, ExpectedQuantity::Latency(which.value.name(), time.0))).collect()
+    /// Latency percentiles of the requests that got a response: `{p50: < 5ms, p99.9: < 1s, max:
+    /// 2s}`. A single condition applies to `max`.
+    latency: Either<TimeIs, OrderedMap<Located<LatencyPercentile>, TimeIs>>, |latency| match latency {
+        Either::Left(time) => vec![(0, ExpectedQuantity::Latency(LatencyPercentile::MAX, time.0))],
+        Either::Right(OrderedMap(all)) => {
+            all.into_iter().map(|(which, time)| (which.line, ExpectedQuantity::Latency(which.value, time.0))).collect()
+        }
     };
     /// Number of requests sent: `>= 100`.
     requests: CountIs, |is| vec![(0, ExpectedQuantity::Requests(is.0))];
     /// Number of requests that do not get a status from 200 to 399: `0`, `< 5`.
     failed: CountIs, |is| vec![(0, ExpectedQuantity::Failed(is.0))];
-}
-
-/// A latency percentile.
-#[derive(Clone, Copy, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-enum Percentile {
-    P50,
-    P90,
-    P99,
-    Max,
-}
-
-impl Percentile {
-    fn name(self) -> &'static str {
-        match self {
-            Self::P50 => "p50",
-            Self::P90 => "p90",
-            Self::P99 => "p99",
-            Self::Max => "max",
-        }
-    }
 }
 
 impl<'de> Deserialize<'de> for RawExpect {
@@ -264,7 +248,7 @@ impl ExpectedQuantity {
             Self::Sequence(runs) => tree(runs),
             Self::StatusShare(name, is) => entry(name, is),
             Self::Share(_, name, is) => entry(name, is),
-            Self::Latency(which, is) => entry(which, is),
+            Self::Latency(which, is) => entry(&which.to_string(), is),
             Self::Success(is)
             | Self::Distinct(_, is)
             | Self::MaxLatency(is)

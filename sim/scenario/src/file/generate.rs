@@ -7,12 +7,13 @@ use std::collections::BTreeSet;
 use http::HeaderValue;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_yaml::{Either, FileProblems, InvalidValue, scalar, suggestion};
+use squall_yaml::{Either, FileProblems, InvalidValue, nearest, scalar, suggestion};
 
 use super::Located;
 use super::client::{RawClient, ScenarioClient, is_environment_name};
 use super::template::{self, TemplatePiece};
 use super::values::RawNames;
+use crate::secrets::is_secret_name;
 
 /// The variables that a client generates for each request. Usually empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -222,8 +223,12 @@ fn check_template(
         Ok(pieces) => pieces,
         Err(reference) => {
             let message = format!("`{reference}` is not a valid placeholder");
-            let help = "write `${NAME}` with a name of letters, digits and `_`; for a literal \
-                dollar sign, use `generate: {dollar: ['$']}`";
+            let help = if reference.contains(":-") {
+                "write `${NAME}`, and set the default in `system.environment` or `.env`"
+            } else {
+                "write `${NAME}` with a name of letters, digits and `_`; for a literal dollar \
+                 sign, use `generate: {dollar: ['$']}`"
+            };
             problems.add_with_help(place.line, message, help);
             return;
         }
@@ -240,7 +245,13 @@ fn check_template(
             if is_built_in || is_environment_name(name) || known.contains(&name) {
                 continue;
             }
-            let help = if known.is_empty() {
+            let help = if is_secret_name(name) && nearest(name, &known).is_none() {
+                format!(
+                    "write `${{{}}}` to read it from `.env`, or add `capture: {{json: $.FIELD, as: {name}}}` to a \
+                     request in `login`",
+                    name.to_ascii_uppercase()
+                )
+            } else if known.is_empty() {
                 format!("define it: `generate: {{{name}: 1..100}}`")
             } else {
                 suggestion(name, &known)

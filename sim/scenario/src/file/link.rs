@@ -117,6 +117,12 @@ pub(super) struct RawLatency {
     correlation: Share,
 }
 
+impl From<Time> for RawLatency {
+    fn from(delay: Time) -> Self {
+        Self { delay, jitter: Time::default(), distribution: None, correlation: Share::default() }
+    }
+}
+
 impl From<RawLatency> for LinkDelay {
     fn from(form: RawLatency) -> Self {
         Self {

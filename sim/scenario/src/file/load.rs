@@ -25,7 +25,10 @@ pub(crate) struct ClientPaces<'a> {
 
 impl<'a> ClientPaces<'a> {
     pub(crate) fn new(clients: &'a [ScenarioClient]) -> Self {
-        Self { clients, now: clients.iter().map(|client| Some(client.pace)).collect() }
+        Self {
+            clients,
+            now: clients.iter().map(|client| (!client.idle).then_some(client.pace)).collect(),
+        }
     }
 
     pub(crate) fn enter(&mut self, phase: &ScenarioPhase) {

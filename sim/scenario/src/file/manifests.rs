@@ -1,5 +1,6 @@
 //! The manifests of the system: `compose`, or `kubernetes` and its related keys.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -8,7 +9,7 @@ use squall_kubernetes::ClusterParameters;
 use squall_yaml::{Either, FileProblems, InvalidValue, OrderedMap, scalar};
 
 use super::Located;
-use super::values::{BoundedInteger, NonEmptyList, RawNames, non_default};
+use super::values::{BoundedInteger, NonEmptyList, RawNames, all, non_default};
 use crate::units::{Share, Time};
 
 /// The manifests that define the system. Paths are relative to the scenario file.
@@ -22,13 +23,36 @@ pub enum SystemManifests {
 /// Kubernetes manifests and the cluster that they are applied to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubernetesManifests {
-    /// One or more files, directories or kustomizations.
+    /// One or more files, directories, kustomizations or charts.
     pub paths: Vec<Located<String>>,
     /// Port forwards for clients that connect to `localhost`.
     pub forward: Vec<PortForward>,
     pub parameters: ClusterParameters,
     /// Namespace in which target names are looked up first.
     pub namespace: Option<Located<String>>,
+    pub helm: HelmSettings,
+}
+
+/// How charts are rendered.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HelmSettings {
+    pub release: Option<String>,
+    /// Values files, relative to the scenario file.
+    pub values: Vec<Located<String>>,
+    pub set: BTreeMap<String, String>,
+}
+
+/// Options of `helm template`, for every chart in `kubernetes`.
+#[derive(Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct RawHelm {
+    /// Name of the release. Default: `release-name`.
+    release: Option<String>,
+    /// Values files, relative to the scenario file. Later ones take precedence. Default: none.
+    values: Option<RawNames>,
+    /// Single values, as for `--set`: `{auth.password: test}`. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    set: BTreeMap<String, String>,
 }
 
 /// The equivalent of one `kubectl port-forward`.
@@ -59,10 +83,11 @@ impl SystemManifests {
         }
     }
 
-    pub fn paths_mut(&mut self) -> &mut [Located<String>] {
+    /// Returns the paths of the manifests and of the values files.
+    pub fn paths_mut(&mut self) -> Vec<&mut Located<String>> {
         match self {
-            Self::Compose(paths) => paths,
-            Self::Kubernetes(kubernetes) => &mut kubernetes.paths,
+            Self::Compose(paths) => paths.iter_mut().collect(),
+            Self::Kubernetes(it) => it.paths.iter_mut().chain(&mut it.helm.values).collect(),
         }
     }
 }
@@ -235,9 +260,13 @@ pub(super) struct RawManifests {
     /// A Compose file, or a list in which each file overrides the previous ones. Set either
     /// `compose` or `kubernetes`.
     compose: Option<RawNames>,
-    /// Kubernetes manifests: files, directories or kustomizations. Alternative to `compose`.
+    /// Kubernetes manifests: files, directories, kustomizations or Helm charts. Alternative to
+    /// `compose`.
     kubernetes: Option<RawNames>,
-    /// Namespace in which target names are looked up first. Kubernetes only. Default: `default`.
+    /// The release name and values of Helm charts. Kubernetes only. Default: the chart's values.
+    helm: Option<RawHelm>,
+    /// Namespace of Helm releases, and in which target names are looked up first. Kubernetes only.
+    /// Default: `default`.
     namespace: Option<Located<String>>,
     /// Ports on `localhost` to forward into the cluster, like `kubectl port-forward`: `{8081:
     /// svc/nginx:80}`. Kubernetes only. Default: none.
@@ -256,6 +285,7 @@ pub(super) fn read(
         ("namespace", forms.namespace.is_some()),
         ("forward", forms.forward.is_some()),
         ("cluster", forms.cluster.is_some()),
+        ("helm", forms.helm.is_some()),
     ];
     match (forms.compose, forms.kubernetes) {
         (Some(file), None) => match of_kubernetes.into_iter().find(|(_, is_there)| *is_there) {
@@ -274,7 +304,9 @@ pub(super) fn read(
                 to_port: value.port,
                 to: Located { line, value: value.to },
             });
+            let RawHelm { release, values, set } = forms.helm.unwrap_or_default();
             Ok(SystemManifests::Kubernetes(Box::new(KubernetesManifests {
+                helm: HelmSettings { release, values: all(values), set },
                 paths: paths.0,
                 forward: forward.collect(),
                 parameters: forms.cluster.unwrap_or_default().parameters(problems),
@@ -302,6 +334,11 @@ pub(super) fn to_raw(manifests: &SystemManifests) -> RawManifests {
             });
             form.kubernetes = NonEmptyList::new(of.paths.clone());
             form.namespace.clone_from(&of.namespace);
+            form.helm = non_default(&HelmSettings::default(), &of.helm, |helm| RawHelm {
+                release: helm.release.clone(),
+                values: NonEmptyList::new(helm.values.clone()),
+                set: helm.set.clone(),
+            });
             form.forward = (!of.forward.is_empty()).then(|| OrderedMap(forward.collect()));
             form.cluster = non_default(
                 &ClusterParameters::default(),

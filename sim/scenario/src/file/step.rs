@@ -34,7 +34,7 @@ pub use disk::ERRORS;
 pub use exec::{DriverMode, ExecStep, WORKLOAD_TIMEOUT};
 pub use kubectl::{KubectlCommand, KubectlVerb};
 pub use links::{LinkEnd, Links};
-use links::{RawLinkEnds, RawLinks, all_links, selected_links};
+use links::{RawLinkEnds, RawLinks, all_links, partitioned_links, selected_links};
 pub(super) use machine::BusyLoops;
 use machine::{RawClockFault, RawDnsFault, RawStressFault};
 
@@ -211,12 +211,12 @@ pub(super) enum RawAction {
     Uncordon(RawNames),
     /// Drop all packets to and from the targets.
     Isolate(RawNames),
-    /// Drop all packets on the selected links.
+    /// Drop all packets on the selected links. `[A, B]` selects the links between A and B.
     Partition(RawLinks),
     /// Drop some of the packets on the selected links.
     Loss(MergedFields<RawLoss, RawLinkEnds>),
-    /// Set the packet latency on the selected links.
-    Latency(MergedFields<RawLatency, RawLinkEnds>),
+    /// Set the packet latency on the selected links. A bare duration applies to all links.
+    Latency(Either<Time, MergedFields<RawLatency, RawLinkEnds>>),
     /// Duplicate some of the packets on the selected links.
     Duplicate(MergedFields<RawProbability, RawLinkEnds>),
     /// Corrupt some of the packets on the selected links.
@@ -303,9 +303,15 @@ impl RawAction {
             Self::Cordon(names) => kubectl::each(names, &KubectlVerb::Cordon),
             Self::Uncordon(names) => kubectl::each(names, &KubectlVerb::Uncordon),
             Self::Isolate(names) => StepAction::Link(all_links(names), LinkFault::Cut),
-            Self::Partition(reach) => StepAction::Link(selected_links(reach)?, LinkFault::Cut),
+            Self::Partition(sides) => StepAction::Link(partitioned_links(sides)?, LinkFault::Cut),
             Self::Loss(loss) => link(loss.own, LinkFault::Loss(loss.common.try_into()?))?,
-            Self::Latency(delay) => link(delay.own, LinkFault::Latency(delay.common.into()))?,
+            Self::Latency(Either::Left(delay)) => {
+                let fault = LinkFault::Latency(RawLatency::from(delay).into());
+                StepAction::Link(Links::between(None, None), fault)
+            }
+            Self::Latency(Either::Right(delay)) => {
+                link(delay.own, LinkFault::Latency(delay.common.into()))?
+            }
             Self::Duplicate(some) => link(some.own, LinkFault::Duplicate(some.common.into()))?,
             Self::Corrupt(some) => link(some.own, LinkFault::Corrupt(some.common.into()))?,
             Self::Reorder(some) => link(some.own, LinkFault::Reorder(some.common.into()))?,
@@ -377,7 +383,12 @@ impl RawAction {
                 RawLinks::Left(names) => Self::Isolate(names),
                 ends => Self::Partition(ends),
             },
-            LinkFault::Latency(delay) | LinkFault::Delay(delay) => Self::Latency(on(links, delay)),
+            LinkFault::Latency(delay) if *links == Links::between(None, None) => {
+                Self::Latency(Either::Left(Time(delay.latency)))
+            }
+            LinkFault::Latency(delay) | LinkFault::Delay(delay) => {
+                Self::Latency(Either::Right(on(links, delay)))
+            }
             LinkFault::Loss(loss) => Self::Loss(on(links, loss)),
             LinkFault::Duplicate(chance) => Self::Duplicate(on(links, chance)),
             LinkFault::Corrupt(chance) => Self::Corrupt(on(links, chance)),

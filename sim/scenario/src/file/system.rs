@@ -96,7 +96,8 @@ pub(super) struct SystemOptions {
     /// manifests.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     scale: BTreeMap<String, Located<BoundedInteger<1, REPLICAS_MAX>>>,
-    /// Services or workloads to leave out. Dependencies on them are dropped. Default: none.
+    /// Services, workloads or Kubernetes objects (`KIND/NAME`, `KIND/*`) to leave out. Dependencies
+    /// on them are dropped. Default: none.
     exclude: Option<RawNames>,
     /// Indexes of the thread preemptions to perform. A preemption interrupts a thread of an
     /// unmodified program between syscalls. `squall shrink` writes this key. `[]` makes runs faster

@@ -10,6 +10,7 @@ use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext, Stu
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes as kubernetes;
+use squall_kubernetes::plan::WorkloadKind;
 
 use super::{ManifestSource, ProgramRegistry, SystemOutline, stubs};
 use crate::file::KubectlVerb;
@@ -146,7 +147,12 @@ pub(super) fn project(
     for file in files {
         let path = directory.join(&file.value);
         if !path.is_file() {
-            return Err(missing(scenario, file.line, "Compose file", &path).into());
+            let mut error = missing(scenario, file.line, "Compose file", &path);
+            let mut defaults = compose::DEFAULT_FILE_NAMES.iter();
+            if let Some(name) = defaults.find(|name| directory.join(name).is_file()) {
+                error.add_help(&format!("did you mean `{name}`?"));
+            }
+            return Err(error.into());
         }
         paths.push(path.display().to_string());
     }
@@ -180,22 +186,59 @@ fn plan_kubernetes(
     let mut paths = Vec::new();
     for path in &of.paths {
         let full = directory.join(&path.value);
-        if !full.exists() {
+        if !full.exists() && !kubernetes::represents_directory(&full) {
             problems.push(missing(scenario, path.line, "manifest", &full));
         }
         paths.push(full.display().to_string());
     }
+    let mut values = Vec::new();
+    for path in &of.helm.values {
+        let full = directory.join(&path.value);
+        if !full.exists() {
+            problems.push(missing(scenario, path.line, "values file", &full));
+        }
+        values.push(full.display().to_string());
+    }
     Diagnostics::check(problems)?;
-    let manifests = kubernetes::read(&paths, source)?;
+    let options = kubernetes::ManifestOptions {
+        chart: kubernetes::ChartOptions {
+            release: of.helm.release.clone(),
+            namespace: of.namespace.as_ref().map(|namespace| namespace.value.clone()),
+            values,
+            set: of.helm.set.clone(),
+        },
+        exclude: scenario.system.exclude.iter().map(|name| name.value.clone()).collect(),
+    };
+    let manifests = kubernetes::read_with(&paths, source, &options)?;
+    Diagnostics::check(unknown_objects(scenario, &manifests.references))?;
     let Some(around) = around else {
         return Ok(None);
     };
     let mut plan = kubernetes::plan::plan(&manifests, around, &images(scenario))?;
-    let names: Vec<String> = plan.workloads.iter().map(|w| w.name.clone()).collect();
+    let mut names: Vec<String> = plan.workloads.iter().map(|w| w.name.clone()).collect();
+    // Excluded objects, and excluded workloads that have errors, are not in the plan.
+    let references = manifests.references.iter().filter_map(|it| it.split_once('/'));
+    let is_workload = |kind: &str| {
+        ["CronJob", "DaemonSet", "Deployment", "Job", "Pod", "StatefulSet"].contains(&kind)
+    };
+    let workloads = references.filter(|(kind, _)| is_workload(kind)).map(|(_, name)| name);
+    let workloads: Vec<&str> = workloads.collect();
+    let is_known = |name: &String| name.contains('/') || workloads.contains(&name.as_str());
+    names.extend(options.exclude.into_iter().filter(is_known));
     let system = &scenario.system;
     Diagnostics::check(unknown(scenario, &names, "workload", "the manifests"))?;
+    plan.count_daemon_pods(&of.parameters.nodes);
     for workload in &mut plan.workloads {
         if let Some(replicas) = system.scale.get(&workload.name) {
+            if matches!(workload.kind, WorkloadKind::DaemonSet(_) | WorkloadKind::CronJob(_)) {
+                let origin = Origin::new(scenario.file.clone(), replicas.line);
+                let (name, kind) = (&workload.name, workload.kind.name());
+                let error =
+                    Diagnostic::at(origin, format!("{name} is a {kind}: it cannot be scaled"));
+                return Err(error
+                    .help("use `exclude`, or `cluster: {nodes: N}` for a DaemonSet")
+                    .into());
+            }
             Arc::make_mut(workload).replicas = replicas.value;
         }
     }
@@ -237,6 +280,19 @@ fn unknown(scenario: &Scenario, names: &[String], unit: &str, manifests: &str) -
             let origin = Origin::new(scenario.file.clone(), line);
             let message = format!("no {unit} `{name}` is defined in {manifests}");
             Diagnostic::at(origin, message).help(squall_yaml::suggestion(name, names))
+        })
+        .collect()
+}
+
+/// Returns an error for each `KIND/NAME` in `exclude` that matches none of `references`.
+fn unknown_objects(scenario: &Scenario, references: &[String]) -> Vec<Diagnostic> {
+    let patterns = scenario.system.exclude.iter().filter(|name| name.contains('/'));
+    patterns
+        .filter(|pattern| !references.iter().any(|it| kubernetes::matches_object(pattern, it)))
+        .map(|pattern| {
+            let origin = Origin::new(scenario.file.clone(), pattern.line);
+            let message = format!("no object `{}` is defined in the manifests", pattern.value);
+            Diagnostic::at(origin, message).help(squall_yaml::suggestion(pattern, references))
         })
         .collect()
 }

@@ -2,7 +2,8 @@
 //!
 //! `system.environment` overrides `.env`, as it does for Compose files, so that the clients and the
 //! system get the same values. The process environment supplies the remaining variables, but only
-//! those that the user allows: a client sends them to the project's own programs.
+//! those that the user allows: a client sends them to the project's own programs. The
+//! containers' variables have the lowest precedence.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,8 +11,10 @@ use std::path::{Path, PathBuf};
 use squall_container::FileSource;
 use squall_container::values::env_file;
 use squall_host::{Diagnostic, Origin};
+use squall_kubernetes::plan::EnvValue;
 use squall_yaml::FileProblems;
 
+use super::{PlannedSystem, ScenarioPlan};
 use crate::file::client::ClientEnvironment;
 use crate::file::{Scenario, SystemManifests};
 
@@ -20,6 +23,7 @@ pub(super) fn resolve(
     directory: &Path,
     source: &FileSource,
     allowed: &[String],
+    containers: &BTreeMap<String, String>,
     problems: &mut FileProblems,
 ) {
     let path = dotenv_path(scenario, directory);
@@ -39,18 +43,62 @@ pub(super) fn resolve(
             let is_allowed = allowed.contains(&name) || !source.is_confined();
             let inherited = || std::env::var(&name).ok().filter(|_| is_allowed);
             let value = defined.remove(&name).or_else(inherited);
+            let value = value.or_else(|| containers.get(&name).cloned());
             if value.is_none() {
                 let message = format!("the environment variable `{name}` is not set");
                 let help = format!(
                     "add it to {}, or export it and pass `--allow-env {name}`",
                     path.display()
                 );
-                problems.add_with_help(client.name.line, message, help);
+                let line = find_use(&scenario.file, source, client.name.line, &name);
+                problems.add_with_help(line.unwrap_or(client.name.line), message, help);
             }
             Some((name, value?))
         });
         client.environment = ClientEnvironment::new(values.collect());
     }
+}
+
+impl ScenarioPlan {
+    /// Returns the variables of the project in `directory` that a client can use.
+    pub fn client_variables(&self, directory: &Path) -> BTreeMap<String, String> {
+        let (path, own) =
+            (dotenv_path(&self.scenario, directory), &self.scenario.system.environment);
+        let mut variables = self.cluster.variables();
+        let dotenv = read_dotenv(&path, &self.permissions.source(directory), own);
+        variables.extend(dotenv.unwrap_or_default().into_iter().chain(own.clone()));
+        variables
+    }
+}
+
+impl PlannedSystem {
+    /// Returns the variables that the manifests set. Of several values, the last one wins.
+    pub(super) fn variables(&self) -> BTreeMap<String, String> {
+        match self {
+            Self::Compose(plan) => {
+                plan.services.iter().flat_map(|service| service.environment.clone()).collect()
+            }
+            Self::Kubernetes(plan, _) => {
+                let containers = plan.workloads.iter().flat_map(|one| &one.template.containers);
+                let variables = containers.flat_map(|container| &container.env);
+                let values = variables.filter_map(|(name, value)| match value {
+                    EnvValue::Text(text) | EnvValue::Literal(text) => {
+                        Some((name.clone(), text.clone()))
+                    }
+                    EnvValue::Field(_) => None,
+                });
+                values.collect()
+            }
+        }
+    }
+}
+
+/// Returns the first line of `file`, from `first_line` on, that uses a variable. Parsed headers and
+/// bodies have no line numbers.
+fn find_use(file: &str, source: &FileSource, first_line: u32, name: &str) -> Option<u32> {
+    let (text, reference) = (source.read_text(file).ok()?, format!("${{{name}}}"));
+    let mut lines = (1..).zip(text.lines());
+    lines.find(|(number, line)| *number >= first_line && line.contains(&reference)).map(|it| it.0)
 }
 
 /// Returns the path of `.env`: next to the first Compose file, or else next to the scenario.

@@ -18,6 +18,8 @@ pub struct PlanInputs {
     pub directory: PathBuf,
     /// The files that were read, except the scenario file.
     pub files: BTreeSet<PathBuf>,
+    /// The output of `helm` and `kustomize`.
+    pub rendered: Vec<String>,
     /// The root directories of the images that were found. The key is the image's reference or, for
     /// a built image, `of SERVICE`, because that reference contains the project directory's name.
     pub images: BTreeMap<String, PathBuf>,
@@ -66,6 +68,7 @@ impl InputRecorder {
         };
         inputs.directory = directory.to_owned();
         inputs.files.extend(source.files_read().into_keys().map(PathBuf::from));
+        inputs.rendered.extend(source.generated().into_values());
         for step in scenario.phases.iter().flat_map(|phase| &phase.steps) {
             if let StepAction::Chaos(applied) = &step.action {
                 let documents = applied.documents.iter().flatten();

@@ -285,6 +285,8 @@ impl TargetLookup<'_> {
         let mut help = format!("{unit}s: {}", known.join(", "));
         if self.clients.contains(&name.value) {
             help = format!("it is a client; {help}");
+        } else if name.contains(',') {
+            help = format!("write a list in brackets: `[{}]`; {help}", name.value);
         } else if let Some(near) = squall_yaml::nearest(&name.value, &known) {
             help = format!("did you mean `{near}`? {help}");
         }

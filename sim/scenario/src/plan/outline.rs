@@ -50,6 +50,8 @@ pub struct OutlineUnit {
     pub pods: Vec<String>,
     /// The services or workloads that this one depends on, or that depend on it.
     pub peers: Vec<String>,
+    /// The peers that this one depends on.
+    pub dependencies: Vec<String>,
 }
 
 /// Orchestrator-specific terms and help lines for error messages.
@@ -166,7 +168,7 @@ impl SystemOutline {
             let first = workload.kind.first_number();
             let numbers: Vec<u32> = (first..first + workload.replicas).collect();
             let unit = OutlineUnit::new(&workload.name, programs.collect(), &numbers);
-            let is_job = matches!(workload.kind, kubernetes::WorkloadKind::Job(_));
+            let is_job = workload.kind.is_job();
             OutlineUnit { runs_images, is_job, ..unit }
         });
         let node_ports = services.iter().flat_map(|service| &service.ports);
@@ -218,6 +220,8 @@ fn with_peers(
             other != name && (pairs.contains(&(name, other)) || pairs.contains(&(other, name)))
         };
         unit.peers = names.iter().filter(is_peer).cloned().collect();
+        let dependencies = unit.peers.iter().filter(|peer| pairs.contains(&(name, peer)));
+        unit.dependencies = dependencies.cloned().collect();
     }
     units
 }

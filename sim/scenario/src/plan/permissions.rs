@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use squall_container::{FileSource, ProjectBoundary, REAL};
+use squall_container::{FileSource, ProjectBoundary, PullPolicy, REAL};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
 use super::ProgramRegistry;
-use crate::file::Scenario;
+use crate::file::{ComposeSelection, Scenario};
 
 /// What a project may use in addition to its own files. It comes from the command line or from
 /// test code, never from a file of the project.
@@ -18,6 +18,10 @@ pub struct ProjectPermissions {
     pub variables: Vec<String>,
     /// Whether the project's Dockerfiles must not be built.
     pub forbids_builds: bool,
+    /// The pull policy that overrides those of the manifests.
+    pub pull: Option<PullPolicy>,
+    /// Whether a generated scenario may send writes on a real platform.
+    pub allows_writes: bool,
 }
 
 impl ProjectPermissions {
@@ -45,10 +49,18 @@ impl ProgramRegistry {
         path: &Path,
         variant: Option<&str>,
     ) -> Result<Scenario, Diagnostics> {
+        self.open_scenario_with(path, variant, &ComposeSelection::default())
+    }
+
+    /// Like [`Self::open_scenario`], with further Compose files and profiles.
+    pub fn open_scenario_with(
+        &self,
+        path: &Path,
+        variant: Option<&str>,
+        selection: &ComposeSelection,
+    ) -> Result<Scenario, Diagnostics> {
         let source = self.source(path.parent().unwrap_or(Path::new("")));
-        let programs = self.confined_to(&source);
-        let ports = |project: &_| programs.host_network_ports(project);
-        Scenario::open_from(&source, path, variant, &self.invariants, &ports)
+        Scenario::open_from(&source, path, variant, selection, &self.invariants)
     }
 
     /// Returns a registry whose guests can mount only what `source` may read.

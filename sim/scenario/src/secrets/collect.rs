@@ -21,7 +21,7 @@ use crate::file::write::write;
 use crate::plan::{ManifestSource, PlannedSystem};
 
 /// The placeholder of a secret that has no name.
-const UNNAMED: &str = "***";
+pub(super) const UNNAMED: &str = "***";
 
 /// The length from which a URL's user name is considered a token, and a word in a PEM block is
 /// considered key material.
@@ -131,7 +131,8 @@ impl SecretCollector {
 
     /// Scans every file that `source` has read. `overrides` take precedence over `.env`.
     fn scan_files(&mut self, source: &FileSource, overrides: &BTreeMap<String, String>) {
-        let files = source.files_read();
+        let mut files = source.files_read();
+        files.extend(source.generated());
         for (path, text) in files.iter().filter(|(path, _)| file_name(path) == ".env") {
             let variables = self.scan_assignments(path, text);
             self.variables.extend(variables);
@@ -172,7 +173,8 @@ impl SecretCollector {
             let line = ["export ", "ENV ", "ARG "]
                 .iter()
                 .fold(line, |line, keyword| line.strip_prefix(keyword).unwrap_or(line));
-            let Some((name, _)) = line.split_once('=') else { continue };
+            let is_separator = |c| c == '=' || (c == ':' && is_env_file);
+            let Some((name, _)) = line.split_once(is_separator) else { continue };
             // In other files, an indented or spaced assignment is source code.
             if !is_env_file && (name.contains(char::is_whitespace) || !is_secret_name(name)) {
                 continue;
@@ -298,8 +300,13 @@ impl SecretCollector {
         }
     }
 
-    /// Records the passwords in URLs, and PEM private keys.
+    /// Records the passwords in URLs and ODBC connection strings, and PEM private keys.
     fn scan_text(&mut self, text: &str) {
+        for (name, rest) in text.split(';').skip(1).filter_map(|pair| pair.split_once('=')) {
+            if name.trim().eq_ignore_ascii_case("pwd") && !rest.starts_with('$') {
+                self.add(rest.split(['\n', '"', '\'', ',', '}']).next().unwrap_or(rest), UNNAMED);
+            }
+        }
         for url in text.split("://").skip(1) {
             let Some((userinfo, host)) = split_authority(url) else {
                 continue;
@@ -379,11 +386,11 @@ fn yaml_documents(path: &str, text: &str) -> Vec<YamlNode> {
     if !is_yaml && !text.contains("apiVersion") {
         return Vec::new();
     }
-    let single = squall_yaml::parse(path, text).map(|root| vec![root]);
+    let single = squall_compose::parse_yaml(path, text).map(|root| vec![root]);
     single.or_else(|_| squall_yaml::parse_all(path, text)).unwrap_or_default()
 }
 
-fn may_contain_secrets(file_name: &str) -> bool {
+pub(super) fn may_contain_secrets(file_name: &str) -> bool {
     [".pem", ".key", ".env"].iter().any(|end| file_name.ends_with(end))
         || file_name.starts_with("id_")
         || is_secret_name(file_name.trim_end_matches(".txt"))

@@ -35,8 +35,12 @@ const COMMON_WORDS: &str = "12345678 123456 admin basic bearer changeme database
     passwd password postgres postgresql production rabbitmq real redis requests required root \
     secret session staging stub test testing token true trust user";
 
+/// Endings of names that denote a credential in an HTTP message, but not in a configuration file.
+const CREDENTIAL_ENDINGS: &str =
+    "authorization csrf jwt otp sessid session sessionid signature tokens xsrf";
+
 /// Returns true if a variable, option or key with this name holds a secret.
-pub(super) fn is_secret_name(name: &str) -> bool {
+pub(crate) fn is_secret_name(name: &str) -> bool {
     let mut words = words(name);
     while words.pop_if(|word| is_in(SUFFIX_WORDS, word)).is_some() {}
     let Some((last, others)) = words.split_last() else {
@@ -65,6 +69,16 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     after_address.any(is_secret_word)
         || is_qualified
         || ((is_in(SECRET_LAST_WORDS, last) || is_compound) && !is_ordinary)
+}
+
+/// Returns true if an HTTP header, parameter or field with this name holds a credential.
+pub(super) fn is_credential_name(name: &str) -> bool {
+    // The brackets of a form field such as `user[password]`.
+    let name = name.replace("%5B", " ").replace("%5D", " ");
+    let joined = words(&name).concat();
+    is_secret_name(&name)
+        || is_in("sid sig", &joined)
+        || CREDENTIAL_ENDINGS.split(' ').any(|ending| joined.ends_with(ending))
 }
 
 /// Returns true if `value` only repeats a word of `name`, as in `CART_COOKIE=cart`.

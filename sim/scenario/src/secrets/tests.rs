@@ -123,3 +123,13 @@ fn lists_urls_and_multi_line_values_are_masked_but_ordinary_words_are_not() {
     let text = "new session for a cart at web:8080/users/";
     assert_eq!(secrets.masked(text), text);
 }
+
+#[test]
+fn passwords_in_connection_strings_and_response_bodies_are_masked() {
+    let variables = "DB=Server=db;Uid=sa;Pwd=value-1;Port=1";
+    let secrets = from_files(&[("compose.yaml", "services: {a: {image: a}}"), (".env", variables)]);
+    assert_eq!(secrets.masked("value-1"), "***");
+    let mut body = r#"{"access_token":"value-2","id":1}"#.to_owned();
+    super::mask_body_credentials([&mut body]);
+    assert_eq!(body, r#"{"access_token":"***","id":1}"#);
+}

@@ -156,7 +156,7 @@ fn service_panic_fails_the_run_and_reports_its_seed() {
         &text,
         &[
             "broken, seed 6\n",
-            "FAIL   the-system-starts   container test-api-1 exited with status 101: panicked: a defect of the service at ",
+            "FAIL   the-system-starts   container test-api-1 exited with status 101 during startup: panicked: a defect of the service at ",
             "library.rs:",
             "replay: SQUALL_SEED=6 SQUALL_TRACE=",
         ],

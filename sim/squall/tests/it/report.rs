@@ -48,7 +48,9 @@ fn report_shows_why_a_service_failed_to_start() {
     test.invariant(EveryRequestAnswered);
     assert_contains(
         &fails(&test),
-        &["test-shop-1 exited with status 1: looking for the database; failed to lookup"],
+        &[
+            "test-shop-1 exited with status 1 during startup: looking for the database; failed to lookup",
+        ],
     );
 }
 

@@ -25,7 +25,8 @@ pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
         .current_dir(directory)
         .env_remove("JOB_COMPLETION_INDEX")
         .env_remove("CLICOLOR_FORCE")
-        // Do not use the local machine's container images.
+        // Contact no registry, and do not use the local machine's container images.
+        .env("SQUALL_PULL", "never")
         .env("SQUALL_ENGINES", "");
     command
 }

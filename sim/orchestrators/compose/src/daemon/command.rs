@@ -41,6 +41,7 @@ impl Compose {
                 member.manually_stopped |= service.restart == ComposeRestartPolicy::UnlessStopped
                     || stop_signal.is_none_or(|name| ProcessSignal::parse(name) == Some(signal));
             }
+            self.inner.publish_action(node, "kill");
             self.inner.machine.signal(node, MachineSignal::Main(signal));
         }
         Ok(())
@@ -77,8 +78,11 @@ impl Compose {
     pub async fn restart(&self, target: &str) -> Result<(), String> {
         let restart = |node| async move {
             self.inner.stop(node).await?;
-            self.inner.start_manually(node).await
+            self.inner.start_manually(node).await?;
+            self.inner.publish_action(node, "restart");
+            Ok(())
         };
+        self.mark_dependents(target);
         self.each(target, restart).await?;
         self.restart_dependents(target).await
     }
@@ -86,15 +90,33 @@ impl Compose {
     /// `docker compose up --force-recreate`: replaces each container, keeping only its volumes,
     /// then restarts dependents that set `restart: true` under `depends_on`.
     pub async fn recreate(&self, target: &str) -> Result<(), String> {
+        self.mark_dependents(target);
         self.stop(target).await?;
         for node in self.nodes(target)? {
-            if let Some(member) = self.inner.lock().member(node) {
+            if let Some(member) = self.inner.lock().member_mut(node) {
+                member.recreations += 1;
                 let kept = &member.container.service.kept_directories;
                 self.inner.machine.reset_disk(node, kept);
             }
             self.inner.start_manually(node).await?;
         }
         self.restart_dependents(target).await
+    }
+
+    /// Marks the containers that [`Compose::restart_dependents`] will restart.
+    fn mark_dependents(&self, target: &str) {
+        let mut state = self.inner.lock();
+        let mut services = vec![target.to_owned()];
+        while let Some(service) = services.pop() {
+            for (dependent, _) in state.plan.restart_dependents(&service) {
+                for member in &mut state.members {
+                    if member.container.service.name == dependent && !member.is_restart_pending {
+                        member.is_restart_pending = true;
+                        services.push(dependent.clone());
+                    }
+                }
+            }
+        }
     }
 
     fn restart_dependents(&self, target: &str) -> BoxFuture<'_, Result<(), String>> {
@@ -168,7 +190,13 @@ impl Compose {
                 let others: Vec<_> = others.map(|m| m.container.clone()).collect();
                 let container = state.plan.additional_container(&plan, number, &others);
                 let container = container.map_err(|problems| problems.to_string())?;
-                let node = add_node(&*self.inner.machine, &container, &mut state.docker_host);
+                let state = &mut *state;
+                let node = add_node(
+                    &*self.inner.machine,
+                    &container,
+                    &state.members,
+                    &mut state.docker_host,
+                );
                 state.members.push(SupervisedContainer::new(container, node, &self.inner.daemon));
                 to_start.push(node);
             }
@@ -195,7 +223,9 @@ impl Compose {
     fn running(&self, target: &str) -> Result<Vec<NodeId>, String> {
         let state = self.inner.lock();
         let mut nodes = state.targets(target)?;
-        nodes.retain(|&node| state.member(node).is_some_and(SupervisedContainer::has_process));
+        nodes.retain(|&node| {
+            state.member(node).is_some_and(|it| it.has_process() || it.is_detached)
+        });
         if nodes.is_empty() { Err(format!("container {target} is not running")) } else { Ok(nodes) }
     }
 }
@@ -210,6 +240,7 @@ impl ComposeSupervisor {
         };
         member.manually_stopped = true;
         member.start_again = false;
+        member.is_restart_pending = false;
         if matches!(member.phase, ContainerPhase::Starting | ContainerPhase::NoProcess) {
             member.generation += 1;
             drop(state);
@@ -234,11 +265,13 @@ impl ComposeSupervisor {
         if !self.mark_manually_stopped(node) {
             return Ok(());
         }
+        self.publish_action(node, "kill");
         self.machine.signal(node, MachineSignal::Kill);
         self.until_down(node, KILL_TIMEOUT).await
     }
 
     async fn stop(&self, node: NodeId) -> Result<(), String> {
+        self.run_stop_hooks(node).await?;
         let grace = self.lock().member(node).map(|member| {
             let service = &member.container.service;
             // A SIGKILL stop signal skips the grace period.
@@ -263,24 +296,28 @@ impl ComposeSupervisor {
         };
         let signal = signal.as_deref().unwrap_or("SIGTERM");
         self.record_note(node, &format!("docker stop: {signal}"));
+        self.publish_action(node, "kill");
         self.machine.signal(node, MachineSignal::Terminate);
         if phase == Some(ContainerPhase::Paused) {
             // A frozen process cannot handle the signal.
             self.machine.signal(node, MachineSignal::Continue);
         }
-        if self.until_down(node, grace).await.is_ok() {
-            return Ok(());
+        if self.until_down(node, grace).await.is_err() {
+            self.record_note(node, "docker stop: grace period expired, sending SIGKILL");
+            self.publish_action(node, "kill");
+            // Calling `kill` would discard a start requested in the meantime.
+            self.machine.signal(node, MachineSignal::Kill);
+            self.until_down(node, KILL_TIMEOUT).await?;
         }
-        self.record_note(node, "docker stop: grace period expired, sending SIGKILL");
-        // Calling `kill` would discard a start requested in the meantime.
-        self.machine.signal(node, MachineSignal::Kill);
-        self.until_down(node, KILL_TIMEOUT).await
+        self.publish_action(node, "stop");
+        Ok(())
     }
 
     async fn start_manually(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
         let ending = {
             let mut state = self.lock();
             match state.member_mut(node) {
+                Some(member) if member.is_detached => return Ok(()),
                 Some(member) if member.has_process() => {
                     member.start_again = member.manually_stopped;
                     return Ok(());
@@ -323,7 +360,7 @@ impl ComposeSupervisor {
         };
         {
             let mut state = self.lock();
-            let Some(member) = state.member_mut(node) else {
+            let Some(member) = state.member_mut(node).filter(|member| !member.is_detached) else {
                 return Ok(());
             };
             if member.phase == phase {
@@ -331,6 +368,7 @@ impl ComposeSupervisor {
                 return Err(format!("container {name} is {not}paused"));
             }
             member.phase = phase;
+            member.was_paused = true;
             member.stop_monitor();
         }
         self.record_note(node, command);

@@ -45,6 +45,17 @@ pub(super) struct SupervisedContainer {
     pub(super) start_again: bool,
     /// Whether the `post_start` hooks have yet to complete for the first time.
     pub(super) has_pending_hooks: bool,
+    /// Whether other containers can join the container's network namespace.
+    pub(super) has_namespace: bool,
+    /// Whether the owner of the container's network namespace has stopped; see [`super::namespace`].
+    pub(super) is_detached: bool,
+    /// Whether a command that restarts a dependency will restart this container next.
+    pub(super) is_restart_pending: bool,
+    /// Whether the container was paused after its last successful healthcheck. Docker reports it as
+    /// unhealthy.
+    pub(super) was_paused: bool,
+    /// The number of times that the container was recreated.
+    pub(super) recreations: u32,
     pub(super) started_at: Option<Instant>,
     pub(super) monitor: Option<AbortHandle>,
     /// The process's last output before a nonzero exit.
@@ -76,6 +87,11 @@ impl SupervisedContainer {
             restarts: 0,
             manually_stopped: false,
             start_again: false,
+            has_namespace: false,
+            is_detached: false,
+            is_restart_pending: false,
+            was_paused: false,
+            recreations: 0,
             started_at: None,
             monitor: None,
             last_output: String::new(),
@@ -97,9 +113,14 @@ impl SupervisedContainer {
 
     /// Describes the exit status and the last output.
     pub(super) fn describe_exit(&self, status: i32) -> String {
-        match self.last_output.as_str() {
-            "" => format!("exited with status {status}"),
-            output => format!("exited with status {status}: {output}"),
+        format!("exited with status {status}{}", self.output_suffix())
+    }
+
+    /// Returns a colon and the last output on one line, or nothing if there was no output.
+    pub(super) fn output_suffix(&self) -> String {
+        match Vec::from_iter(self.last_output.split_whitespace()).join(" ").as_str() {
+            "" => String::new(),
+            output => format!(": {output}"),
         }
     }
 
@@ -162,7 +183,8 @@ impl ComposeSupervisor {
             return false;
         };
         tokio::time::sleep(NETWORK_SETUP).await;
-        if self.generation(node) != Some(begun) || !self.connect(node) {
+        if self.generation(node) != Some(begun) || !self.join_namespace(node) || !self.connect(node)
+        {
             return false;
         }
         let connected = self.generation(node);
@@ -210,6 +232,7 @@ impl ComposeSupervisor {
         };
         member.generation += 1;
         member.phase = ContainerPhase::Starting;
+        member.has_namespace = true;
         let container = member.container.clone();
         self.plug(&state, node, &container, true);
         drop(state);
@@ -226,6 +249,7 @@ impl ComposeSupervisor {
         member.generation += 1;
         member.phase = ContainerPhase::Running;
         member.failures = 0;
+        member.was_paused = false;
         member.started_at = Some(Instant::now());
         let has_check = member.container.service.healthcheck.is_some();
         member.health = has_check.then_some(ContainerHealth::Starting);
@@ -237,6 +261,7 @@ impl ComposeSupervisor {
             self.machine.bind(node, directory, node, &inside);
         }
         self.machine.start(node, &container.loaded, &container.launch);
+        self.report_detached(&state, node);
         drop(state);
         self.start_monitor(node);
         let (inner, exit) = (self.clone(), self.machine.exit(node));
@@ -250,10 +275,14 @@ impl ComposeSupervisor {
     /// Assigns the lowest free address, as Docker does on every start (moby, libnetwork's
     /// `defaultipam`). It may be the former address of a stopped container.
     fn assign_address(&self, state: &mut ComposeState, node: NodeId) {
-        let others = state.members.iter().filter(|other| other.node != node);
+        let has_address =
+            |member: &&SupervisedContainer| member.container.service.network_owner.is_none();
+        let others = state.members.iter().filter(|other| other.node != node).filter(has_address);
         let held = others.filter(|other| other.is_up() || other.phase == ContainerPhase::Created);
         let held: Vec<Ipv4Addr> = held.map(|other| other.container.address).collect();
-        let Some(container) = state.member(node).map(|member| &member.container) else {
+        let Some(container) =
+            state.member(node).filter(has_address).map(|member| &member.container)
+        else {
             return;
         };
         let address = state.plan.address(&container.service, &held);
@@ -337,7 +366,9 @@ impl ComposeSupervisor {
         } else {
             member.phase = ContainerPhase::Exited(status);
         }
+        member.is_detached = false;
         let container = member.container.clone();
+        self.close_namespace(&mut state, node);
         self.plug(&state, node, &container, false);
         drop(state);
         self.notify_changed();

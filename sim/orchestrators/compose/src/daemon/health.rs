@@ -68,6 +68,7 @@ impl ComposeSupervisor {
             return false;
         }
         let before = member.health;
+        let has_recovered = passed && std::mem::take(&mut member.was_paused);
         if passed {
             member.failures = 0;
             member.health = Some(ContainerHealth::Healthy);
@@ -85,6 +86,8 @@ impl ComposeSupervisor {
                 _ => "unhealthy",
             };
             self.note(node, &name, Event::Note(format!("container is {word}")));
+        }
+        if before != after || has_recovered {
             self.notify_changed();
         }
         true

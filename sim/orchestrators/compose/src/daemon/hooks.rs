@@ -1,15 +1,18 @@
-//! `post_start` hooks. Compose runs them whenever it starts a container. The Docker daemon does not,
-//! so a restart by the restart policy runs no hooks.
+//! `post_start` and `pre_stop` hooks. Compose runs them whenever it starts or stops a container. The
+//! Docker daemon does not, so a kill or a restart by the restart policy runs no hooks.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_container::WithOrigin;
 use squall_container::machine::NodeId;
 use squall_record::Event;
 use tokio::time::{sleep, timeout};
 
 use super::ComposeSupervisor;
+use super::ContainerPhase;
 use super::container::SupervisedContainer;
+use crate::plan::ServicePlan;
 
 /// Time that Docker takes to start a command in a container.
 const EXEC_DELAY: Duration = Duration::from_millis(50);
@@ -19,7 +22,11 @@ impl ComposeSupervisor {
     /// leaves the container running.
     pub(super) async fn start_with_hooks(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
         let has_started = self.start(node).await;
-        let result = if has_started { self.run_hooks(node).await } else { Ok(()) };
+        let result = if has_started {
+            self.run_hooks(node, "post_start", |service| &service.hook_commands).await
+        } else {
+            Ok(())
+        };
         let was_pending = |member: &mut SupervisedContainer| {
             result.is_ok() && std::mem::take(&mut member.has_pending_hooks)
         };
@@ -29,14 +36,33 @@ impl ComposeSupervisor {
         result
     }
 
-    async fn run_hooks(&self, node: NodeId) -> Result<(), String> {
+    /// Runs the `pre_stop` hooks of a running container. As in Compose, a failure cancels the stop.
+    pub(super) async fn run_stop_hooks(&self, node: NodeId) -> Result<(), String> {
+        match self.lock().member(node).filter(|member| member.phase == ContainerPhase::Running) {
+            None => return Ok(()),
+            Some(SupervisedContainer { container, .. }) => {
+                if container.service.stop_commands.len() < container.service.pre_stop.len() {
+                    let what = "its pre_stop hook was skipped, because it requires the image";
+                    self.machine.report_unsupported(&container.name, what.to_owned());
+                }
+            }
+        }
+        self.run_hooks(node, "pre_stop", |service| &service.stop_commands).await
+    }
+
+    async fn run_hooks(
+        &self,
+        node: NodeId,
+        key: &str,
+        hooks: fn(&ServicePlan) -> &[WithOrigin<Vec<String>>],
+    ) -> Result<(), String> {
         let Some(container) = self.lock().member(node).map(|member| member.container.clone())
         else {
             return Ok(());
         };
         let (name, limit) = (&container.name, self.daemon.startup_timeout);
-        for hook in &container.service.hook_commands {
-            let error = |why| format!("the post_start hook of {name} at {} {why}", hook.origin);
+        for hook in hooks(&container.service) {
+            let error = |why| format!("the {key} hook of {name} at {} {why}", hook.origin);
             sleep(EXEC_DELAY).await;
             if !self.lock().member(node).is_some_and(SupervisedContainer::has_process) {
                 return Err(error("cannot run: the container has exited".to_owned()));
@@ -48,7 +74,7 @@ impl ComposeSupervisor {
                 let last_line = last_line.map(|line| format!(": {line}")).unwrap_or_default();
                 return Err(error(format!("exited with status {}{last_line}", output.status)));
             }
-            self.note(node, name, Event::Note("post_start hook completed".to_owned()));
+            self.note(node, name, Event::Note(format!("{key} hook completed")));
         }
         Ok(())
     }

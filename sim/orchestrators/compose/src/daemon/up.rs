@@ -143,8 +143,8 @@ impl ComposeState {
     fn failed(&self) -> Option<String> {
         self.members.iter().find_map(|member| match member.phase {
             ContainerPhase::Exited(status) if status != 0 => {
-                let (name, how) = (&member.container.name, member.describe_exit(status));
-                Some(format!("container {name} {how} during startup"))
+                let (name, output) = (&member.container.name, member.output_suffix());
+                Some(format!("container {name} exited with status {status} during startup{output}"))
             }
             _ => None,
         })

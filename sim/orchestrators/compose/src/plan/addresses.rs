@@ -25,7 +25,7 @@ const POOL_FIRST: u32 = 0xAC12_0000;
 const POOL_PREFIX: u8 = 16;
 
 impl AddressPools {
-    /// Assigns a subnet to each service's first network and reserves static addresses.
+    /// Assigns a subnet to each network and reserves static addresses.
     pub(super) fn new(
         project: &ComposeProject,
         ordered: &[Arc<ServicePlan>],
@@ -37,7 +37,7 @@ impl AddressPools {
             let Some(network) = project.networks.get(*name) else {
                 continue;
             };
-            let Some(subnet) = network.value else {
+            let Some(subnet) = network.value.subnet else {
                 continue;
             };
             let mut others = subnets.iter();
@@ -57,12 +57,26 @@ impl AddressPools {
                 subnets.extend(free.map(|pool| ((*name).to_owned(), pool)));
             }
         }
+        // No container has an address on the remaining networks.
+        for name in ordered.iter().flat_map(|service| &service.networks) {
+            if !subnets.contains_key(name) {
+                let declared = project.networks.get(name).and_then(|it| it.value.subnet);
+                let free =
+                    || pools.find(|pool| !subnets.values().any(|other| overlap(other, pool)));
+                let subnet = declared.or_else(free);
+                subnets.extend(subnet.map(|subnet| (name.clone(), subnet)));
+            }
+        }
         let first = used.first().and_then(|name| subnets.get(*name));
         Self {
             fixed: fixed(&subnets, ordered, notes),
             gateway: first.and_then(gateway).unwrap_or((POOL_FIRST + 1).into()),
             subnets,
         }
+    }
+
+    pub(super) fn subnet(&self, network: &str) -> Option<Ipv4Net> {
+        self.subnets.get(network).copied()
     }
 
     /// Returns the lowest address in a network that is not the gateway, static, or in `held`.

@@ -7,10 +7,25 @@ use std::sync::Arc;
 use itertools::Itertools;
 use squall_container::notes::PlanningNotes;
 use squall_container::{ChosenProgram, program_names, scripts};
-use squall_host::Origin;
+use squall_host::{Diagnostic, Origin};
 
 use super::{ComposePlan, ContainerPlan, PublishedPort, ServicePlan};
 use crate::project::{ComposeProject, DependencyCondition};
+
+/// Fails if a service uses the network namespace of a service that has no container.
+pub(super) fn network_owners(project: &ComposeProject) -> Result<(), Diagnostic> {
+    for service in project.services.iter().filter(|service| service.replicas.value > 0) {
+        if let Some(owner) = &service.network_owner
+            && !project.services.iter().any(|it| it.name == owner.value && it.replicas.value > 0)
+        {
+            let (path, name) = (service.path(), &owner.value);
+            let message = format!("{path}.network_mode: the service `{name}` has no container");
+            let help = format!("run `{name}`, or exclude `{}` too", service.name);
+            return Err(Diagnostic::at(owner.origin.clone(), message).help(help));
+        }
+    }
+    Ok(())
+}
 
 /// Reports host ports that are published twice.
 pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
@@ -48,7 +63,9 @@ pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
 }
 
 fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
-    a.port() == b.port() && (a.ip() == b.ip() || a.ip().is_unspecified() || b.ip().is_unspecified())
+    a.port() == b.port()
+        && a.is_ipv4() == b.is_ipv4()
+        && (a.ip() == b.ip() || a.ip().is_unspecified() || b.ip().is_unspecified())
 }
 
 /// Reports duplicate container names. Duplicate addresses are detected during allocation.
@@ -87,9 +104,12 @@ pub(super) fn listens(containers: &[ContainerPlan], notes: &PlanningNotes) {
             notes.report_error(origin.as_ref().unwrap_or(&service.origin), message, "");
         }
         let is_open = |port: u16| {
-            let mut ports = listens.iter().filter(|(a, _)| !a.ip().is_loopback());
-            // An empty list means that the listen addresses are unknown.
-            listens.is_empty() || ports.any(|(a, _)| a.port() == port)
+            let peers = containers.iter().filter(|it| it.service.namespace() == service.name);
+            peers.map(|peer| &peer.loaded.info.listens).any(|listens| {
+                let mut ports = listens.iter().filter(|(a, _)| !a.ip().is_loopback());
+                // An empty list means that the listen addresses are unknown.
+                listens.is_empty() || ports.any(|(a, _)| a.port() == port)
+            })
         };
         let published = container.published.iter();
         for published in published.filter(|p| !p.udp && !is_open(p.port)) {

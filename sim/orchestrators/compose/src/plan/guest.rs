@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use squall_container::dockerfile::{DockerfileImage, absolute};
 use squall_container::{BaseDirectory, commands, guest_env};
 
@@ -25,6 +26,10 @@ impl ServicePlanner<'_> {
             }
             Some(origin) => self.notes.note_ignored(origin, "init"),
             None => {}
+        }
+        if plan.implementation.is_real() && !service.docker_sockets.is_empty() {
+            let paths = service.docker_sockets.iter().map(|path| &path.value).join("\n");
+            spec.env.insert(guest_env::DOCKER_SOCKETS.to_owned(), paths);
         }
         spec.directories.retain(|path| service.mounts.iter().all(|it| it.value.target != *path));
         for mount in &service.mounts {

@@ -1,34 +1,35 @@
-//! Plans a service's `post_start` hooks.
+//! Plans a service's `post_start` and `pre_stop` hooks.
 
 use squall_container::WithOrigin;
 
 use super::service::ServicePlanner;
-use crate::project::{ComposeHook, ComposeService};
+use crate::project::ComposeHook;
 
 impl ServicePlanner<'_> {
     /// Returns the command of each hook that can run, and reports the other hooks as ignored. The
     /// emulated shell runs those for which `runs_in_guest` is false.
     pub(super) fn hook_commands(
         &self,
-        service: &ComposeService,
+        key: &str,
+        hooks: &[WithOrigin<ComposeHook>],
         runs_in_guest: impl Fn(&[String]) -> bool,
     ) -> Vec<WithOrigin<Vec<String>>> {
         let mut commands = Vec::new();
-        for hook in &service.post_start {
+        for hook in hooks {
             let command = full_command(&hook.value);
             if !runs_in_guest(&hook.value.command)
                 && (self.context.check_command)(&command).is_err()
             {
-                let what = "post_start: the command is skipped, because it requires the image";
+                let what = format!("{key}: the command is skipped, because it requires the image");
                 self.notes.note_ignored(&hook.origin, what);
                 continue;
             }
             if hook.value.user.is_some() {
-                let what = "post_start: user; the command runs as the container's user";
+                let what = format!("{key}: user; the command runs as the container's user");
                 self.notes.note_ignored(&hook.origin, what);
             }
             if hook.value.is_privileged {
-                self.notes.note_ignored(&hook.origin, "post_start: privileged");
+                self.notes.note_ignored(&hook.origin, format!("{key}: privileged"));
             }
             commands.push(hook.with(command));
         }

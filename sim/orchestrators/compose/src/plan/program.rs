@@ -72,6 +72,7 @@ impl<'a> ServicePlanner<'a> {
             service.mounts.iter().for_each(|mount| mounts.mount(mount));
             mounts.files
         };
+        let hooks = service.post_start.iter().chain(&service.pre_stop);
         ContainerSpec {
             name: service.name.clone(),
             host_names: host_names.chain(&service.hostname).cloned().collect(),
@@ -94,7 +95,7 @@ impl<'a> ServicePlanner<'a> {
             file: Box::new(move |path| mounts::file(project, service, image, path)),
             files: Box::new(files),
             probes: Vec::from_iter(probe),
-            hooks: service.post_start.iter().map(|it| it.with(it.value.command.clone())).collect(),
+            hooks: hooks.map(|it| it.with(it.value.command.clone())).collect(),
             is_job: service.is_job_among(&project.services),
             is_interactive: service.is_interactive,
         }

@@ -18,7 +18,7 @@ use squall_host::{Diagnostic, Files, ProcessSpec, ProgramInfo};
 use super::local_image::effective_healthcheck;
 use super::mounts::{self, ContainerMounts};
 use super::{ServiceNetworking, ServicePlan};
-use crate::project::{ComposeMount, ComposeProject, ComposeService};
+use crate::project::{ComposeMount, ComposeProject, ComposeService, is_remote_context};
 
 /// Plans the services of a project.
 pub(super) struct ServicePlanner<'a> {
@@ -46,6 +46,14 @@ impl ServicePlanner<'_> {
         }
         if let Some(origin) = service.read_only.as_ref().filter(|_| !is_guest) {
             self.notes.note_ignored(origin, "read_only");
+        }
+        // Emulators treat these signals as the same shutdown request.
+        let known_signals = ["SIGINT", "SIGKILL", "SIGQUIT", "SIGTERM"];
+        if let Some(signal) = service.stop_signal.as_deref().filter(|_| !is_guest)
+            && !known_signals.contains(&signal)
+        {
+            let what = format!("stop_signal: {signal} is simulated as SIGTERM");
+            self.notes.note_ignored(&service.origin, what);
         }
         let mut role = resolved.clone();
         let mut env = image.env.clone();
@@ -127,7 +135,9 @@ impl ServicePlanner<'_> {
             load: role.load,
             command: role.command,
             healthcheck,
-            hook_commands: self.hook_commands(service, runs_in_guest),
+            hook_commands: self.hook_commands("post_start", &service.post_start, runs_in_guest),
+            stop_commands: self.hook_commands("pre_stop", &service.pre_stop, runs_in_guest),
+            image_labels: image.labels.clone(),
             volumes: mounts.volumes,
             kept_directories: mounts.kept_directories,
             memory_directories: mounts.memory_directories,
@@ -203,8 +213,10 @@ impl ServicePlanner<'_> {
             );
             self.notes.warn(&service.origin, message, "");
         }
-        let aliases = service.networks.iter().flat_map(|one| &one.value.aliases);
-        let names = std::iter::once(&service.name).chain(aliases).unique();
+        let owner = self.project.services.iter().find(|other| other.name == service.namespace());
+        let owner = owner.unwrap_or(service);
+        let aliases = owner.networks.iter().flat_map(|one| &one.value.aliases);
+        let names = std::iter::once(&owner.name).chain(aliases).unique();
         let first = service.networks.first();
         let mut file = service.clone();
         if service.host_network {
@@ -231,9 +243,26 @@ impl ServicePlanner<'_> {
         let Some(WithOrigin { value, origin }) = &service.build else {
             return Some(Ok(pulled.unwrap_or_default()));
         };
+        if is_remote_context(&value.context) {
+            self.notes.note_ignored(origin, "build: the remote context is read only by a build");
+            return Some(Ok(DockerfileImage {
+                has_unseen_files: true,
+                ..pulled.unwrap_or_default()
+            }));
+        }
         let context = BaseDirectory::from_file(&self.project.file).inner(&value.context);
-        let path = context.resolve(&value.dockerfile);
-        let text = self.project.source.read_text(&path).map_err(|read_error| {
+        let (path, text) = match &service.inline_dockerfile {
+            Some(text) => (
+                format!("{} (dockerfile_inline of {})", origin.file, service.name),
+                Ok(text.clone()),
+            ),
+            None => {
+                let path = context.resolve(&value.dockerfile);
+                let text = self.project.source.read_text(&path);
+                (path, text)
+            }
+        };
+        let text = text.map_err(|read_error| {
             let message =
                 format!("{service}.build: {path}: {read_error}", service = service.path());
             Diagnostic::at(origin.clone(), message)
@@ -334,7 +363,7 @@ pub(super) fn wanted_image(project: &ComposeProject, service: &ComposeService) -
         service: service.name.clone(),
     });
     let reference = service.image.as_ref().map_or_else(built, |image| image.value.clone());
-    WantedImage { reference, build }
+    WantedImage { reference, build, pull: service.pull_policy, manifest: (*project.file).into() }
 }
 
 /// Returns the working directory of a real program as (local path in the build context, path in the

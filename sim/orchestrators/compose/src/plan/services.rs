@@ -1,19 +1,21 @@
 //! Plans all services of a project: describes them, resolves them and connects them.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use itertools::{Itertools, izip};
 use squall_container::dockerfile::DockerfileImage;
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{self, ContainerSpec, Resolution, ResolvedContainer};
-use squall_container::{PlanningContext, endpoints};
+use squall_container::{PlanningContext, endpoints, images};
 use squall_host::{Diagnostic, Diagnostics, ProgramInfo};
 
 use super::service::ServicePlanner;
 use super::{ServicePlan, check, sockets, sql_files, topology};
-use crate::project::{ComposeProject, ComposeService};
+use crate::project::{ComposeMount, ComposeProject, ComposeService, MountSource, inherit_mounts};
 
 /// A service with the image that its Dockerfile or `image:` describes.
+#[derive(Clone)]
 struct ServiceSource<'a> {
     service: &'a ComposeService,
     image: DockerfileImage,
@@ -41,11 +43,57 @@ pub(super) fn plan_services(
         let services = planner.plan_all(&sources, &specs, preferred);
         specs.iter().map(|spec| emulator_errors(&project.name, &services, &spec.name)).collect()
     });
-    let services = planner.plan_all(&sources, &specs, &resolutions);
+    let services = match share_image_volumes(project, &sources, &resolutions) {
+        None => planner.plan_all(&sources, &specs, &resolutions),
+        Some(project) => {
+            let sources = sources.iter().filter_map(|source| {
+                let service = project.services.iter().find(|it| it.name == source.service.name)?;
+                Some(ServiceSource { service, ..source.clone() })
+            });
+            let planner = ServicePlanner { project: &project, ..planner };
+            planner.plan_all(&Vec::from_iter(sources), &specs, &resolutions)
+        }
+    };
     let built = sources.iter().filter(|one| one.service.build.is_some());
     let bases: Vec<String> = built.map(|one| one.image.base.clone()).collect();
     check::programs(project, &bases, context.programs, &services, notes);
     services
+}
+
+/// Returns the project with the `VOLUME`s of each `volumes_from` source's image as shared volumes,
+/// or `None` if there are none.
+fn share_image_volumes(
+    project: &ComposeProject,
+    sources: &[ServiceSource<'_>],
+    resolutions: &[Resolution],
+) -> Option<ComposeProject> {
+    let mut shared: Option<ComposeProject> = None;
+    for (ServiceSource { service, image, .. }, resolution) in sources.iter().zip(resolutions) {
+        let mut entries = project.services.iter().flat_map(|other| &other.volumes_from);
+        let Some(entry) = entries.find(|entry| entry.value.service == service.name) else {
+            continue;
+        };
+        let local = resolution.as_ref().ok().and_then(|it| it.implementation.local_image());
+        let volumes = match local.and_then(|local| local.read(&service.origin).ok()) {
+            Some(local) => local.volumes,
+            None => {
+                let known = images::known(&image.base).into_iter().flat_map(|it| it.volumes);
+                known.map(|path| (*path).to_owned()).chain(image.volumes.clone()).collect()
+            }
+        };
+        let is_mounted = |path: &str| {
+            service.mounts.iter().any(|mount| Path::new(&mount.value.target) == Path::new(path))
+        };
+        for target in volumes.into_iter().unique().filter(|path| !is_mounted(path)) {
+            let source = MountSource::Volume(format!("{}:{target}", service.name));
+            let mount = ComposeMount { source, target, create: false, is_read_only: false };
+            let services = &mut shared.get_or_insert_with(|| project.clone()).services;
+            let owner = services.iter_mut().find(|other| other.name == service.name)?;
+            owner.mounts.insert(0, entry.with(mount));
+        }
+    }
+    shared.iter_mut().for_each(inherit_mounts);
+    shared
 }
 
 impl ServicePlanner<'_> {
@@ -92,7 +140,9 @@ impl ServicePlanner<'_> {
     ) -> ProgramInfo {
         let configured = |emulator| endpoints::of_real_program(spec, emulator, self.context);
         let mut info = resolved.emulator.map(configured).unwrap_or_default();
-        if info.listens.is_empty() && plan.host_network {
+        let namespaces =
+            self.project.services.iter().filter(|it| it.namespace() == plan.namespace());
+        if info.listens.is_empty() && (plan.host_network || namespaces.count() > 1) {
             let exposed = || plan.exposed.iter().map(|port| port.value).collect();
             let ports: Vec<u16> = resolved.default_port().map_or_else(exposed, |port| vec![port]);
             let addresses = ports.into_iter().map(|port| SocketAddr::from(([0, 0, 0, 0], port)));

@@ -87,7 +87,7 @@ fn sockets(owner: usize, service: &ServicePlan) -> Vec<SharedSocket> {
     let facts = program_info(service);
     let port = facts.listens.first().map(|(address, _)| address.port());
     let sockets = named.into_iter().filter_map(|(source, inside)| {
-        let address = format!("{}:{}", service.name, port?);
+        let address = format!("{}:{}", service.namespace(), port?);
         Some(SharedSocket { owner, source, inside, address })
     });
     sockets.collect()

@@ -15,6 +15,9 @@ use crate::project::DependencyCondition;
 /// that mode.
 const LOCAL_HOSTS: &[&str] = &["localhost", "127.0.0.1", "0.0.0.0", "host.docker.internal"];
 
+/// The first port for stubs that share a network namespace and have no configured port.
+const SHARED_PORT_FIRST: u16 = 18080;
+
 /// Infers each stub service's listen ports and reachable services, and stores them as its topology.
 pub(super) fn infer_topology(services: &mut [ServicePlan]) {
     if !services.iter().any(|service| service.implementation.is_stub()) {
@@ -66,9 +69,12 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
         all.filter(|(is_other, (one, _))| *is_other && !one.implementation.is_skipped())
             .map(|(_, both)| both)
     };
+    let is_peer = |other: &ServicePlan| other.namespace() == service.namespace();
     let connects = |other: &ServicePlan, facts: &ProgramInfo| -> Vec<(u16, Origin)> {
         let connects = facts.connects.iter();
-        let to_it = connects.filter(|(host, ..)| is_named(service, host));
+        let to_it = connects.filter(|(host, ..)| {
+            is_named(service, host) || (is_peer(other) && LOOPBACK.contains(&host.as_str()))
+        });
         let placed = to_it.map(|(_, port, origin)| {
             let origin = origin.as_ref().unwrap_or(&other.origin);
             (*port, origin.clone())
@@ -91,6 +97,24 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
         let free = u16::try_from(number).ok().and_then(|number| number.checked_add(8080));
         last = free.map(|port| (port, service.origin.clone()));
     }
+    let owner = services.iter().find(|it| it.name == service.namespace()).unwrap_or(service);
+    let published = owner.ports.iter().filter(|port| !port.value.udp);
+    let mut published: Vec<_> = published.map(|it| (it.value.target, it.origin.clone())).collect();
+    let peers: Vec<_> = others().filter(|(other, _)| is_peer(other)).collect();
+    if !peers.is_empty() {
+        // Of several stubs in a namespace, only the owner listens on the ports that clients use.
+        let is_secondary = service.network_owner.is_some()
+            && peers.iter().any(|(peer, _)| peer.implementation.is_stub());
+        let listens = || peers.iter().flat_map(|(_, facts)| &facts.listens);
+        for ports in [&mut called, &mut published] {
+            ports.retain(|(port, _)| !is_secondary && listens().all(|(it, _)| it.port() != *port));
+        }
+        let number = services[..at].iter().filter(|other| is_peer(other)).count();
+        let free = u16::try_from(number).ok().and_then(|it| it.checked_add(SHARED_PORT_FIRST));
+        last =
+            free.filter(|_| service.exposed.is_empty()).map(|port| (port, service.origin.clone()));
+    }
+    called.extend(traefik_ports(service).map(|port| (port, service.origin.clone())));
     let waits_for = waits_for(service, services);
     let needed = |other: &ServicePlan| {
         if waits_for.contains(&&*other.name) {
@@ -106,12 +130,15 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
     let (reached, cut_off): (Vec<_>, Vec<_>) =
         others().partition(|(other, _)| shares_a_network(service, other));
     let of_others = cut_off.into_iter().flat_map(|(other, _)| names(other));
-    let own = LOOPBACK.into_iter().filter(|_| !service.host_network);
+    let own = LOOPBACK.into_iter().filter(|_| !service.host_network && peers.is_empty());
     let unreached =
         of_others.filter(|name| !reached.iter().any(|(other, _)| is_named(other, name)));
     let unreached = unreached.chain(own).map(str::to_owned).collect();
     let neighbours = reached.into_iter().map(|(other, facts)| NeighbourService {
-        names: names(other).map(str::to_owned).collect(),
+        names: names(other)
+            .chain(LOOPBACK.into_iter().filter(|_| is_peer(other)))
+            .map(str::to_owned)
+            .collect(),
         program: other.implementation.program().to_owned(),
         env: environment(other),
         is_in_front: !other.implementation.is_stub() && !connects(other, facts).is_empty(),
@@ -123,20 +150,28 @@ fn service_topology(at: usize, services: &[ServicePlan], facts: &[ProgramInfo]) 
         let ports = check.value.test.iter().flat_map(|word| local_ports(word));
         ports.map(|port| (port, check.origin.clone()))
     });
-    let published = service.ports.iter().filter(|port| !port.value.udp);
     let placed = |port: &WithOrigin<u16>| (port.value, port.origin.clone());
     ServiceTopology {
         name: service.name.clone(),
         base: service.base.clone(),
         client_ports: called,
         health_check_ports: checked.collect(),
-        published: published.map(|port| (port.value.target, port.origin.clone())).collect(),
+        published,
         exposed: service.exposed.iter().map(placed).chain(last).collect(),
         neighbours: neighbours.collect(),
         unreached,
         commands: services.iter().map(|one| one.command.clone()).collect(),
         sql_files: Vec::new(),
     }
+}
+
+/// Returns the ports to which the service's labels make Traefik connect.
+fn traefik_ports(service: &ServicePlan) -> impl Iterator<Item = u16> {
+    let labels = service.labels.iter().filter(|(key, _)| {
+        let key = key.to_ascii_lowercase();
+        key.starts_with("traefik.http.services.") && key.ends_with(".loadbalancer.server.port")
+    });
+    labels.filter_map(|(_, port)| port.parse().ok())
 }
 
 /// Returns the service's dependencies, including those of the jobs it depends on.
@@ -157,7 +192,10 @@ fn waits_for<'a>(service: &'a ServicePlan, services: &'a [ServicePlan]) -> Vec<&
 
 pub(super) fn shares_a_network(one: &ServicePlan, other: &ServicePlan) -> bool {
     let mut networks = one.networks.iter();
-    one.host_network || other.host_network || networks.any(|it| other.networks.contains(it))
+    one.host_network
+        || other.host_network
+        || one.namespace() == other.namespace()
+        || networks.any(|it| other.networks.contains(it))
 }
 
 /// Returns the service's listen ports, according to its files and image.

@@ -1,16 +1,18 @@
 //! Serde types for a Compose file, using the specification's key names.
 //!
-//! Each key is supported, ignored, or rejected with a suggested alternative. Any other key is
+//! Each key is supported, ignored, or rejected with a reason. Any other key is
 //! reported as unknown.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::Deserialize;
 use squall_yaml::{Either, Located, OrderedMap, SingleOrMany, WithoutEffect};
 
-use super::forms::{CommandWords, HealthcheckTest, NamedEntries, PortEntries};
-use super::model::{ComposeMount, ComposeRestartPolicy, DependencyCondition};
-use super::scalars::{Address, Cores, Pause, Size, StopSignal, Subnet, Time, Truth, VariableValue};
+use super::forms::{CommandWords, HealthcheckTest, NamedEntries, PortEntries, VolumeEntry};
+use super::model::{ComposeRestartPolicy, DependencyCondition};
+use super::scalars::{
+    Address, Cores, NetworkMode, Pause, Pull, Size, StopSignal, Subnet, Time, Truth, VariableValue,
+};
 
 /// A key that has no effect on a run, under Docker or Squall, and is ignored without a note.
 type Irrelevant = serde::de::IgnoredAny;
@@ -40,30 +42,14 @@ macro_rules! mappings {
     )*};
 }
 
-/// Declares Compose keys that Squall does not support, each with a help line.
-macro_rules! refused {
-    ($($key:ident: $help:literal,)*) => {$(
-        #[derive(Debug, Default)]
-        struct $key;
+/// A key whose value is not read, because only its presence is reported.
+type Present = Option<Located<Irrelevant>>;
 
-        impl<'de> Deserialize<'de> for $key {
-            fn deserialize<D: serde::Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-                Err(serde::de::Error::custom(concat!("this key is not supported\n", $help)))
-            }
-        }
-    )*};
-}
+/// `external: true`, or the legacy `external: {name: NAME}`.
+pub(super) type External = Option<Located<Either<Truth, ExternalName>>>;
 
-refused! {
-    ExternalLinks: "define every service in this file",
-    VolumesFrom: "list the other service's volumes under `volumes:`",
-    CredentialSpec: "it applies only to Windows containers",
-    Provider: "every service must be a container",
-    PreStop: "handle SIGTERM in the program itself",
-    DockerfileInline: "move the content to a Dockerfile next to this file",
-    Format: "remove it: values are parsed as in `.env`",
-    External: "set `file:` or `content:` instead",
-    Ipv6Address: "networks support only IPv4",
+squall_yaml::unsupported! {
+    Provider = "every service must be a container";
 }
 
 mappings! {
@@ -87,23 +73,32 @@ mappings! {
         cpus: Option<Cores>,
         depends_on: NamedEntries<Dependency>,
         deploy: Deploy,
+        dns: SingleOrMany<Located<String>>,
         entrypoint: Option<Located<CommandWords>>,
         env_file: SingleOrMany<Located<Either<String, EnvFile>>>,
         environment: NamedEntries<VariableValue>,
         expose: Vec<Located<PortEntries>>,
-        extra_hosts: NamedEntries<Address>,
+        external_links: Vec<Located<String>>,
+        extra_hosts: NamedEntries<SingleOrMany<Address>>,
         healthcheck: Option<Located<Healthcheck>>,
         hostname: Option<String>,
         image: Option<Located<String>>,
         init: Option<Located<Truth>>,
+        ipc: Option<Located<String>>,
+        label_file: SingleOrMany<Located<String>>,
         labels: NamedEntries<Option<String>>,
         links: Vec<Located<String>>,
         mem_limit: Option<Size>,
+        models: Present,
         network_mode: Option<Located<NetworkMode>>,
         networks: NamedEntries<Attachment>,
+        pid: Option<Located<String>>,
         ports: Vec<Located<PortEntries>>,
         post_start: Vec<Located<Hook>>,
+        pre_start: Present,
+        pre_stop: Vec<Located<Hook>>,
         profiles: Vec<String>,
+        pull_policy: Option<Pull>,
         read_only: Option<Located<Truth>>,
         restart: Option<ComposeRestartPolicy>,
         scale: Option<Located<u32>>,
@@ -111,29 +106,32 @@ mappings! {
         stdin_open: Option<Truth>,
         stop_grace_period: Option<Time>,
         stop_signal: Option<StopSignal>,
+        sysctls: NamedEntries<Option<String>>,
         tmpfs: SingleOrMany<Located<String>>,
         tty: Option<Truth>,
+        use_api_socket: Option<Located<Truth>>,
         user: Option<Located<String>>,
-        volumes: Vec<Located<ComposeMount>>,
+        volumes: Vec<Located<VolumeEntry>>,
+        volumes_from: Vec<Located<String>>,
         working_dir: Option<String>,
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
-        cpu_rt_runtime cpu_shares cpuset device_cgroup_rules devices dns dns_opt dns_search domainname gpus group_add
-        ipc isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
-        oom_score_adj pid pids_limit privileged runtime security_opt shm_size storage_opt sysctls
+        cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus group_add
+        isolation logging mac_address mem_reservation mem_swappiness memswap_limit oom_kill_disable
+        oom_score_adj pids_limit privileged runtime security_opt shm_size storage_opt
         ulimits userns_mode uts
-        annotations: Irrelevant attach: Irrelevant develop: Irrelevant label_file: Irrelevant platform: Irrelevant pull_policy: Irrelevant
-        external_links: ExternalLinks volumes_from: VolumesFrom credential_spec: CredentialSpec
-        provider: Provider pre_stop: PreStop
+        annotations: Irrelevant attach: Irrelevant develop: Irrelevant platform: Irrelevant
+        pull_refresh_after: Irrelevant provider: Provider
     }
 
     Build {
         context: Option<String>,
         dockerfile: Option<String>,
+        dockerfile_inline: Option<String>,
         args: NamedEntries<VariableValue>,
         target: Option<String>,
-        .. additional_contexts cache_from cache_to entitlements extra_hosts isolation labels network no_cache platforms
-        privileged provenance pull sbom secrets shm_size ssh tags ulimits dockerfile_inline: DockerfileInline
+        .. additional_contexts cache_from cache_to entitlements extra_hosts isolation labels network no_cache no_cache_filter platforms
+        privileged provenance pull sbom secrets shm_size ssh tags ulimits
     }
 
     Dependency {
@@ -142,7 +140,7 @@ mappings! {
         restart: Option<Truth>,
     }
 
-    /// One entry of `post_start:`.
+    /// One entry of `post_start:` or `pre_stop:`.
     Hook(command: CommandWords) {
         environment: NamedEntries<VariableValue>,
         privileged: Option<Truth>,
@@ -152,7 +150,7 @@ mappings! {
 
     EnvFile(path: String) {
         required: Option<Truth>,
-        .. format: Format
+        format: Option<EnvFormat>,
     }
 
     /// The parts of `deploy:` that apply to a single host.
@@ -197,7 +195,8 @@ mappings! {
     Attachment {
         aliases: Vec<String>,
         ipv4_address: Option<Ipv4Addr>,
-        .. driver_opts gw_priority interface_name link_local_ips mac_address priority ipv6_address: Ipv6Address
+        ipv6_address: Option<Ipv6Addr>,
+        .. driver_opts gw_priority interface_name link_local_ips mac_address priority
     }
 
     /// A service's reference to a config or secret.
@@ -210,12 +209,21 @@ mappings! {
         file: Option<String>,
         content: Option<String>,
         environment: Option<String>,
-        .. name labels driver driver_opts template_driver external: External
+        external: External,
+        .. name labels driver driver_opts template_driver
+    }
+
+    ExternalName {
+        name: Option<String>,
     }
 
     Network {
         ipam: Ipam,
-        .. driver_opts labels attachable enable_ipv4 enable_ipv6 external internal name driver: Driver
+        driver: Option<Located<String>>,
+        enable_ipv4: Option<Located<Truth>>,
+        external: External,
+        name: Option<String>,
+        .. driver_opts labels attachable enable_ipv6 internal
     }
 
     Ipam {
@@ -224,7 +232,7 @@ mappings! {
     }
 
     IpamConfig {
-        subnet: Option<Subnet>,
+        subnet: Option<Located<Subnet>>,
         .. gateway ip_range aux_addresses
     }
 
@@ -233,7 +241,7 @@ mappings! {
     /// The long syntax of a `ports:` entry.
     Port(target: String) {
         published: Option<String>,
-        host_ip: Option<std::net::IpAddr>,
+        host_ip: Option<String>,
         protocol: Option<String>,
         .. mode name app_protocol
     }
@@ -243,12 +251,25 @@ mappings! {
         source: Option<String>,
         bind: Option<Bind>,
         read_only: Option<Truth>,
-        .. volume tmpfs image consistency
+        volume: VolumeOptions,
+        .. tmpfs image consistency
+    }
+
+    VolumeOptions {
+        subpath: Option<String>,
+        .. labels nocopy
     }
 
     Bind {
         create_host_path: Option<Truth>,
         .. propagation selinux recursive
+    }
+}
+
+impl EnvFile {
+    /// Returns the long syntax of a required file in the default format.
+    pub(super) fn new(path: String) -> Self {
+        Self { path, ..Self::default() }
     }
 }
 
@@ -262,9 +283,8 @@ macro_rules! words {
 }
 
 words! {
-    NetworkMode { Bridge Host }
-    Mode { Replicated Global }
+    EnvFormat { Raw }
+    Mode { Replicated Global ReplicatedJob GlobalJob }
     RestartCondition { Any OnFailure None }
-    Driver { Bridge Overlay Default }
-    VolumeType { Volume Bind Tmpfs }
+    VolumeType { Volume Bind Tmpfs Image }
 }

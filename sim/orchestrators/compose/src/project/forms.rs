@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use squall_yaml::{Either, Located, OrderedMap};
+use squall_yaml::{Either, Located, OrderedMap, SingleOrMany};
 
 use super::file::{self, LongVolume, VolumeType};
 use super::model::{ComposeMount, MountSource, PortMapping};
@@ -64,7 +64,7 @@ entries! {
         None => (label, None),
     };
     Variable as VariableValue = |variable: Variable| variable.0;
-    Host as Address = |host: Host| host.0;
+    Host as SingleOrMany<Address> = |Host((name, address))| (name, SingleOrMany(vec![address]));
 }
 
 /// A command given as a list, or as a string that is split into arguments.
@@ -137,27 +137,44 @@ impl TryFrom<Either<String, file::Port>> for PortEntries {
     }
 }
 
-impl TryFrom<Either<String, LongVolume>> for ComposeMount {
+/// One entry of a service's `volumes:`.
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "Either<String, LongVolume>")]
+pub(super) struct VolumeEntry {
+    pub(super) mount: ComposeMount,
+    /// The setting that makes the simulated mount show other files than Docker's.
+    #[serde(skip)] // otherwise serde borrows the field from the input
+    pub(super) unsupported: Option<&'static str>,
+}
+
+impl TryFrom<Either<String, LongVolume>> for VolumeEntry {
     type Error = String;
 
     fn try_from(form: Either<String, LongVolume>) -> Result<Self, String> {
         let long = match form {
-            Either::Left(text) => return short_volume(&text),
+            Either::Left(text) => {
+                return Ok(Self { mount: short_volume(&text)?, unsupported: None });
+            }
             Either::Right(long) => long,
         };
         let create = |bind: file::Bind| bind.create_host_path.is_none_or(|create| create.0);
-        let source = match (long.r#type, long.source) {
-            (VolumeType::Bind, Some(path)) => MountSource::Path(path),
+        let (source, unsupported) = match (long.r#type, long.source) {
+            (VolumeType::Bind, Some(path)) => (MountSource::Path(path), None),
             (VolumeType::Bind, None) => return Err("a bind mount requires `source:`".to_owned()),
-            (VolumeType::Volume, name) => MountSource::Volume(name.unwrap_or_default()),
-            (VolumeType::Tmpfs, _) => MountSource::Memory,
+            (VolumeType::Volume, name) => {
+                let subpath = long.volume.subpath.map(|_| "`subpath`");
+                (MountSource::Volume(name.unwrap_or_default()), subpath)
+            }
+            (VolumeType::Tmpfs, _) => (MountSource::Memory, None),
+            (VolumeType::Image, _) => (MountSource::Memory, Some("the mount of type `image`")),
         };
-        Ok(Self {
+        let mount = ComposeMount {
             source,
             target: long.target,
             create: long.bind.is_some_and(create),
             is_read_only: long.read_only.is_some_and(|it| it.0),
-        })
+        };
+        Ok(Self { mount, unsupported })
     }
 }
 

@@ -8,15 +8,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_container::limits::ExpansionBudget;
-use squall_container::{BaseDirectory, FileSource, expand_home};
+use squall_container::{BaseDirectory, FileSource, expand_home, values};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{FileProblems, YamlKey, YamlNode, YamlValue};
+
+use super::tags::{Layer, remove};
 
 /// Maximum depth of `include` and `extends`. Also stops cycles.
 const DEPTH_MAX: u32 = 16;
 
 /// Keys whose lists are replaced instead of merged.
 const REPLACED_LISTS: &[&str] = &["command", "entrypoint", "test"];
+
+/// Keys whose strings are shorthand for a list.
+const STRING_OR_LIST: &[&str] = &["dns", "dns_search", "env_file", "label_file", "tmpfs"];
 
 /// Keys whose lists are shorthand for a mapping.
 const BY_NAME: &[&str] = &[
@@ -67,7 +72,7 @@ impl LineOrigins {
 
 /// Reads and merges the files of a project.
 pub(super) struct ComposeLayers<'a> {
-    pub(super) variables: &'a BTreeMap<String, String>,
+    pub(super) variables: BTreeMap<String, String>,
     pub(super) source: &'a FileSource,
     pub(super) problems: &'a mut FileProblems,
     pub(super) warnings: Vec<Diagnostic>,
@@ -79,125 +84,159 @@ pub(super) struct ComposeLayers<'a> {
 }
 
 impl ComposeLayers<'_> {
-    /// Reads a file and resolves its `include` and `extends` keys.
-    pub(super) fn read(&mut self, path: &str) -> Result<YamlNode, Diagnostics> {
-        let cannot = |message| Diagnostic::at(Origin::new(path, 0), message);
+    /// Reads a file and resolves its `include` and `extends` keys, whose paths are relative to
+    /// `directory`.
+    pub(super) fn read(
+        &mut self,
+        path: &str,
+        directory: &BaseDirectory,
+    ) -> Result<Layer, Diagnostics> {
         if self.depth == DEPTH_MAX {
-            return Err(cannot("circular `include` or `extends`".to_owned()).into());
+            return Err(Diagnostic::at(Origin::new(path, 0), "circular `include`").into());
         }
-        let text = self.source.read_text(path).map_err(cannot)?;
-        self.budget.charge_file(&text).map_err(cannot)?;
+        let layer = Layer::parse(path, &self.read_text(path)?)?;
         self.depth += 1;
-        let node = self.resolve(path, squall_yaml::parse(path, &text)?);
+        let layer = self.resolve(path, directory, layer);
         self.depth -= 1;
-        node
+        layer
     }
 
     /// Interpolates an already parsed file and resolves its `include` and `extends` keys.
     pub(super) fn resolve(
         &mut self,
         path: &str,
-        mut node: YamlNode,
-    ) -> Result<YamlNode, Diagnostics> {
-        self.sources.add(path, &mut node);
-        self.replace("", node.line, &mut node);
-        let charged = self.budget.charge_tree(&node);
-        charged.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))?;
-        let directory = BaseDirectory::from_file(path);
-        let mut included = Vec::new();
-        if let Some(mut include) = take(&mut node, "include") {
-            let mut list = |file: &mut String| included.push(file.clone());
-            each_path(&mut include, "path", &mut list);
-            // Squall ignores these keys, but Compose reads their paths.
-            let (mut errors, origin) = (Vec::new(), self.sources.origin(include.line));
-            for key in ["env_file", "project_directory"] {
-                each_path(&mut include, key, &mut |path| {
-                    let local = expand_home(path).unwrap_or(directory.resolve(path).into());
-                    let error = self.source.check(&local).err();
-                    errors.extend(error.map(|error| format!("include: {path}: {error}")));
-                });
-            }
-            if let Some(message) = errors.into_iter().next() {
-                return Err(Diagnostic::at(origin, message).into());
-            }
-        }
-        if let Some(YamlValue::Map(services)) = get_mut(&mut node, "services") {
-            let all = services.clone();
-            for (_, service) in services {
-                *service = self.extended(&directory, &all, service.clone(), 0)?;
-            }
-        }
-        let mut below: Option<YamlNode> = None;
-        for file in included {
-            let mut more = self.read(&directory.resolve(&file))?;
-            for key in ["services", "configs", "secrets"] {
-                if let Some(YamlValue::Map(all)) = get_mut(&mut more, key) {
-                    all.iter_mut().for_each(|(_, node)| rebase(node, &file));
+        directory: &BaseDirectory,
+        mut layer: Layer,
+    ) -> Result<Layer, Diagnostics> {
+        self.interpolate(path, &mut layer.root)?;
+        let include = take(&mut layer.root, "include");
+        let unextended = layer.clone();
+        if let Some(YamlValue::Map(services)) = get_mut(&mut layer.root, "services") {
+            for (name, service) in services.iter_mut().filter(|it| it.1.get("extends").is_some()) {
+                if let Some(extended) = self.extended(directory, &unextended, &name.text, 0)? {
+                    *service = extended;
                 }
             }
-            below = Some(merge(below, more));
         }
-        Ok(merge(below, node))
+        let mut included: Option<YamlNode> = None;
+        for entry in include.iter().flat_map(items) {
+            let root = self.include(directory, entry)?;
+            included = Some(merge(included, Layer::untagged(root)));
+        }
+        let replaced = layer.replaced.clone();
+        Ok(Layer { root: merge(included, layer), replaced })
     }
 
-    /// Merges a service into the service that it extends.
+    fn read_text(&self, path: &str) -> Result<String, Diagnostic> {
+        let text = self.source.read_text(path);
+        let text = text.and_then(|text| self.budget.charge_file(&text).map(|()| text));
+        text.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))
+    }
+
+    fn interpolate(&mut self, path: &str, root: &mut YamlNode) -> Result<(), Diagnostic> {
+        self.sources.add(path, root);
+        self.replace("", root.line, root);
+        let charged = self.budget.charge_tree(root);
+        charged.map_err(|message| Diagnostic::at(Origin::new(path, 0), message))
+    }
+
+    /// Reads the project of one `include` entry, with its own variables and project directory.
+    fn include(
+        &mut self,
+        directory: &BaseDirectory,
+        entry: &YamlNode,
+    ) -> Result<YamlNode, Diagnostics> {
+        let origin = self.sources.origin(entry.line);
+        let error = |message: String| Diagnostic::at(origin.clone(), format!("include: {message}"));
+        let files = texts(entry.get("path").or(Some(entry)));
+        let (env_files, base) =
+            (texts(entry.get("env_file")), texts(entry.get("project_directory")));
+        let Some(first) = files.first() else {
+            return Err(error("expected a file name, or a mapping with `path:`".to_owned()).into());
+        };
+        for path in env_files.iter().chain(&base) {
+            let local = expand_home(path).unwrap_or(directory.resolve(path).into());
+            self.source.check(&local).map_err(|reason| error(format!("{path}: {reason}")))?;
+        }
+        let base = base.first().copied().unwrap_or_else(|| parent(first));
+        let project_directory = directory.inner(base);
+        let mut env_files: Vec<_> = env_files.iter().map(|path| directory.resolve(path)).collect();
+        let dotenv = project_directory.resolve(".env");
+        if env_files.is_empty() && self.source.find(&dotenv).is_file() {
+            env_files.push(dotenv);
+        }
+        let outer = self.variables.clone();
+        for path in env_files {
+            let values = values::env_file(&self.read_text(&path)?, &self.variables);
+            let located = |(line, message)| Diagnostic::at(Origin::new(&*path, line), message);
+            let values = values.map_err(located)?.into_iter();
+            self.variables.extend(values.filter(|(name, _)| !outer.contains_key(name)));
+        }
+        let mut root = self.read(&directory.resolve(first), &project_directory)?.root;
+        for file in &files[1..] {
+            root = merge(Some(root), self.read(&directory.resolve(file), &project_directory)?);
+        }
+        self.variables = outer;
+        if let YamlValue::Map(sections) = &mut root.value {
+            sections.retain(|(key, _)| key.text != "name");
+        }
+        for key in ["services", "configs", "secrets"] {
+            if let Some(YamlValue::Map(all)) = get_mut(&mut root, key) {
+                all.iter_mut().for_each(|(_, node)| rebase(node, base));
+            }
+        }
+        Ok(root)
+    }
+
+    /// Returns the service `name` of a file, merged into the service that it extends.
     fn extended(
         &mut self,
         directory: &BaseDirectory,
-        services: &[(YamlKey, YamlNode)],
-        mut service: YamlNode,
+        layer: &Layer,
+        name: &str,
         depth: u32,
-    ) -> Result<YamlNode, Diagnostics> {
+    ) -> Result<Option<YamlNode>, Diagnostics> {
+        let Some(mut service) = layer.root.get("services").and_then(|it| it.get(name)).cloned()
+        else {
+            return Ok(None);
+        };
         let Some(extends) = take(&mut service, "extends") else {
-            return Ok(service);
+            return Ok(Some(service));
         };
         let origin = self.sources.origin(extends.line);
-        let name = extends.get("service").unwrap_or(&extends).text();
-        let name = name.unwrap_or_default();
+        let error = |message: String| Diagnostic::at(origin.clone(), format!("extends: {message}"));
+        let base_name = extends.get("service").unwrap_or(&extends).text().unwrap_or_default();
         if depth == DEPTH_MAX {
-            let message = format!("extends: `{name}` extends itself");
-            return Err(Diagnostic::at(origin, message).into());
+            return Err(error(format!("`{base_name}` extends itself")).into());
         }
-        let find = |services: &[(YamlKey, YamlNode)]| {
-            let mut services = services.iter();
-            let found = services.find(|(key, _)| key.text == name);
-            found.map(|(_, service)| service.clone())
-        };
         let base = match extends.get("file").and_then(YamlNode::text) {
-            None => match find(services) {
-                Some(base) => Some(self.extended(directory, services, base, depth + 1)?),
-                None => None,
-            },
+            None => self.extended(directory, layer, base_name, depth + 1)?,
             Some(file) => {
-                let other = self.read(&directory.resolve(file))?;
-                let mut base = match other.get("services").map(|services| &services.value) {
-                    Some(YamlValue::Map(services)) => find(services),
-                    _ => None,
-                };
-                base.iter_mut().for_each(|base| rebase(base, file));
+                let path = directory.resolve(file);
+                let mut other = Layer::parse(&path, &self.read_text(&path)?)?;
+                self.interpolate(&path, &mut other.root)?;
+                let directory = BaseDirectory::from_file(&path);
+                let mut base = self.extended(&directory, &other, base_name, depth + 1)?;
+                base.iter_mut().for_each(|base| rebase(base, parent(file)));
                 base
             }
         };
-        match base {
-            Some(base) => {
-                let charged = self.budget.charge_tree(&base);
-                charged.map_err(|message| Diagnostic::at(origin, format!("extends: {message}")))?;
-                Ok(merge(Some(base), service))
-            }
-            None => {
-                let message = format!("extends: unknown service `{name}`");
-                Err(Diagnostic::at(origin, message).into())
-            }
-        }
+        let base = base.ok_or_else(|| error(format!("unknown service `{base_name}`")))?;
+        self.budget.charge_tree(&base).map_err(error)?;
+        let prefix = ["services".to_owned(), name.to_owned()];
+        let replaced = layer.replaced.iter().filter_map(|path| path.strip_prefix(&prefix));
+        let replaced = replaced.map(<[String]>::to_vec).collect();
+        Ok(Some(merge(Some(base), Layer { root: service, replaced })))
     }
 }
 
 /// Merges `above` into `below`, or returns `above` if there is no base.
-pub(super) fn merge(below: Option<YamlNode>, above: YamlNode) -> YamlNode {
+pub(super) fn merge(below: Option<YamlNode>, above: Layer) -> YamlNode {
     match below {
-        None => above,
+        None => above.root,
         Some(mut below) => {
-            merge_value(&mut below, above, "");
+            above.replaced.iter().for_each(|path| remove(&mut below, path));
+            merge_value(&mut below, above.root, "");
             below
         }
     }
@@ -211,6 +250,9 @@ fn merge_value(below: &mut YamlNode, mut above: YamlNode, key: &str) {
                 let entries = items.drain(..).filter_map(|item| entry(key, item));
                 node.value = YamlValue::Map(entries.collect());
             }
+            YamlValue::Text(_) if STRING_OR_LIST.contains(&key) => {
+                node.value = YamlValue::List(vec![node.clone()]);
+            }
             YamlValue::Text(context) if key == "build" => {
                 let value = YamlValue::Text(std::mem::take(context));
                 node.value = YamlValue::Map(vec![named("context", node.line, value)]);
@@ -219,10 +261,14 @@ fn merge_value(below: &mut YamlNode, mut above: YamlNode, key: &str) {
         }
     }
     match (&mut below.value, above.value) {
-        (_, YamlValue::Null) => {}
+        (_, YamlValue::Null) if !REPLACED_LISTS.contains(&key) => {}
         (YamlValue::Map(below), YamlValue::Map(above)) => {
             for (name, node) in above {
+                let has_variables = matches!(key, "args" | "environment" | "labels");
                 match below.iter_mut().find(|(known, _)| known.text == name.text) {
+                    Some(known) if has_variables && !is_collection(&node) => {
+                        *known = (name, node);
+                    }
                     Some((key, known)) => {
                         if !matches!(node.value, YamlValue::Map(_) | YamlValue::Null) {
                             key.line = name.line;
@@ -242,6 +288,10 @@ fn merge_value(below: &mut YamlNode, mut above: YamlNode, key: &str) {
             below.line = above.line;
         }
     }
+}
+
+fn is_collection(node: &YamlNode) -> bool {
+    matches!(node.value, YamlValue::Map(_) | YamlValue::List(_))
 }
 
 /// Returns true if the list entry `new` replaces `old`.
@@ -264,7 +314,11 @@ fn entry(key: &str, item: YamlNode) -> Option<(YamlKey, YamlNode)> {
         _ => &['='],
     };
     let bare = match key {
-        "depends_on" | "networks" => YamlValue::Map(Vec::new()),
+        "depends_on" => {
+            let condition = YamlValue::Text("service_started".to_owned());
+            YamlValue::Map(vec![named("condition", item.line, condition)])
+        }
+        "networks" => YamlValue::Map(Vec::new()),
         _ => YamlValue::Null,
     };
     Some(match text.split_once(separators) {
@@ -278,20 +332,47 @@ fn named(name: &str, line: u32, value: YamlValue) -> (YamlKey, YamlNode) {
     (YamlKey { line, text }, YamlNode { line, value })
 }
 
-/// Rewrites the paths of a service, config or secret defined in `file` to be relative to the
-/// including file.
-fn rebase(node: &mut YamlNode, file: &str) {
-    let Some((directory, _)) = file.rsplit_once('/') else {
+/// Returns the directory part of a path, which is empty for a file name.
+fn parent(file: &str) -> &str {
+    file.rsplit_once('/').map_or("", |(directory, _)| directory)
+}
+
+/// Returns the items of a list, or a single value.
+fn items(node: &YamlNode) -> &[YamlNode] {
+    match &node.value {
+        YamlValue::List(items) => items,
+        YamlValue::Null => &[],
+        _ => std::slice::from_ref(node),
+    }
+}
+
+fn texts(node: Option<&YamlNode>) -> Vec<&str> {
+    node.into_iter().flat_map(items).filter_map(YamlNode::text).collect()
+}
+
+/// Prepends `directory` to the relative paths of a service, config or secret.
+fn rebase(node: &mut YamlNode, directory: &str) {
+    if directory.is_empty() {
         return;
-    };
+    }
+    let line = node.line;
+    if let Some(YamlValue::Map(build)) = get_mut(node, "build")
+        && build.iter().all(|(key, _)| key.text != "context")
+    {
+        build.push(named("context", line, YamlValue::Text(".".to_owned())));
+    }
     let directory = if directory.starts_with(['.', '/']) {
         directory.to_owned()
     } else {
         format!("./{directory}")
     };
-    for (key, inner) in
-        [("build", "context"), ("env_file", "path"), ("volumes", "source"), ("file", "")]
-    {
+    for (key, inner) in [
+        ("build", "context"),
+        ("env_file", "path"),
+        ("label_file", ""),
+        ("volumes", "source"),
+        ("file", ""),
+    ] {
         let YamlValue::Map(entries) = &mut node.value else {
             return;
         };
@@ -300,7 +381,7 @@ fn rebase(node: &mut YamlNode, file: &str) {
         };
         each_path(value, inner, &mut |path| {
             let is_name = key == "volumes" && !path.starts_with('.');
-            if !is_name && !path.starts_with(['/', '~']) && !path.contains("://") {
+            if !is_name && !path.starts_with(['/', '~']) && !super::is_remote_context(path) {
                 *path = format!("{directory}/{path}");
             }
         });

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ipnet::Ipv4Net;
 use serde::Deserialize;
-use squall_container::{FileSource, Healthcheck, ImageBuild, WithOrigin, images};
+use squall_container::{FileSource, Healthcheck, ImageBuild, PullPolicy, WithOrigin, images};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
 /// A parsed `docker-compose.yml`.
@@ -24,8 +24,8 @@ pub struct ComposeProject {
     pub services: Vec<ComposeService>,
     /// Services that do not run because their profile is inactive or they are excluded.
     pub inactive: Vec<ComposeService>,
-    /// The top-level networks with their `ipam.config[0].subnet`, and Docker's default bridge.
-    pub networks: BTreeMap<String, WithOrigin<Option<Ipv4Net>>>,
+    /// The top-level networks, and Docker's default bridge.
+    pub networks: BTreeMap<String, WithOrigin<ComposeNetwork>>,
     /// Keys that are accepted but ignored.
     pub without_effect: Vec<(String, Origin)>,
     /// Warnings about likely errors, such as an unset variable.
@@ -43,6 +43,17 @@ impl ComposeProject {
     }
 }
 
+/// One entry of the top-level `networks:`.
+#[derive(Clone, Debug, Default)]
+pub struct ComposeNetwork {
+    /// The network's name in Docker, if it is not `PROJECT_KEY`.
+    pub name: Option<String>,
+    /// The first IPv4 subnet in `ipam.config`.
+    pub subnet: Option<Ipv4Net>,
+    /// The location of `enable_ipv4: false`, if set.
+    pub ipv4_disabled: Option<Origin>,
+}
+
 #[derive(Clone, Debug)]
 pub struct ComposeService {
     /// The service's key under `services:`.
@@ -50,13 +61,15 @@ pub struct ComposeService {
     pub origin: Origin,
     pub image: Option<WithOrigin<String>>,
     pub build: Option<WithOrigin<ImageBuild>>,
+    /// `build.dockerfile_inline`.
+    pub inline_dockerfile: Option<String>,
     /// `command:`. An empty list clears the image's command.
     pub command: Option<WithOrigin<Vec<String>>>,
     /// `entrypoint:`. An empty list clears the image's entrypoint.
     pub entrypoint: Option<WithOrigin<Vec<String>>>,
     /// Variables from `env_file:`, overridden by `environment:`.
     pub environment: BTreeMap<String, String>,
-    /// `labels:`, used only to distinguish services.
+    /// Labels from `label_file:`, overridden by `labels:`.
     pub labels: BTreeMap<String, String>,
     pub ports: Vec<WithOrigin<PortMapping>>,
     /// Ports from `expose:`, which is only documentation.
@@ -66,12 +79,22 @@ pub struct ComposeService {
     /// The restart policy, from `deploy.restart_policy` or else `restart:`.
     pub restart: ComposeRestartPolicy,
     /// The attached networks: `default` if none is listed, the bridge with `network_mode: bridge`,
-    /// and none with `network_mode: host`.
+    /// and none with `network_mode: host` or `none`. With a `network_owner`, that service's networks.
     pub networks: Vec<WithOrigin<ServiceNetwork>>,
     /// Whether `network_mode: host` is set.
     pub host_network: bool,
-    /// Mounts from `volumes:`, `configs:` and `secrets:`.
+    /// The service whose first container provides the network namespace (`network_mode: service:`).
+    pub network_owner: Option<WithOrigin<String>>,
+    /// Static addresses that the container does not get, because it has a single IPv4 address.
+    pub extra_addresses: Vec<WithOrigin<IpAddr>>,
+    /// `dns:`. Containers always use Docker's embedded server.
+    pub dns_servers: Vec<WithOrigin<IpAddr>>,
+    /// Mounts from `volumes:`, `volumes_from:`, `configs:` and `secrets:`.
     pub mounts: Vec<WithOrigin<ComposeMount>>,
+    /// `volumes_from:`. The sources' own mounts are in `mounts`; planning adds their images' volumes.
+    pub volumes_from: Vec<WithOrigin<VolumesFrom>>,
+    /// The paths at which the Docker socket is mounted.
+    pub docker_sockets: Vec<WithOrigin<String>>,
     pub cpu_limit: Option<f64>,
     pub memory_limit_bytes: Option<u64>,
     /// The number of containers, from `deploy.replicas` or `scale`.
@@ -82,6 +105,7 @@ pub struct ComposeService {
     pub stop_grace: Duration,
     /// `stop_signal:`, as a full name such as `SIGTERM`.
     pub stop_signal: Option<String>,
+    pub pull_policy: PullPolicy,
     /// `extra_hosts:`. An address of `None` means `host-gateway`.
     pub extra_hosts: Vec<WithOrigin<(String, Option<IpAddr>)>>,
     pub user: Option<WithOrigin<String>>,
@@ -94,9 +118,19 @@ pub struct ComposeService {
     pub is_interactive: bool,
     pub working_dir: Option<String>,
     pub post_start: Vec<WithOrigin<ComposeHook>>,
+    pub pre_stop: Vec<WithOrigin<ComposeHook>>,
+    /// Settings that are not simulated and can decide a verdict.
+    pub unsupported: Vec<WithOrigin<String>>,
 }
 
-/// A `post_start:` hook: a command that Compose runs in a container after starting it.
+/// One entry of `volumes_from:`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VolumesFrom {
+    pub service: String,
+    pub is_read_only: bool,
+}
+
+/// A command that Compose runs in a container after starting it or before stopping it.
 #[derive(Clone, Debug)]
 pub struct ComposeHook {
     pub command: Vec<String>,
@@ -123,6 +157,11 @@ impl ComposeService {
     pub fn image_kind(&self) -> Option<images::ImageKind> {
         let image = self.image.as_ref().filter(|_| self.build.is_none())?;
         Some(images::known(&image.value)?.kind)
+    }
+
+    /// Returns the service whose network namespace this service uses, which may be itself.
+    pub(crate) fn namespace(&self) -> &str {
+        self.network_owner.as_ref().map_or(&self.name, |owner| &owner.value)
     }
 
     /// Returns the service's key path, for diagnostics.
@@ -205,8 +244,7 @@ pub struct ServiceNetwork {
 }
 
 /// A file or directory mounted into a container.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "squall_yaml::Either<String, super::file::LongVolume>")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ComposeMount {
     pub source: MountSource,
     pub target: String,
@@ -222,7 +260,7 @@ pub enum MountSource {
     /// Inline text from the Compose file (`configs: {a: {content: …}}`).
     Content(String),
     /// A named volume from the top-level `volumes:`, or a new anonymous volume if the name is
-    /// empty.
+    /// empty. An anonymous volume that `volumes_from:` shares is named `SERVICE:TARGET`.
     Volume(String),
     /// A tmpfs, which is empty at each start.
     Memory,

@@ -6,9 +6,14 @@ use squall_container::{WithOrigin, expand_home};
 use squall_yaml::{Either, InvalidValue, Located as InFile, OrderedMap};
 
 use super::file::{Content, ContentMount};
+use super::forms::VolumeEntry;
 use super::model::*;
 use super::paths::is_system_path;
+use super::scalars::Truth;
 use super::service::ServiceReader;
+
+/// The path at which `use_api_socket:` mounts the Docker socket.
+pub(super) const DOCKER_SOCKET: &str = "/var/run/docker.sock";
 
 impl ServiceReader<'_> {
     /// Registers the top-level `configs:` or `secrets:`.
@@ -18,12 +23,16 @@ impl ServiceReader<'_> {
         OrderedMap(all): OrderedMap<InFile<String>, Content>,
     ) {
         for (name, own) in all {
+            if own.external.is_some_and(|it| !matches!(it.value, Either::Left(Truth(false)))) {
+                self.contents.insert((key, name.value), None);
+                continue;
+            }
             let source = match (own.file, own.content, own.environment) {
                 (Some(file), None, None) => Ok(MountSource::Path(file)),
                 (None, Some(content), None) => Ok(MountSource::Content(content)),
                 (None, None, Some(variable)) => match self.variables.get(&variable) {
                     Some(value) => Ok(MountSource::Content(value.clone())),
-                    None => Err(format!("the environment variable {variable} has no value")),
+                    None => Err(format!("environment variable {variable} is not set")),
                 },
                 _ => {
                     Err("exactly one of `file`, `content` and `environment` must be set".to_owned())
@@ -31,18 +40,36 @@ impl ServiceReader<'_> {
             };
             let source = source.map_err(|message| format!("{key}.{}: {message}", name.value));
             if let Some(source) = self.problems.check(name.line, source) {
-                self.contents.insert((key, name.value), source);
+                self.contents.insert((key, name.value), Some(source));
             }
         }
     }
 
+    /// Returns a service's mounts, including anonymous volumes, and the paths of its Docker sockets.
     pub(super) fn volumes(
         &mut self,
         path: &str,
-        volumes: Vec<InFile<ComposeMount>>,
-    ) -> Vec<WithOrigin<ComposeMount>> {
-        let mut mounts = Vec::new();
-        for InFile { line, value: mut mount } in volumes {
+        volumes: Vec<InFile<VolumeEntry>>,
+    ) -> (Vec<WithOrigin<ComposeMount>>, Vec<WithOrigin<String>>) {
+        let (mut mounts, mut sockets) = (Vec::new(), Vec::new());
+        for InFile { line, value: VolumeEntry { mut mount, unsupported } } in volumes {
+            if let Some(setting) = unsupported {
+                let target = &mount.target;
+                self.note_unsupported(
+                    line,
+                    format!("volumes: {setting} at {target} is not simulated"),
+                );
+            }
+            if let MountSource::Path(source) = &mount.source
+                && let Some(socket) = docker_socket(source, &mount.target)
+            {
+                let what = format!(
+                    "volumes: the local machine's {source} is not mounted; real programs get a simulated, read-only Docker API at {socket}"
+                );
+                self.note_ignored(line, what);
+                sockets.push(self.at(line, socket));
+                continue;
+            }
             if let MountSource::Path(path) = &mut mount.source
                 && let Some(local) = expand_home(path)
                 && self.source.is_confined()
@@ -60,14 +87,7 @@ impl ServiceReader<'_> {
                     );
                     self.note_ignored(line, what);
                 }
-                MountSource::Volume(name) if name.is_empty() => {
-                    let directory = &mount.target;
-                    let what = format!(
-                        "volumes: the anonymous volume at {directory} is simulated as a directory on the container's disk"
-                    );
-                    self.note_ignored(line, what);
-                }
-                MountSource::Volume(name) if !self.volumes.contains(name) => {
+                MountSource::Volume(name) if !name.is_empty() && !self.volumes.contains(name) => {
                     let message = format!("{path}.volumes: undefined volume `{name}`");
                     let help = format!(
                         "declare it under the top-level `volumes:`, or write a path as `./{name}`"
@@ -77,7 +97,7 @@ impl ServiceReader<'_> {
                 _ => mounts.push(self.at(line, mount)),
             }
         }
-        mounts
+        (mounts, sockets)
     }
 
     /// Converts a service's configs or secrets to file mounts. Relative targets go under
@@ -100,7 +120,11 @@ impl ServiceReader<'_> {
                 target => format!("{directory}{target}"),
             };
             match self.contents.get(&(key, name.clone())).cloned() {
-                Some(source) => {
+                Some(None) => {
+                    let what = format!("{key}: `{name}` is external, so {target} is missing");
+                    self.note_unsupported(line, what);
+                }
+                Some(Some(source)) => {
                     let mount = ComposeMount { source, target, create: false, is_read_only: false };
                     mounts.push(self.at(line, mount));
                 }
@@ -114,4 +138,15 @@ impl ServiceReader<'_> {
         }
         mounts
     }
+}
+
+/// Returns the container path of the Docker socket, if a bind mount provides it.
+fn docker_socket(source: &str, target: &str) -> Option<String> {
+    let path = Path::new(source);
+    if path == Path::new("/run") || path == Path::new("/var/run") {
+        return Some(format!("{}/docker.sock", target.trim_end_matches('/')));
+    }
+    let names = ["docker.sock", "docker.sock.raw", "podman.sock"];
+    let is_socket = source.starts_with(['/', '~']) && names.iter().any(|name| path.ends_with(name));
+    is_socket.then(|| target.to_owned())
 }

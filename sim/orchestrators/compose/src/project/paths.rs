@@ -175,6 +175,9 @@ fn named_paths(root: &YamlNode, service: &YamlNode) -> Vec<(&'static str, u32, S
             options.into_iter().flat_map(volume_paths).for_each(|path| add(key, item.line, path));
         }
     }
+    if let Some(node) = service.get("use_api_socket").filter(|it| it.text() != Some("false")) {
+        add("volumes", node.line, super::mounts::DOCKER_SOCKET);
+    }
     let build = service.get("build");
     for (key, section, used) in [
         ("configs", "configs", service.get("configs")),

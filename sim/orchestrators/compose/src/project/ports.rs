@@ -9,7 +9,7 @@ use super::model::PortMapping;
 
 pub(super) fn parse_long(port: &file::Port) -> Result<PortEntries, String> {
     let (published, protocol) = (port.published.as_deref(), port.protocol.as_deref());
-    combine(port.host_ip, published, &port.target, protocol)
+    combine(host_ip(port.host_ip.as_deref())?, published, &port.target, protocol)
 }
 
 pub(super) fn parse_short(text: &str) -> Result<PortEntries, String> {
@@ -25,13 +25,16 @@ pub(super) fn parse_short(text: &str) -> Result<PortEntries, String> {
         Some((ip, published)) => (Some(ip), Some(published)),
         None => (None, host),
     };
-    let ip = ip.map(|ip| {
-        let address = ip.trim_matches(['[', ']']).parse();
-        address.map_err(|_| format!("invalid IP address `{ip}` in `{text}`"))
-    });
-    let ip = ip.transpose()?;
-    combine(ip, published.filter(|p| !p.is_empty()), container, protocol)
-        .map_err(|message| format!("`{text}`: {message}"))
+    let ip = host_ip(ip).map_err(|message| format!("{message} in `{text}`"))?;
+    combine(ip, published, container, protocol).map_err(|message| format!("`{text}`: {message}"))
+}
+
+/// Parses a host address. An empty one means all addresses.
+fn host_ip(text: Option<&str>) -> Result<Option<IpAddr>, String> {
+    let parse = |ip: &str| {
+        ip.trim_matches(['[', ']']).parse().map_err(|_| format!("invalid IP address `{ip}`"))
+    };
+    text.filter(|ip| !ip.is_empty()).map(parse).transpose()
 }
 
 fn combine(
@@ -46,6 +49,7 @@ fn combine(
         Some(other) => return Err(format!("invalid protocol `{other}`: expected tcp or udp")),
     };
     let targets = range(target)?;
+    let published = published.filter(|port| !matches!(*port, "" | "0"));
     let ports = published.map(range).transpose()?;
     // With a host range for a single container port, Docker uses the first free port.
     if let (Some(text), Some(ports)) = (published, &ports)
@@ -111,7 +115,7 @@ mod tests {
             Ok(vec![port(None, Some(8080), 80), port(None, Some(8081), 81)])
         );
         assert!(parse_short("53:53/udp").unwrap()[0].udp);
-        for text in ["", "x", "80:x", "0:80", "70000:80", "1-2:3-5", "9-8:1-2", "a:1:2", "80/sctp"]
+        for text in ["", "x", "80:x", "80:0", "70000:80", "1-2:3-5", "9-8:1-2", "a:1:2", "80/sctp"]
         {
             assert!(parse_short(text).is_err(), "{text}");
         }

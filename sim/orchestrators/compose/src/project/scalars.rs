@@ -4,9 +4,9 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde::Deserialize;
-use squall_container::values;
+use squall_container::{ProcessSignal, PullPolicy, values};
 use squall_yaml::InvalidValue;
 
 use super::model::ComposeRestartPolicy;
@@ -42,14 +42,27 @@ scalars! {
     /// A boolean. Accepts Compose's string spellings, because a quoted value may come from a
     /// variable.
     Truth(bool) = parse_bool, "a boolean", "true";
-    StopSignal(&'static str) = stop_signal, "a signal", "SIGTERM";
-    Subnet(Ipv4Net) = subnet, "a subnet", "172.18.0.0/16";
+    Pull(PullPolicy) = pull_policy, "a pull policy", "missing";
+    StopSignal(String) = stop_signal, "a signal", "SIGTERM";
+    Subnet(IpNet) = subnet, "a subnet", "172.18.0.0/16";
+    NetworkMode(NetworkModeKind) = network_mode, "a network mode", "host";
     /// A command line, split into arguments with shell quoting rules.
     Line(Vec<String>) = values::split_args, "a command", "nginx -c /nginx.conf";
     Variable((String, VariableValue)) = variable, "a variable", "PORT=80";
     /// An IP address, or `None` for `host-gateway`.
     Address(Option<IpAddr>) = address, "an address", "10.0.0.1";
     Host((String, Address)) = host, "a host", "db:10.0.0.1";
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum NetworkModeKind {
+    /// No mode: the service uses its `networks:`.
+    Networks,
+    Bridge,
+    Host,
+    None,
+    /// `service:NAME` or `container:NAME`.
+    Shared(String),
 }
 
 /// The value of an environment variable. `None` inherits it from the project's variables.
@@ -100,25 +113,57 @@ fn parse_bool(text: &str) -> Result<bool, String> {
     }
 }
 
-fn stop_signal(text: &str) -> Result<&'static str, String> {
+fn pull_policy(text: &str) -> Result<PullPolicy, String> {
+    match text {
+        "always" => Ok(PullPolicy::Always),
+        "never" | "build" => Ok(PullPolicy::Never),
+        // A periodic refresh would make the image depend on the date.
+        "" | "missing" | "if_not_present" | "refresh" | "daily" | "weekly" => {
+            Ok(PullPolicy::Missing)
+        }
+        _ if text.starts_with("every_") => Ok(PullPolicy::Missing),
+        _ => Err(format!("invalid pull policy `{text}`: expected missing, never, always or build")),
+    }
+}
+
+fn stop_signal(text: &str) -> Result<String, String> {
     let upper = text.to_ascii_uppercase();
-    match upper.strip_prefix("SIG").unwrap_or(&upper) {
-        // Emulators treat all of these as the same shutdown request.
-        "TERM" | "15" => Ok("SIGTERM"),
-        "QUIT" | "3" => Ok("SIGQUIT"),
-        "INT" | "2" => Ok("SIGINT"),
-        "KILL" | "9" => Ok("SIGKILL"),
-        _ => Err(format!(
-            "unsupported signal `{text}`: expected SIGTERM, SIGQUIT, SIGINT or SIGKILL"
+    let name = upper.strip_prefix("SIG").unwrap_or(&upper);
+    let is_below = |number: &str, end: u8| number.parse::<u8>().is_ok_and(|number| number < end);
+    match ProcessSignal::parse(text) {
+        Some(signal) => Ok(signal.to_string()),
+        None if name != "0" && is_below(name, 65) => Ok(name.to_owned()),
+        None if name.strip_prefix("RTMIN+").is_some_and(|offset| is_below(offset, 31)) => {
+            Ok(format!("SIG{name}"))
+        }
+        None => Err(format!(
+            "unsupported signal `{text}`: expected a name such as SIGTERM, or a number"
         )),
     }
 }
 
-fn subnet(text: &str) -> Result<Ipv4Net, String> {
-    let subnet = text.parse().ok();
-    let subnet = subnet.filter(|subnet: &Ipv4Net| (8..=30).contains(&subnet.prefix_len()));
-    subnet.ok_or_else(|| {
-        format!("`{text}` is not an IPv4 subnet: expected a value such as `172.18.0.0/16`")
+fn subnet(text: &str) -> Result<IpNet, String> {
+    let is_usable =
+        |subnet: &IpNet| subnet.addr().is_ipv6() || (8..=30).contains(&subnet.prefix_len());
+    text.parse().ok().filter(is_usable).ok_or_else(|| {
+        format!("`{text}` is not a valid subnet: expected a value such as `172.18.0.0/16`")
+    })
+}
+
+fn network_mode(text: &str) -> Result<NetworkModeKind, String> {
+    Ok(match text {
+        "" => NetworkModeKind::Networks,
+        "bridge" | "default" => NetworkModeKind::Bridge,
+        "host" => NetworkModeKind::Host,
+        "none" => NetworkModeKind::None,
+        _ if text.starts_with("service:") || text.starts_with("container:") => {
+            NetworkModeKind::Shared(text.to_owned())
+        }
+        _ => {
+            return Err(format!(
+                "invalid mode `{text}`: expected bridge, host, none, service:NAME or container:NAME"
+            ));
+        }
     })
 }
 

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use itertools::Itertools;
 use squall_container::limits::{ExpansionBudget, REPLICAS_MAX};
 use squall_container::{BaseDirectory, FileSource, Healthcheck, ImageBuild, WithOrigin, values};
 use squall_host::{Diagnostic, Origin};
 use squall_yaml::{Either, FileProblems, Located as InFile, SingleOrMany};
 
-use super::file::{self, EnvFile, NetworkMode, RestartCondition};
+use super::file::{self, EnvFile, RestartCondition};
 use super::forms::{NamedEntries, PortEntries};
 use super::layers::LineOrigins;
 use super::model::*;
-use super::scalars::{Address, VariableValue};
+use super::mounts::DOCKER_SOCKET;
+use super::scalars::{Address, NetworkModeKind, VariableValue};
 use super::size::PORTS_MAX;
 
 /// The default timeout of `docker stop` (docs.docker.com, "docker container stop").
@@ -37,7 +39,10 @@ pub(super) struct ServiceReader<'a> {
     /// The names in the top-level `volumes:`.
     pub(super) volumes: Vec<String>,
     /// The top-level configs and secrets, keyed by section (`configs` or `secrets`) and name.
-    pub(super) contents: BTreeMap<(&'static str, String), MountSource>,
+    /// An external one has no source.
+    pub(super) contents: BTreeMap<(&'static str, String), Option<MountSource>>,
+    /// See [`ComposeService::unsupported`]. Collected for the current service.
+    pub(super) unsupported: Vec<WithOrigin<String>>,
 }
 
 impl ServiceReader<'_> {
@@ -55,8 +60,14 @@ impl ServiceReader<'_> {
         self.without_effect.push((what.into(), origin));
     }
 
+    pub(super) fn note_unsupported(&mut self, line: u32, what: impl Into<String>) {
+        let what = self.at(line, what.into());
+        self.unsupported.push(what);
+    }
+
     pub(super) fn service(&mut self, name: &InFile<String>, own: file::Service) -> ComposeService {
         let (line, path) = (name.line, format!("services.{}", name.value));
+        self.note_unsimulated_keys(&own);
         let limits = own.deploy.resources.limits;
         let memory = own.mem_limit.or(limits.memory);
         if own.image.is_none() && own.build.is_none() {
@@ -73,7 +84,11 @@ impl ServiceReader<'_> {
         let replicas = own.scale.or(own.deploy.replicas);
         let replicas = replicas.unwrap_or(InFile { line, value: 1 });
         self.check_replicas(&path, line, replicas.value, own.container_name.as_deref());
-        let mut mounts = self.volumes(&path, own.volumes);
+        let (mut mounts, mut docker_sockets) = self.volumes(&path, own.volumes);
+        if let Some(key) = own.use_api_socket.filter(|key| key.value.0) {
+            self.note_ignored(key.line, "use_api_socket: the simulated Docker API is read-only");
+            docker_sockets.push(self.at(key.line, DOCKER_SOCKET.to_owned()));
+        }
         for directory in own.tmpfs.0.iter().filter(|directory| directory.value.contains("size=")) {
             self.note_ignored(directory.line, "tmpfs: size");
         }
@@ -90,6 +105,10 @@ impl ServiceReader<'_> {
         mounts.extend(in_memory);
         mounts.extend(self.contents(&path, "configs", "/", own.configs));
         mounts.extend(self.contents(&path, "secrets", "/run/secrets/", own.secrets));
+        // Of several mounts with the same target, the last one applies.
+        let unique = mounts.into_iter().rev().unique_by(|mount| mount.value.target.clone());
+        let mut mounts: Vec<_> = unique.collect();
+        mounts.reverse();
         for (names, key) in [(own.cap_add, "cap_add"), (own.cap_drop, "cap_drop")] {
             if let Some(names) = names {
                 self.note_ignored(names.line, key);
@@ -105,8 +124,22 @@ impl ServiceReader<'_> {
             let message = format!("{path}: `max_attempts` requires `condition: on-failure`");
             self.problems.add(line, message);
         }
-        let build = own.build;
-        let mode = own.network_mode.as_ref().map(|mode| mode.value);
+        let mut build = own.build;
+        let inline_dockerfile =
+            build.as_mut().and_then(|build| self.inline_dockerfile(&path, build));
+        let mode = own.network_mode.map(|mode| InFile { line: mode.line, value: mode.value.0 });
+        let mode = mode.unwrap_or(InFile { line, value: NetworkModeKind::Networks });
+        let (networks, extra_addresses) = self.networks(&path, line, &mode, own.networks);
+        let mut ports = self.ports(own.ports);
+        if let Some(port) = ports.first().filter(|_| mode.value == NetworkModeKind::None) {
+            self.without_effect
+                .push(("ports: the service has no network".into(), port.origin.clone()));
+            ports.clear();
+        }
+        let dns_servers = own.dns.0.iter();
+        let dns_servers =
+            dns_servers.filter_map(|it| Some(self.at(it.line, it.value.parse().ok()?)));
+        let dns_servers = dns_servers.collect();
         ComposeService {
             name: name.value.clone(),
             origin: self.sources.origin(line),
@@ -115,36 +148,109 @@ impl ServiceReader<'_> {
             command,
             entrypoint,
             environment: self.environment(&path, own.env_file, own.environment),
-            labels: labels(own.labels),
-            ports: self.ports(own.ports),
+            inline_dockerfile,
+            labels: self.labels(&path, own.label_file, own.labels),
+            ports,
             exposed: self.exposed(own.expose),
             depends_on: self.dependencies(own.depends_on),
             healthcheck: self.healthcheck(own.healthcheck),
             restart: policy.map(restart).or(own.restart).unwrap_or(ComposeRestartPolicy::No),
-            networks: self.networks(&path, line, own.network_mode, own.networks),
-            host_network: mode == Some(NetworkMode::Host),
+            networks,
+            host_network: mode.value == NetworkModeKind::Host,
+            // `references::resolve` replaces the references in these two fields with service names.
+            network_owner: match mode.value {
+                NetworkModeKind::Shared(reference) => Some(self.at(mode.line, reference)),
+                _ => None,
+            },
+            volumes_from: own
+                .volumes_from
+                .iter()
+                .map(|it| self.at(it.line, volumes_from(it)))
+                .collect(),
+            extra_addresses,
+            dns_servers,
             mounts,
+            docker_sockets,
             cpu_limit: own.cpus.or(limits.cpus).and_then(|cores| cores.0),
-            memory_limit_bytes: memory.map(|size| size.0),
+            memory_limit_bytes: memory.map(|size| size.0).filter(|bytes| *bytes > 0),
             replicas: self.located(replicas),
             container_name: own.container_name.map(|name| self.located(name)),
             hostname: own.hostname,
             stop_grace: own.stop_grace_period.map_or(STOP_GRACE, |time| time.0),
-            stop_signal: own.stop_signal.map(|signal| signal.0.to_owned()),
+            pull_policy: own.pull_policy.map(|policy| policy.0).unwrap_or_default(),
+            stop_signal: own.stop_signal.map(|signal| signal.0),
             extra_hosts: self.hosts(own.extra_hosts),
             user: own.user.map(|user| self.located(user)),
             read_only: own.read_only.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
             init: own.init.filter(|it| it.value.0).map(|it| self.sources.origin(it.line)),
             is_interactive: [own.stdin_open, own.tty].into_iter().flatten().any(|it| it.0),
             working_dir: own.working_dir,
-            post_start: own.post_start.into_iter().map(|hook| self.hook(&path, hook)).collect(),
+            post_start: own
+                .post_start
+                .into_iter()
+                .map(|it| self.hook(&path, "post_start", it))
+                .collect(),
+            pre_stop: own.pre_stop.into_iter().map(|it| self.hook(&path, "pre_stop", it)).collect(),
+            unsupported: std::mem::take(&mut self.unsupported),
         }
     }
 
-    fn hook(&mut self, path: &str, hook: InFile<file::Hook>) -> WithOrigin<ComposeHook> {
+    /// Reports the keys that are not simulated and whose value determines whether that can decide a
+    /// verdict.
+    fn note_unsimulated_keys(&mut self, own: &file::Service) {
+        for (key, value) in [("models", &own.models), ("pre_start", &own.pre_start)] {
+            if let Some(value) = value {
+                self.note_unsupported(value.line, format!("{key}: this key is not simulated"));
+            }
+        }
+        for InFile { line, value } in &own.external_links {
+            let what = format!("external_links: the container `{value}` is not in the project");
+            self.note_unsupported(*line, what);
+        }
+        for (key, mode) in [("ipc", &own.ipc), ("pid", &own.pid)] {
+            match mode {
+                Some(InFile { line, value }) if value.contains(':') => {
+                    let what =
+                        format!("{key}: {value} is not simulated: the namespace is not shared");
+                    self.note_unsupported(*line, what);
+                }
+                Some(mode) => self.note_ignored(mode.line, key),
+                None => {}
+            }
+        }
+        if let Some(server) = own.dns.0.first() {
+            self.note_ignored(server.line, "dns");
+        }
+        for (InFile { line, value: name }, _) in &own.sysctls.0 {
+            // These determine when a connection to an unreachable host fails.
+            let timeouts = ["keepalive_", "retries2", "syn_retries"];
+            if timeouts.iter().any(|timeout| name.starts_with(&format!("net.ipv4.tcp_{timeout}"))) {
+                self.note_unsupported(*line, format!("sysctls: {name} is not simulated"));
+            } else {
+                self.note_ignored(*line, "sysctls");
+            }
+        }
+    }
+
+    fn inline_dockerfile(
+        &mut self,
+        path: &str,
+        build: &mut InFile<Either<String, file::Build>>,
+    ) -> Option<String> {
+        let Either::Right(own) = &mut build.value else { return None };
+        if own.dockerfile.is_some() && own.dockerfile_inline.is_some() {
+            let message = format!(
+                "{path}.build: `dockerfile` and `dockerfile_inline` are mutually exclusive"
+            );
+            self.problems.add(build.line, message);
+        }
+        own.dockerfile_inline.take()
+    }
+
+    fn hook(&mut self, path: &str, key: &str, hook: InFile<file::Hook>) -> WithOrigin<ComposeHook> {
         let InFile { line, value: hook } = hook;
         if hook.command.0.is_empty() {
-            self.problems.add(line, format!("{path}.post_start: `command` is empty"));
+            self.problems.add(line, format!("{path}.{key}: `command` is empty"));
         }
         let variables = self.resolved(hook.environment);
         let hook = ComposeHook {
@@ -181,7 +287,8 @@ impl ServiceReader<'_> {
                 self.problems.add_with_help(line, message, "use smaller port ranges");
             }
         }
-        ports
+        let key = |port: &PortMapping| (port.host_ip, port.published, port.target, port.udp);
+        ports.into_iter().unique_by(|port| key(&port.value)).collect()
     }
 
     fn exposed(&mut self, all: Vec<InFile<PortEntries>>) -> Vec<WithOrigin<u16>> {
@@ -189,14 +296,26 @@ impl ServiceReader<'_> {
         all.iter().map(|port| port.with(port.value.target)).collect()
     }
 
+    /// Returns one address for each name of `extra_hosts:`: the first IPv4 address, if there is one.
     fn hosts(
-        &self,
-        NamedEntries(hosts): NamedEntries<Address>,
+        &mut self,
+        NamedEntries(entries): NamedEntries<SingleOrMany<Address>>,
     ) -> Vec<WithOrigin<(String, Option<IpAddr>)>> {
-        let host = |(name, address): (InFile<String>, Address)| {
-            self.at(name.line, (name.value, address.0))
-        };
-        hosts.into_iter().map(host).collect()
+        let all = entries.iter().flat_map(|(name, all)| all.0.iter().map(move |it| (name, it.0)));
+        let mut hosts: Vec<WithOrigin<(String, Option<IpAddr>)>> = Vec::new();
+        for (name, address) in
+            all.sorted_by_key(|(_, address)| address.is_some_and(|it| it.is_ipv6()))
+        {
+            match hosts.iter().find(|host| host.value.0 == name.value) {
+                None => hosts.push(self.at(name.line, (name.value.clone(), address))),
+                Some(host) if host.value.1 == address => {}
+                Some(_) => {
+                    let what = format!("extra_hosts: further addresses of `{}`", name.value);
+                    self.note_ignored(name.line, what);
+                }
+            }
+        }
+        hosts
     }
 
     fn dependencies(
@@ -215,24 +334,31 @@ impl ServiceReader<'_> {
         all.into_iter().map(one).collect()
     }
 
+    /// Returns a service's networks and [`ComposeService::extra_addresses`].
     fn networks(
         &mut self,
         path: &str,
         line: u32,
-        mode: Option<InFile<NetworkMode>>,
+        mode: &InFile<NetworkModeKind>,
         NamedEntries(mut networks): NamedEntries<file::Attachment>,
-    ) -> Vec<WithOrigin<ServiceNetwork>> {
-        if let Some(mode) = &mode
-            && !networks.is_empty()
-        {
+    ) -> (Vec<WithOrigin<ServiceNetwork>>, Vec<WithOrigin<IpAddr>>) {
+        if mode.value != NetworkModeKind::Networks && !networks.is_empty() {
             let message = format!("{path}: `network_mode` and `networks` are mutually exclusive");
             self.problems.add(mode.line, message);
         }
-        let only = match mode.map(|mode| mode.value) {
-            Some(NetworkMode::Host) => return Vec::new(),
-            Some(NetworkMode::Bridge) => BRIDGE,
-            None => "default",
+        let only = match mode.value {
+            NetworkModeKind::Networks => "default",
+            NetworkModeKind::Bridge => BRIDGE,
+            _ => return (Vec::new(), Vec::new()),
         };
+        // The container's address is on its first network.
+        networks.sort_by_key(|(_, own)| own.ipv4_address.is_none());
+        let extra = networks.iter().enumerate().flat_map(|(index, (network, own))| {
+            let ipv4 = own.ipv4_address.filter(|_| index > 0).map(IpAddr::from);
+            let addresses = ipv4.into_iter().chain(own.ipv6_address.map(IpAddr::from));
+            addresses.map(|address| self.at(network.line, address))
+        });
+        let extra = extra.collect();
         if networks.is_empty() {
             let value = only.to_owned();
             networks.push((InFile { line, value }, file::Attachment::default()));
@@ -245,7 +371,7 @@ impl ServiceReader<'_> {
             };
             self.at(network.line, attachment)
         };
-        networks.into_iter().map(one).collect()
+        (networks.into_iter().map(one).collect(), extra)
     }
 
     /// Returns each variable's name and value. A variable without a value inherits it from the
@@ -284,34 +410,11 @@ impl ServiceReader<'_> {
     ) -> BTreeMap<String, String> {
         let mut environment = BTreeMap::new();
         for InFile { line, value } in files {
-            let (file, is_required) = match value {
-                Either::Left(file) => (file, true),
-                Either::Right(own) => (own.path, own.required.is_none_or(|required| required.0)),
+            let file = match value {
+                Either::Left(path) => EnvFile::new(path),
+                Either::Right(file) => file,
             };
-            if self.budget.is_exceeded() {
-                break;
-            }
-            let file = self.directory.resolve(&file);
-            match self.source.read_text(&file) {
-                Ok(text) => match values::env_file(&text, self.variables) {
-                    Ok(values) => {
-                        let charged = self.budget.charge(values.values().map(String::len).sum());
-                        if let Err(message) = charged.and(self.budget.charge_file(&text)) {
-                            self.problems.add(line, format!("{path}.env_file: {message}"));
-                        }
-                        environment.extend(values);
-                    }
-                    Err((line, message)) => {
-                        let origin = Origin::new(file, line);
-                        self.problems.extend(Diagnostic::at(origin, message));
-                    }
-                },
-                Err(_) if !is_required => {}
-                Err(message) => {
-                    let message = format!("{path}.env_file: {file}: {message}");
-                    self.problems.add(line, message);
-                }
-            }
+            environment.extend(self.read_env_file(&format!("{path}.env_file"), line, &file));
         }
         for (name, value) in self.resolved(own) {
             match value {
@@ -320,6 +423,51 @@ impl ServiceReader<'_> {
             };
         }
         environment
+    }
+
+    /// Returns the labels from `label_file:`, overridden by `labels:`.
+    fn labels(
+        &mut self,
+        path: &str,
+        SingleOrMany(files): SingleOrMany<InFile<String>>,
+        NamedEntries(own): NamedEntries<Option<String>>,
+    ) -> BTreeMap<String, String> {
+        let (mut labels, key) = (BTreeMap::new(), format!("{path}.label_file"));
+        for InFile { line, value } in files {
+            labels.extend(self.read_env_file(&key, line, &EnvFile::new(value)));
+        }
+        labels.extend(own.into_iter().map(|(key, value)| (key.value, value.unwrap_or_default())));
+        labels
+    }
+
+    /// Returns the entries of the file that `key` names at `line`, or none after reporting an error.
+    fn read_env_file(&mut self, key: &str, line: u32, file: &EnvFile) -> BTreeMap<String, String> {
+        if self.budget.is_exceeded() {
+            return BTreeMap::new();
+        }
+        let path = self.directory.resolve(&file.path);
+        let text = match self.source.read_text(&path) {
+            Ok(text) => text,
+            Err(message) => {
+                if file.required.as_ref().is_none_or(|required| required.0) {
+                    self.problems.add(line, format!("{key}: {path}: {message}"));
+                }
+                return BTreeMap::new();
+            }
+        };
+        let values = match file.format {
+            Some(file::EnvFormat::Raw) => Ok(raw_env_file(&text, self.variables)),
+            None => values::env_file(&text, self.variables),
+        };
+        let values = values.unwrap_or_else(|(line, message)| {
+            self.problems.extend(Diagnostic::at(Origin::new(path, line), message));
+            BTreeMap::new()
+        });
+        let charged = self.budget.charge(values.values().map(String::len).sum());
+        if let Err(message) = charged.and(self.budget.charge_file(&text)) {
+            self.problems.add(line, format!("{key}: {message}"));
+        }
+        values
     }
 
     fn healthcheck(&self, own: Option<InFile<file::Healthcheck>>) -> HealthcheckSetting {
@@ -344,10 +492,21 @@ impl ServiceReader<'_> {
     }
 }
 
-fn labels(NamedEntries(labels): NamedEntries<Option<String>>) -> BTreeMap<String, String> {
-    let labels = labels.into_iter();
-    let labels = labels.map(|(key, value)| (key.value, value.unwrap_or_default()));
-    labels.collect()
+/// Parses an env file as `docker run --env-file` does: without quotes, escapes or interpolation.
+fn raw_env_file(text: &str, outer: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let lines = text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
+    let entries =
+        lines.filter_map(|line| line.split_once('=').or_else(|| Some((line, outer.get(line)?))));
+    entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// Parses `SERVICE[:MODE]` or `container:NAME[:MODE]`.
+fn volumes_from(text: &str) -> VolumesFrom {
+    let (source, mode) = text
+        .rsplit_once(':')
+        .filter(|(_, mode)| matches!(*mode, "ro" | "rw"))
+        .unwrap_or((text, "rw"));
+    VolumesFrom { service: source.to_owned(), is_read_only: mode == "ro" }
 }
 
 /// Converts a Swarm restart policy as Compose does (docker/compose, `getRestartPolicy`). Without a

@@ -15,7 +15,7 @@ impl ComposeLayers<'_> {
         match &mut node.value {
             // `resolve` reports the error.
             _ if self.budget.is_exceeded() => {}
-            YamlValue::Text(text) => match interpolate(text, self.variables) {
+            YamlValue::Text(text) => match interpolate(text, &self.variables) {
                 Ok(replaced) => {
                     let _ = self.budget.charge(replaced.text.len().saturating_sub(text.len()));
                     *text = replaced.text;

@@ -10,7 +10,7 @@ use crate::common;
 use crate::common::machine::Fake;
 
 /// Creates a system in which every container takes 500 ms to start.
-fn system(text: &str) -> (Compose, Arc<Fake>) {
+pub(crate) fn system(text: &str) -> (Compose, Arc<Fake>) {
     let always = Duration::from_millis(400);
     let daemon = DaemonTiming::new(Duration::from_secs(60), 1);
     let process_start = (always, always);
@@ -25,7 +25,7 @@ fn system_with_timing(text: &str, daemon: DaemonTiming) -> (Compose, Arc<Fake>) 
 }
 
 /// Returns a Compose file with one service per (name, additional keys) pair.
-fn services(list: &[(&str, &str)]) -> String {
+pub(crate) fn services(list: &[(&str, &str)]) -> String {
     let mut text = "name: demo\nservices:\n".to_owned();
     for (name, rest) in list {
         text +=
@@ -34,12 +34,12 @@ fn services(list: &[(&str, &str)]) -> String {
     text
 }
 
-fn phase(compose: &Compose, name: &str) -> ContainerPhase {
+pub(crate) fn phase(compose: &Compose, name: &str) -> ContainerPhase {
     let status = compose.status();
     status.iter().find(|s| s.name == name).expect("a container").phase
 }
 
-async fn sleep_ms(ms: u64) {
+pub(crate) async fn sleep_ms(ms: u64) {
     tokio::time::sleep(Duration::from_millis(ms)).await;
 }
 

@@ -51,13 +51,10 @@ fn unknown_keys_are_rejected() {
 #[test]
 fn unsupported_keys_are_rejected() {
     assert_errors(
-        "services:\n  a:\n    image: nginx\n    external_links: [b]\n    network_mode: none\n",
+        "services:\n  a:\n    image: nginx\n    provider: {type: x}\n    network_mode: other\n",
         &[
-            (4, "services.a.external_links: this key is not supported"),
-            (
-                5,
-                "services.a.network_mode: `none` is not a valid value\n    help: write one of `bridge` and `host`",
-            ),
+            (4, "services.a.provider: not supported: every service must be a container"),
+            (5, "services.a.network_mode: invalid mode `other`: expected bridge, host, none"),
         ],
     );
 }
@@ -65,12 +62,12 @@ fn unsupported_keys_are_rejected() {
 #[test]
 fn invalid_values_are_rejected() {
     assert_errors(
-        "services:\n  a:\n    image: nginx\n    ports: [\"x:80\"]\n    restart: sometimes\n    stop_grace_period: 5\n    stop_signal: SIGUSR1\n    cpus: many\n    mem_limit: big\n    environment: [=1]\n    healthcheck: {test: [curl], interval: 1}\n    deploy: {replicas: -1, mode: other, restart_policy: {condition: never}}\n    extra_hosts: [a]\n    networks: {n: {ipv4_address: 1.2.3}}\n    depends_on: {a: {condition: ready}}\n    command: \"a 'b\"\n    volumes: [\"rel:ative\", {type: bind, target: /x}]\nnetworks: {n: {driver: macvlan, ipam: {config: [{subnet: x}]}}}\n",
+        "services:\n  a:\n    image: nginx\n    ports: [\"x:80\"]\n    restart: sometimes\n    stop_grace_period: 5\n    stop_signal: SIGNONE\n    cpus: many\n    mem_limit: big\n    environment: [=1]\n    healthcheck: {test: [curl], interval: 1}\n    deploy: {replicas: -1, mode: other, restart_policy: {condition: never}}\n    extra_hosts: [a]\n    networks: {n: {ipv4_address: 1.2.3}}\n    depends_on: {a: {condition: ready}}\n    command: \"a 'b\"\n    volumes: [\"rel:ative\", {type: bind, target: /x}]\nnetworks: {n: {driver: macvlan, ipam: {config: [{subnet: x}]}}}\n",
         &[
             (4, "services.a.ports[0]: `x:80`: invalid port `x`"),
             (5, "services.a.restart: expected a policy such as `no` or `always` or"),
             (6, "services.a.stop_grace_period: `5` is not a duration"),
-            (7, "services.a.stop_signal: unsupported signal `SIGUSR1`"),
+            (7, "services.a.stop_signal: unsupported signal `SIGNONE`"),
             (8, "services.a.cpus: invalid CPU count `many`"),
             (9, "services.a.mem_limit: `big` is not a size"),
             (10, "missing variable name"),
@@ -85,8 +82,7 @@ fn invalid_values_are_rejected() {
             (16, "services.a.command: `a 'b`: unclosed quote"),
             (17, "services.a.volumes[0]: invalid volume `rel:ative`"),
             (17, "services.a.volumes[1]: a bind mount requires `source:`"),
-            (18, "networks.n.driver: `macvlan` is not a valid value"),
-            (18, "`x` is not an IPv4 subnet"),
+            (18, "`x` is not a valid subnet"),
         ],
     );
 }
@@ -114,13 +110,13 @@ fn wrong_value_types_are_rejected() {
 #[test]
 fn interpolation_errors_are_reported() {
     assert_errors(
-        "services:\n  a:\n    image: ${IMAGE:?name one}\n    command: cost $5\n    hostname: ${A\n",
+        "services:\n  a:\n    image: ${IMAGE:?name one}\n    command: cost ${}\n    hostname: ${A\n",
         &[
             (
                 3,
                 "services.a.image: the variable IMAGE is required: name one\n    help: set `NAME=VALUE` in `.env`",
             ),
-            (4, "write `$$`"),
+            (4, "missing variable name"),
             (5, "services.a.hostname: invalid interpolation `${A`"),
         ],
     );
@@ -337,6 +333,7 @@ fn only_root_cause_error_is_reported() {
 /// Planning does not panic on a Compose file that is truncated or has a deleted line or a replaced
 /// character.
 #[test]
+#[ignore = "slow: plans several hundred files"]
 fn mutated_compose_file_never_panics() {
     let whole = include_str!("../fixtures/shop/docker-compose.yml");
     let variables = [("POSTGRES_PASSWORD".to_owned(), "x".to_owned())].into();

@@ -100,7 +100,7 @@ fn containers_get_the_arguments_environment_and_files_defined_in_the_project() {
     assert_eq!(&*conf.shown_as, "tests/fixtures/shop/nginx/nginx.conf");
     assert_eq!(web.launch.files.list("/etc/nginx/conf.d"), ["/etc/nginx/conf.d/extra.conf"]);
     assert_eq!(&*web.launch.files.read("/run/secrets/token").unwrap().content, "s3cret\n");
-    assert_eq!(&*web.launch.files.read("/etc/motd").unwrap().content, "welcome to the shop\n");
+    assert_eq!(&*web.launch.files.read("/etc/motd").unwrap().content, "welcome to shop\n");
     assert_eq!(web.address, Ipv4Addr::new(172, 18, 0, 2));
 }
 

@@ -3,8 +3,11 @@
 
 mod common;
 mod daemon;
+mod docker_api;
 mod errors;
 mod features;
 mod fixture;
 mod layers;
+mod namespaces;
+mod specification;
 mod topology;

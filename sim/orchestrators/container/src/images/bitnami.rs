@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{known, plain};
 
 /// Bitnami variables and their equivalents in the official images.
-const VARIABLES: [(&str, &str); 11] = [
+const VARIABLES: [(&str, &str); 13] = [
     ("MONGODB_ROOT_PASSWORD", "MONGO_INITDB_ROOT_PASSWORD"),
     ("MONGODB_ROOT_USER", "MONGO_INITDB_ROOT_USERNAME"),
     ("POSTGRESQL_DATABASE", "POSTGRES_DB"),
@@ -14,6 +14,8 @@ const VARIABLES: [(&str, &str); 11] = [
     ("POSTGRESQL_PASSWORD", "POSTGRES_PASSWORD"),
     ("POSTGRESQL_USER", "POSTGRES_USER"),
     ("POSTGRESQL_USERNAME", "POSTGRES_USER"),
+    ("POSTGRES_DATABASE", "POSTGRES_DB"),
+    ("POSTGRES_USERNAME", "POSTGRES_USER"),
     ("RABBITMQ_ERL_COOKIE", "RABBITMQ_ERLANG_COOKIE"),
     ("RABBITMQ_PASSWORD", "RABBITMQ_DEFAULT_PASS"),
     ("RABBITMQ_USERNAME", "RABBITMQ_DEFAULT_USER"),
@@ -83,6 +85,11 @@ pub fn translate(image: &str, env: &mut BTreeMap<String, String>, args: &mut Vec
     }
 }
 
+/// Returns true if this variable makes a Bitnami image's entrypoint configure a replica.
+pub fn configures_replica(image: &str, name: &str, value: &str) -> bool {
+    is_bitnami(image) && name.ends_with("_REPLICATION_MODE") && matches!(value, "slave" | "replica")
+}
+
 fn is_yes(value: &str) -> bool {
     ["1", "true", "yes"].contains(&&*value.to_lowercase())
 }
@@ -126,6 +133,8 @@ mod tests {
         assert_eq!(env["POSTGRES_DB"], "postgres");
         assert_eq!(env["POSTGRES_PASSWORD_FILE"], "/run/x");
         assert!(!env.contains_key("POSTGRES_HOST_AUTH_METHOD"));
+        let (env, _) = translated("bitnami/postgresql", &[("POSTGRES_DATABASE", "shop")]);
+        assert_eq!(env["POSTGRES_DB"], "shop");
         let (env, _) = translated("bitnamilegacy/postgresql", &[("ALLOW_EMPTY_PASSWORD", "yes")]);
         assert_eq!(env["POSTGRES_HOST_AUTH_METHOD"], "trust");
         let (_, args) = translated("bitnami/redis:7", &[("REDIS_PASSWORD", "a b")]);

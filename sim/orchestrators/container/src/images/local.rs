@@ -19,6 +19,32 @@ pub struct WantedImage {
     pub reference: String,
     /// The build settings, if a Compose file builds the image.
     pub build: Option<ComposeBuild>,
+    /// The manifest's `pull_policy` or `imagePullPolicy`.
+    pub pull: PullPolicy,
+    /// The manifest that references the image.
+    pub manifest: PathBuf,
+}
+
+/// When an image is pulled from its registry.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PullPolicy {
+    #[default]
+    Missing,
+    Never,
+    Always,
+}
+
+impl PullPolicy {
+    pub const ALL: [Self; 3] = [Self::Missing, Self::Never, Self::Always];
+
+    /// Returns the policy's name in Compose and on the command line.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Never => "never",
+            Self::Always => "always",
+        }
+    }
 }
 
 impl WantedImage {
@@ -52,6 +78,10 @@ pub struct LocalImage {
 pub enum ImageUnavailable {
     /// The image is not on the local machine. Contains a hint on how to obtain it.
     Absent(String),
+    /// The image is not on the local machine, and pulling it failed. Contains the error message.
+    PullFailed(String),
+    /// The image is not on the local machine, and only a command that runs the system pulls it.
+    NotPulled(String),
     /// Building, reading or unpacking the image failed. Contains the error message.
     Broken(String),
 }
@@ -65,6 +95,7 @@ struct ImageConfig {
     entrypoint: Option<Vec<String>>,
     cmd: Option<Vec<String>>,
     env: Option<Vec<String>>,
+    labels: Option<BTreeMap<String, String>>,
     user: String,
     working_dir: String,
     stop_signal: Option<String>,
@@ -100,6 +131,7 @@ impl LocalImage {
         let user = Some(config.user).filter(|user| !user.is_empty());
         Ok(DockerfileImage {
             env: env.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            labels: config.labels.unwrap_or_default(),
             entrypoint: config.entrypoint,
             cmd: config.cmd,
             healthcheck: config.healthcheck.map(|check| {

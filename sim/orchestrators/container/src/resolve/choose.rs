@@ -31,6 +31,8 @@ pub(super) struct Selection<'a> {
     local: Option<LocalImage>,
     /// A hint on how to obtain the image, if it was looked up and is absent.
     pub(super) missing_image_hint: Option<String>,
+    /// Whether the image is absent because pulling it failed.
+    has_failed_pull: bool,
 }
 
 impl<'a> Selection<'a> {
@@ -102,10 +104,11 @@ impl<'a> Selection<'a> {
             emulator,
             local: None,
             missing_image_hint: None,
+            has_failed_pull: false,
         })
     }
 
-    /// Looks up the container's image, and builds it if necessary. Fails if the image is broken.
+    /// Looks up the container's image, and builds or pulls it if necessary. Fails if the image is broken.
     pub(super) fn find_image(
         &mut self,
         context: &PlanningContext<'_>,
@@ -123,8 +126,16 @@ impl<'a> Selection<'a> {
                 );
                 Err(ResolveError::Image(message, help))
             }
+            Some(Err(ImageUnavailable::PullFailed(reason))) => {
+                (self.missing_image_hint, self.has_failed_pull) = (Some(reason), true);
+                Ok(None)
+            }
             // Docker and Kubernetes obtain their own images, and report their own errors.
-            Some(Err(ImageUnavailable::Absent(hint) | ImageUnavailable::Broken(hint))) => {
+            Some(Err(
+                ImageUnavailable::Absent(hint)
+                | ImageUnavailable::NotPulled(hint)
+                | ImageUnavailable::Broken(hint),
+            )) => {
                 self.missing_image_hint = Some(hint);
                 Ok(None)
             }
@@ -215,6 +226,13 @@ impl<'a> Selection<'a> {
                     && (context.check_command)(&spec.line()).is_ok() =>
             {
                 self.build(Shell, context)
+            }
+            // The user expects the image to run, and a stub could pass where the image fails.
+            Some(Stub) if self.has_failed_pull => {
+                let help = format!(
+                    "to run with the stub instead, pass `--pull never`, or select it in a scenario file: `stub: [{name}]`"
+                );
+                Err(ResolveError::Image(self.missing_image_hint.clone().unwrap_or_default(), help))
             }
             Some(default) => self.build(default, context),
             None => {

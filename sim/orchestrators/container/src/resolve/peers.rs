@@ -88,7 +88,11 @@ fn is_client(spec: &ContainerSpec<'_>, server: &str) -> bool {
 
 /// Returns true if the environment or the command of `spec`, or one of `files`, contains a host
 /// name of `other`.
-fn mentions(spec: &ContainerSpec<'_>, files: &[&str], other: &ContainerSpec<'_>) -> bool {
+pub(super) fn mentions(
+    spec: &ContainerSpec<'_>,
+    files: &[&str],
+    other: &ContainerSpec<'_>,
+) -> bool {
     let has_word = |text: &str, name: &str| {
         text.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)).any(|word| word == name)
     };

@@ -4,6 +4,7 @@
 #[path = "common/programs.rs"]
 mod common;
 mod fallback;
+mod init_scripts;
 mod lints;
 mod resolve;
 mod system;

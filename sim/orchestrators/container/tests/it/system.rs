@@ -64,6 +64,7 @@ impl Setup {
             None => Err(ImageUnavailable::Absent("pull it".to_owned())),
         };
         let load = |name: &str| match name {
+            "postgres" => Some(crate::init_scripts::postgres()),
             "etcd" | "patroni" => crate::common::find("nginx"),
             "run" if self.images.is_some() => {
                 let load = crate::common::find(name)?;

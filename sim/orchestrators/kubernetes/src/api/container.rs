@@ -35,7 +35,9 @@ types! {
         tty = INTERACTIVE,
         terminationMessagePath = MESSAGE,
         terminationMessagePolicy = MESSAGE,
-        .. "resizePolicy stdinOnce volumeDevices"
+        stdinOnce = INTERACTIVE,
+        resizePolicy = Irrelevant("pods are never resized"),
+        .. "volumeDevices"
     }
 
     EnvVar {
@@ -129,7 +131,7 @@ types! {
         path: String,
         port: IntOrString,
         httpHeaders: Vec<HTTPHeader>,
-        scheme = Only(&["HTTP"]),
+        scheme: String = Only(&["HTTP", "HTTPS"]),
         host = PROBE_HOST,
     }
 
@@ -169,7 +171,7 @@ types! {
     HTTPGetHook {
         path: String,
         port: IntOrString,
-        scheme = Only(&["HTTP"]),
+        scheme: String = Only(&["HTTP", "HTTPS"]),
         host = Unsupported("remove it: hooks always connect to the pod"),
         httpHeaders = Unsupported("use `exec` with curl"),
     }

@@ -9,7 +9,8 @@ pub(super) const USERS: FieldHandling = Ignored(
     "users and privileges are not simulated, except runAsUser, runAsGroup and readOnlyRootFilesystem for real programs",
 );
 pub(super) const NO_PREEMPTION: FieldHandling = Ignored("pods are never preempted");
-pub(super) const IMAGES: FieldHandling = Irrelevant("images are never pulled");
+pub(super) const IMAGES: FieldHandling =
+    Irrelevant("images are pulled before the run, with your own credentials");
 const NODES: FieldHandling = Irrelevant("all nodes are identical");
 
 /// ObjectMeta fields that are normally set by the cluster.
@@ -62,6 +63,8 @@ types! {
             key("kubernetes.io/hostname", Supported),
             key("kubernetes.io/os", Supported),
             key("kubernetes.io/arch", NODES),
+            key("beta.kubernetes.io/os", Only(&["linux"])),
+            key("beta.kubernetes.io/arch", NODES),
         ], &["*"]),
         enableServiceLinks: Option<bool>,
         serviceAccountName: String,
@@ -70,7 +73,7 @@ types! {
         hostNetwork = Only(&["false"]),
         hostPID = Only(&["false"]),
         hostIPC = Only(&["false"]),
-        shareProcessNamespace = Only(&["false"]),
+        shareProcessNamespace: bool,
         setHostnameAsFQDN = Only(&["false"]),
         affinity: Affinity,
         topologySpreadConstraints: Vec<TopologySpreadConstraint>,
@@ -94,6 +97,7 @@ types! {
             "for a Job, set it in the Job's `spec`; Deployments do not support it"
         ),
         readinessGates = Unsupported("use a readinessProbe instead"),
-        .. "ephemeralContainers hostUsers overhead resourceClaims resources schedulingGates"
+        hostUsers = USERS,
+        .. "ephemeralContainers overhead resourceClaims resources schedulingGates"
     }
 }

@@ -1,7 +1,7 @@
 //! Services, Ingresses and PodDisruptionBudgets (core/v1, networking.k8s.io/v1, policy/v1).
 
 use super::{IntOrString, LabelMap, LabelSelector};
-use crate::fields::FieldHandling::{Irrelevant, Only, Unsupported};
+use crate::fields::FieldHandling::{Ignored, Irrelevant, Only, Unsupported};
 use crate::fields::{FieldHandling, types};
 
 const CLOUD: FieldHandling = Irrelevant("there is no cloud provider");
@@ -25,7 +25,9 @@ types! {
         loadBalancerSourceRanges = CLOUD,
         allocateLoadBalancerNodePorts = CLOUD,
         externalIPs = Unsupported("publish the port with `type: NodePort`"),
-        .. "healthCheckNodePort sessionAffinityConfig trafficDistribution"
+        healthCheckNodePort = CLOUD,
+        trafficDistribution = Only(&["PreferClose", "PreferSameZone"]),
+        .. "sessionAffinityConfig"
     }
 
     ServicePort {
@@ -41,7 +43,7 @@ types! {
         ingressClassName = Irrelevant("there is only one ingress controller"),
         defaultBackend: Option<IngressBackend>,
         rules: Vec<IngressRule>,
-        .. "tls"
+        tls = Ignored("the controller serves these hosts over HTTP, without a redirect"),
     }
 
     IngressBackend {
@@ -78,6 +80,6 @@ types! {
         minAvailable: Option<IntOrString>,
         maxUnavailable: Option<IntOrString>,
         selector: LabelSelector,
-        .. "unhealthyPodEvictionPolicy"
+        unhealthyPodEvictionPolicy = Only(&["IfHealthyBudget"]),
     }
 }

@@ -68,7 +68,7 @@ types! {
         configMap: Option<KeyProjection>,
         secret: Option<KeyProjection>,
         downwardAPI: Option<DownwardAPIProjection>,
-        serviceAccountToken = Unsupported("remove it: there is no API server"),
+        serviceAccountToken = super::NO_API_SERVER,
         .. "clusterTrustBundle"
     }
 

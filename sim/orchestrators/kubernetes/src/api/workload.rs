@@ -8,6 +8,7 @@ use crate::fields::{FieldHandling, key, keys, types};
 const HISTORY: FieldHandling = Irrelevant("old ReplicaSets and revisions are never pruned");
 const ALWAYS_BOUND: FieldHandling = Irrelevant("every claim is bound, regardless of size");
 const CLAIM: FieldHandling = Irrelevant("it is always a PersistentVolumeClaim");
+const NO_METRICS: FieldHandling = Irrelevant("scaling under load is not simulated");
 const SELECTED: FieldHandling = Irrelevant("no component selects claims");
 
 types! {
@@ -35,6 +36,45 @@ types! {
     RollingUpdateDeployment {
         maxSurge: Option<IntOrString>,
         maxUnavailable: Option<IntOrString>,
+    }
+
+    DaemonSetSpec {
+        selector: LabelSelector,
+        template: PodTemplateSpec,
+        updateStrategy: DeploymentStrategy,
+        minReadySeconds: Option<i64>,
+        revisionHistoryLimit = HISTORY,
+    }
+
+    CronJobSpec {
+        schedule: String,
+        timeZone: Option<String>,
+        concurrencyPolicy: String,
+        suspend: bool,
+        startingDeadlineSeconds: Option<i64>,
+        successfulJobsHistoryLimit: Option<i32>,
+        failedJobsHistoryLimit: Option<i32>,
+        jobTemplate: JobTemplateSpec,
+    }
+
+    JobTemplateSpec {
+        metadata = Irrelevant("no component selects Jobs"),
+        spec: Option<JobSpec>,
+    }
+
+    HorizontalPodAutoscalerSpec {
+        scaleTargetRef: CrossVersionObjectReference,
+        minReplicas: Option<i32>,
+        maxReplicas: i32,
+        metrics = NO_METRICS,
+        behavior = NO_METRICS,
+        targetCPUUtilizationPercentage = NO_METRICS,
+    }
+
+    CrossVersionObjectReference {
+        apiVersion = Irrelevant("the kind identifies the target"),
+        kind: String,
+        name: String,
     }
 
     StatefulSetSpec {

@@ -59,6 +59,9 @@ impl ControlPlane {
         let mut state = self.lock();
         let owner = &mut state.owners[at];
         owner.progress = RolloutProgress::begin();
+        if let Some(limits) = owner.workload.autoscaler {
+            tokio::spawn(self.clone().run_autoscaler(at, limits));
+        }
         if !matches!(owner.workload.kind, WorkloadKind::Pod) {
             drop(state);
             tokio::spawn(self.clone().run_controller(at));
@@ -128,7 +131,7 @@ impl KubeState {
                     return RolloutStatus::Failed(format!("job {job} failed: {reason}"));
                 }
             }
-            WorkloadKind::StatefulSet(_) | WorkloadKind::Pod => {}
+            _ => {}
         }
         RolloutStatus::InProgress(wake)
     }
@@ -179,6 +182,12 @@ impl KubeState {
                 let missing = missing.map(|pod| format!("{shown} ({})", how(pod)));
                 return missing.collect();
             }
+            WorkloadKind::CronJob(_) => return Vec::new(),
+            WorkloadKind::DaemonSet(_) => self
+                .nodes
+                .iter()
+                .filter(|node| owner.workload.template.fits_node(&node.name))
+                .count(),
             WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => owner.replicas as usize,
         };
         let new = self.hash(at);
@@ -186,6 +195,7 @@ impl KubeState {
             WorkloadKind::StatefulSet(set) => {
                 set.on_delete || pod.ordinal.is_some_and(|ordinal| ordinal < set.partition)
             }
+            WorkloadKind::DaemonSet(policy) => policy.rolling.is_none(),
             _ => false,
         };
         let mut missing: Vec<String> = Vec::new();
@@ -211,7 +221,8 @@ impl WorkloadState {
         match &self.workload.kind {
             WorkloadKind::Deployment(rollout) => rollout.min_ready,
             WorkloadKind::StatefulSet(set) => set.min_ready,
-            WorkloadKind::Job(_) | WorkloadKind::Pod => Duration::ZERO,
+            WorkloadKind::DaemonSet(policy) => policy.min_ready,
+            WorkloadKind::Job(_) | WorkloadKind::CronJob(_) | WorkloadKind::Pod => Duration::ZERO,
         }
     }
 }

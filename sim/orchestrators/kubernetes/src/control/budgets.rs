@@ -25,7 +25,9 @@ impl Kube {
             state.nodes[node].cordoned = true;
             inner.publish_changes(&mut state);
             let on = state.pods().filter(|pod| pod.node == Some(node));
-            on.filter(|pod| !pod.terminating()).map(|pod| pod.id).collect()
+            on.filter(|pod| !pod.terminating() && !state.is_daemon_pod(pod))
+                .map(|pod| pod.id)
+                .collect()
         };
         let mut waiting = pods.clone();
         loop {

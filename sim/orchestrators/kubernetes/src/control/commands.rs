@@ -15,21 +15,19 @@ use super::{ControlPlane, Kube};
 use crate::plan::WorkloadKind;
 
 impl KubeState {
-    /// Looks up a Deployment or StatefulSet. Other workloads cannot be scaled or restarted.
-    fn scalable_workload(
+    /// Looks up a workload whose kind supports a command.
+    fn workload_for(
         &mut self,
         workload: &str,
         verb: &'static str,
+        is_supported: fn(&WorkloadKind) -> bool,
     ) -> Result<&mut WorkloadState, String> {
-        let at = self.owner(workload)?;
-        let owner = &mut self.owners[at];
-        match owner.workload.kind {
-            WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => Ok(owner),
-            WorkloadKind::Job(_) | WorkloadKind::Pod => {
-                let (shown, kind) = (&owner.shown, owner.kind());
-                Err(format!("{shown} is a {kind}: it cannot be {verb}"))
-            }
+        let index = self.owner(workload)?;
+        let owner = &mut self.owners[index];
+        if is_supported(&owner.workload.kind) {
+            return Ok(owner);
         }
+        Err(format!("{} is a {}: it cannot be {verb}", owner.shown, owner.workload.kind.name()))
     }
 }
 
@@ -37,7 +35,7 @@ impl Kube {
     /// `kubectl scale`: sets the replica count and returns without waiting.
     pub async fn scale(&self, workload: &str, replicas: u32) -> Result<(), String> {
         let mut state = self.inner.lock();
-        let owner = state.scalable_workload(workload, "scaled")?;
+        let owner = state.workload_for(workload, "scaled", WorkloadKind::is_scalable)?;
         owner.replicas = replicas;
         owner.progress = RolloutProgress::begin();
         self.inner.publish_changes(&mut state);
@@ -61,7 +59,9 @@ impl Kube {
 
     pub fn rollout_restart(&self, workload: &str) -> Result<(), String> {
         let mut state = self.inner.lock();
-        let owner = state.scalable_workload(workload, "restarted")?;
+        let has_rollouts =
+            |kind: &WorkloadKind| kind.is_scalable() || matches!(kind, WorkloadKind::DaemonSet(_));
+        let owner = state.workload_for(workload, "restarted", has_rollouts)?;
         owner.restarted += 1;
         let template = owner.revisions[owner.current].template.clone();
         owner.revise(template);

@@ -127,16 +127,14 @@ impl ControlPlane {
                         self.machine.mount(joined, &mount.directory, shared);
                     }
                 }
-                for (directory, home) in pod.template.bind_mounts(container) {
-                    self.machine.bind(joined, &directory, host, &home);
-                }
+                self.mount_volumes(&state, pod, (joined, host), pod.template.sources([container]));
                 joined
             }
         };
         let identity = state.identity(pod);
         let launched = pod.container(index).start(&identity);
         // The volumes of the other containers are stored on the pod's host.
-        let keep = if machine == host { pod.template.backing_dirs() } else { Vec::new() };
+        let keep = if machine == host { pod.template.backing_dirs(|_| true) } else { Vec::new() };
         let pod = state.pod_mut(id)?;
         let is_first_main = index == pod.mains().start;
         let container = &mut pod.containers[index];

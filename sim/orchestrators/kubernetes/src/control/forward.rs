@@ -99,7 +99,7 @@ impl KubeState {
 }
 
 const SERVICES: [&str; 3] = ["svc", "service", "services"];
-const KINDS: [&str; 13] = [
+const KINDS: [&str; 16] = [
     "svc",
     "service",
     "services",
@@ -112,5 +112,8 @@ const KINDS: [&str; 13] = [
     "sts",
     "statefulset",
     "statefulsets",
+    "ds",
+    "daemonset",
+    "daemonsets",
     "job",
 ];

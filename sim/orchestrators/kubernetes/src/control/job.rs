@@ -16,8 +16,14 @@ use crate::plan::{JobCompletion, PodRestartPolicy};
 const BACKOFF_FIRST: Duration = Duration::from_secs(10);
 const BACKOFF_LAST: Duration = Duration::from_secs(360);
 
+/// The label that associates a pod with its Job.
+const NAME_LABEL: &str = "job-name";
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct JobState {
+    pub(super) name: String,
+    /// The template revision that a CronJob copied into this Job. Default: the current one.
+    revision: Option<usize>,
     began: Option<Instant>,
     counted: Vec<PodId>,
     succeeded: u32,
@@ -33,48 +39,69 @@ impl KubeState {
         job: JobCompletion,
         now: Instant,
     ) -> ReconcileActions {
-        let mut work = ReconcileActions::default();
-        if self.owners[owner].job.end.is_some() {
-            return work;
+        let mut actions = ReconcileActions::default();
+        let mut state = std::mem::take(&mut self.owners[owner].job);
+        self.reconcile_job(owner, job, &mut state, now, &mut actions);
+        self.owners[owner].job = state;
+        actions
+    }
+
+    /// Adds the next actions for one of a workload's Jobs.
+    pub(super) fn reconcile_job(
+        &mut self,
+        owner: usize,
+        job: JobCompletion,
+        state: &mut JobState,
+        now: Instant,
+        actions: &mut ReconcileActions,
+    ) {
+        if state.end.is_some() {
+            return;
         }
-        self.count_ended(owner, now);
-        let active = self.pods_of(owner).filter(|pod| pod.active());
+        self.count_ended(owner, state, now);
+        let active = self.job_pods(owner, state).filter(|pod| pod.active());
         let active: Vec<PodId> = active.map(|pod| pod.id).collect();
-        let mut state = self.owners[owner].job.clone();
         let began = *state.began.get_or_insert(now);
         let deadline = job.active_deadline.map(|after| began + after);
         if state.succeeded >= job.completions {
             state.end = Some(Ok(()));
         } else if deadline.is_some_and(|deadline| now >= deadline) {
             state.end = Some(Err("DeadlineExceeded".to_owned()));
-        } else if self.exceeds_backoff_limit(owner, job, state.failed) {
+        } else if self.exceeds_backoff_limit(owner, job, state) {
             let reason = format!("BackoffLimitExceeded after {} failed pods", state.failed);
             state.end = Some(Err(reason));
         }
-        work.ended = state.end.is_some();
-        if work.ended {
-            work.delete = active;
-        } else {
-            let wait = state.last_failure.map(|last| last + backoff(state.failed));
-            // Excess pods could only result from editing the Job, which is not supported.
-            let want = job.parallelism.min(job.completions - state.succeeded) as usize;
-            let wait = wait.filter(|&until| until > now && active.len() < want);
-            if wait.is_none() {
-                work.create = (active.len()..want).map(|_| self.new_job_pod(owner)).collect();
-            }
-            work.again = deadline.into_iter().chain(wait).min();
+        if state.end.is_some() {
+            actions.ended = true;
+            actions.delete.extend(active);
+            return;
         }
-        self.owners[owner].job = state;
-        work
+        let wait = state.last_failure.map(|last| last + backoff(state.failed));
+        // Excess pods could only result from editing the Job, which is not supported.
+        let desired = job.parallelism.min(job.completions - state.succeeded) as usize;
+        let wait = wait.filter(|&until| until > now && active.len() < desired);
+        if wait.is_none() {
+            actions.create.extend((active.len()..desired).map(|_| self.new_job_pod(owner, state)));
+        }
+        actions.again = deadline.into_iter().chain(wait).chain(actions.again).min();
+    }
+
+    pub(super) fn job_pods(
+        &self,
+        owner: usize,
+        job: &JobState,
+    ) -> impl Iterator<Item = &ClusterPod> {
+        // A deleted Job with the same name may have left older pods.
+        let pods = self.pods_of(owner).filter(|pod| job.began.is_some_and(|it| it <= pod.created));
+        pods.filter(|pod| pod.labels.get(NAME_LABEL) == Some(&job.name))
     }
 
     /// Counts finished pods. A pod that is deleted before it finishes counts as failed.
-    fn count_ended(&mut self, owner: usize, now: Instant) {
-        let pods = self.pods_of(owner);
+    fn count_ended(&self, owner: usize, state: &mut JobState, now: Instant) {
+        let pods = self.job_pods(owner, state);
         let ended = pods.filter(|pod| pod.finished() || pod.terminating());
         let ended = ended.map(|pod| (pod.id, pod.phase == PodPhase::Succeeded));
         let ended: Vec<(PodId, bool)> = ended.collect();
-        let state = &mut self.owners[owner].job;
         for (id, good) in ended {
             if state.counted.contains(&id) {
                 continue;
@@ -91,19 +118,20 @@ impl KubeState {
     }
 
     /// Returns true if failed pods, or restarts in `OnFailure` pods, exceed the back-off limit.
-    fn exceeds_backoff_limit(&self, owner: usize, job: JobCompletion, failed: u32) -> bool {
+    fn exceeds_backoff_limit(&self, owner: usize, job: JobCompletion, state: &JobState) -> bool {
         let is_meant =
             |pod: &&ClusterPod| pod.template.restart == PodRestartPolicy::OnFailure && pod.active();
-        let pods = self.pods_of(owner).filter(is_meant);
+        let pods = self.job_pods(owner, state).filter(is_meant);
         let restarts: u32 = pods.map(|pod| pod.restarts()).sum();
-        failed > job.backoff_limit || (restarts > 0 && restarts >= job.backoff_limit)
+        state.failed > job.backoff_limit || (restarts > 0 && restarts >= job.backoff_limit)
     }
 
-    fn new_job_pod(&mut self, at: usize) -> NewPod {
-        let owner = &mut self.owners[at];
-        let (job, suffix) = (owner.workload.name.clone(), owner.random.suffix());
-        let labels = ["batch.kubernetes.io/job-name", "job-name"].map(|key| (key, job.clone()));
-        owner.pod(owner.current, format!("{job}-{suffix}"), labels.into())
+    fn new_job_pod(&mut self, owner: usize, job: &JobState) -> NewPod {
+        let owner = &mut self.owners[owner];
+        let name = format!("{}-{}", job.name, owner.random.suffix());
+        let labels =
+            ["batch.kubernetes.io/job-name", NAME_LABEL].map(|key| (key, job.name.clone()));
+        owner.pod(job.revision.unwrap_or(owner.current), name, labels.into())
     }
 }
 
@@ -113,6 +141,10 @@ fn backoff(failed: u32) -> Duration {
 }
 
 impl JobState {
+    pub(super) fn new(name: String, revision: Option<usize>) -> Self {
+        Self { name, revision, ..Self::default() }
+    }
+
     pub(super) fn count(&self, completions: u32) -> String {
         let (succeeded, failed) = (self.succeeded, self.failed);
         format!("{succeeded} of {completions} complete, {failed} failed")

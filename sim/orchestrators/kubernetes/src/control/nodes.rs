@@ -66,8 +66,9 @@ impl KubeState {
         node.is_none_or(|node| self.nodes[node].powered)
     }
 
-    fn on_node(&self, node: usize) -> Vec<PodId> {
-        let pods = self.pods().filter(|pod| pod.node == Some(node));
+    /// Returns the pods that are evicted from an unreachable node.
+    fn evictable_pods(&self, node: usize) -> Vec<PodId> {
+        let pods = self.pods().filter(|pod| pod.node == Some(node) && !self.is_daemon_pod(pod));
         pods.map(|pod| pod.id).collect()
     }
 }
@@ -127,7 +128,7 @@ impl ControlPlane {
                 return;
             }
             let now = tokio::time::Instant::now();
-            for id in state.on_node(node) {
+            for id in state.evictable_pods(node) {
                 state.delete(id, None, now);
             }
         });

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use super::ControlPlane;
+use super::cron_job::CronState;
 use super::job::JobState;
 use super::pods::PodId;
 use super::random::{RandomStreams, template_hash};
@@ -29,6 +30,7 @@ pub(super) struct WorkloadState {
     /// The image selected by `set image`, if any.
     pub(super) image: Option<String>,
     pub(super) job: JobState,
+    pub(super) cron: CronState,
     pub(super) progress: RolloutProgress,
     pub(super) random: RandomStreams,
 }
@@ -94,7 +96,8 @@ impl WorkloadState {
             previous: 0,
             restarted: 0,
             image: None,
-            job: JobState::default(),
+            job: JobState::new(workload.name.clone(), None),
+            cron: CronState::default(),
             progress: RolloutProgress::begin(),
             random: RandomStreams::new(seed, &purpose),
             shown,
@@ -138,16 +141,7 @@ impl WorkloadState {
         labels: Vec<(&'static str, String)>,
     ) -> NewPod {
         let Revision { hash, template, .. } = self.revisions[revision].clone();
-        NewPod { name, hash, ordinal: None, template, labels }
-    }
-
-    pub(super) fn kind(&self) -> &'static str {
-        match self.workload.kind {
-            WorkloadKind::Deployment(_) => "Deployment",
-            WorkloadKind::StatefulSet(_) => "StatefulSet",
-            WorkloadKind::Job(_) => "Job",
-            WorkloadKind::Pod => "Pod",
-        }
+        NewPod { name, hash, ordinal: None, required_node: None, template, labels }
     }
 }
 
@@ -158,6 +152,8 @@ impl KubeState {
             WorkloadKind::Deployment(rollout) => self.deployment(owner, rollout, now),
             WorkloadKind::StatefulSet(ref set) => self.stateful(owner, set, now),
             WorkloadKind::Job(job) => self.job(owner, job, now),
+            WorkloadKind::DaemonSet(policy) => self.daemon_set(owner, policy, now),
+            WorkloadKind::CronJob(ref policy) => self.cron_job(owner, policy, now),
             WorkloadKind::Pod => ReconcileActions::default(),
         }
     }

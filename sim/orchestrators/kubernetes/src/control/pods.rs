@@ -83,6 +83,8 @@ pub(super) struct ClusterPod {
     pub(super) owner: usize,
     pub(super) hash: String,
     pub(super) ordinal: Option<u32>,
+    /// The node for which a DaemonSet created the pod.
+    pub(super) required_node: Option<usize>,
     pub(super) template: Arc<PodTemplate>,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) uid: String,

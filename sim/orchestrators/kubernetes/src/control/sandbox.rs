@@ -15,7 +15,11 @@ use tokio::time::Instant;
 use super::ControlPlane;
 use super::pods::{ClusterPod, PodId};
 use super::state::KubeState;
-use crate::plan::WorkloadKind;
+use super::volumes::MountSource;
+use crate::plan::{PodMount, WorkloadKind};
+
+/// The directory of a shared volume that `squall-guest` treats as a local disk on a power loss.
+const LOCAL_VOLUME_DIRECTORY: &str = "/_data";
 
 impl ControlPlane {
     /// Creates the pod's host if it has none.
@@ -41,13 +45,41 @@ impl ControlPlane {
             for (directory, shared) in state.shared_volumes(id) {
                 self.machine.mount(machine, &directory, &shared);
             }
-            let detours = state.pod(id).map(|pod| pod.template.host_bind_mounts());
-            for (directory, home) in detours.into_iter().flatten() {
-                self.machine.bind(machine, &directory, machine, &home);
+            if let Some(pod) = state.pod(id) {
+                self.mount_volumes(state, pod, (machine, machine), pod.template.host_mounts());
             }
             self.machine.plug(machine, true);
             state.assign_host(id, address, machine);
         });
+    }
+
+    /// Mounts a pod's own volumes on `machine`. `host` is the pod's host.
+    pub(super) fn mount_volumes(
+        &self,
+        state: &KubeState,
+        pod: &ClusterPod,
+        (machine, host): (NodeId, NodeId),
+        mounts: Vec<(&PodMount, MountSource)>,
+    ) {
+        for (mount, source) in mounts {
+            match source {
+                MountSource::Host(directory) => {
+                    self.machine.bind(machine, &mount.directory, host, &directory);
+                }
+                MountSource::Shared => {
+                    let volume = match state.claims_of(pod).get(&mount.volume) {
+                        Some(claim) => format!("claim {}/{claim}", pod.namespace),
+                        None => format!("pod {} {}", pod.uid, mount.volume),
+                    };
+                    let inside = format!("{LOCAL_VOLUME_DIRECTORY}/{}", mount.sub_path);
+                    self.machine.mount(
+                        machine,
+                        &mount.directory,
+                        &SharedDirectory { volume, inside },
+                    );
+                }
+            }
+        }
     }
 }
 
@@ -85,9 +117,7 @@ impl KubeState {
         let key = |claim: &String| (pod.namespace.clone(), claim.clone());
         let mut volumes = claims.values();
         let from = volumes.find_map(|claim| self.claims.get(&key(claim)).copied());
-        let mut directories: Vec<String> =
-            claims.keys().map(|of| pod.template.backing_dir(of)).collect();
-        directories.sort();
+        let directories = pod.template.backing_dirs(|volume| claims.contains_key(volume));
         let namespace = &pod.namespace;
         Some(NodeSpec {
             name: pod.hostname().to_owned(),
@@ -123,10 +153,10 @@ impl KubeState {
         let Some(pod) = self.pod_mut(id) else { return };
         pod.address = Some(address);
         pod.machine = Some(machine);
-        // The first main container and the non-sidecar init containers run on the pod's host.
+        let has_init = pod.template.init_runs_on_host();
         let first = pod.mains().start;
         for index in 0..=first.min(pod.containers.len().saturating_sub(1)) {
-            if !pod.container(index).sidecar {
+            if index == first || has_init && !pod.container(index).sidecar {
                 pod.containers[index].machine = Some(machine);
             }
         }

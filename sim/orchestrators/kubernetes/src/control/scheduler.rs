@@ -13,7 +13,6 @@ use itertools::Itertools;
 
 use super::pods::{ClusterPod, PodId};
 use super::state::KubeState;
-use crate::api::NodeSelectorRequirement;
 use crate::plan::{AffinityTerm, ResourceRequests, SpreadConstraint};
 
 /// The kubelet's `maxPods`.
@@ -68,7 +67,7 @@ impl KubeState {
         if !self.matches_node(pod, at) {
             return Some("node(s) didn't match Pod's node affinity/selector");
         }
-        if node.cordoned {
+        if node.cordoned && !self.is_daemon_pod(pod) {
             return Some("node(s) were unschedulable");
         }
         if !node.ready {
@@ -109,19 +108,8 @@ impl KubeState {
 
     /// Returns true if the node matches the pod's node selector and node affinity.
     fn matches_node(&self, pod: &ClusterPod, at: usize) -> bool {
-        let name = &self.nodes[at].name;
-        let labels = BTreeMap::from([
-            ("kubernetes.io/hostname".to_owned(), name.clone()),
-            ("kubernetes.io/os".to_owned(), "linux".to_owned()),
-            ("kubernetes.io/arch".to_owned(), "amd64".to_owned()),
-        ]);
-        let (wanted, terms) = (&pod.template.node, &pod.template.placement.nodes);
-        // An empty term matches no node.
-        let fits = |term: &Vec<NodeSelectorRequirement>| {
-            !term.is_empty() && term.iter().all(|one| one.matches(&labels))
-        };
-        wanted.as_ref().is_none_or(|wanted| wanted == name)
-            && (terms.is_empty() || terms.iter().any(fits))
+        pod.required_node.is_none_or(|node| node == at)
+            && pod.template.fits_node(&self.nodes[at].name)
     }
 
     /// Returns true if adding the pod to this node keeps the skew within the constraint.

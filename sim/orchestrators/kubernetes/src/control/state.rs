@@ -16,13 +16,17 @@ use super::pods::{ClusterPod, ContainerState, PodDeletion, PodId, PodPhase};
 use super::random::RandomStreams;
 use crate::ClusterParameters;
 use crate::plan::{
-    DisruptionBudget, KubePlan, KubeService, PodIdentity, PodTemplate, ResourceRequests,
+    DisruptionBudget, KubePlan, KubeService, NetworkPolicies, PodIdentity, PodTemplate,
+    ResourceRequests,
 };
 
 pub(super) struct KubeState {
     pub(super) owners: Vec<WorkloadState>,
     pub(super) services: Vec<Arc<KubeService>>,
     pub(super) budgets: Vec<DisruptionBudget>,
+    pub(super) network_policies: NetworkPolicies,
+    /// The start of the run.
+    pub(super) started: Instant,
     pub(super) nodes: Vec<ClusterNode>,
     /// The allocatable resources of each node.
     pub(super) capacity: ResourceRequests,
@@ -45,6 +49,7 @@ pub(super) struct NewPod {
     pub(super) name: String,
     pub(super) hash: String,
     pub(super) ordinal: Option<u32>,
+    pub(super) required_node: Option<usize>,
     pub(super) template: Arc<PodTemplate>,
     /// Labels in addition to those of the template.
     pub(super) labels: Vec<(&'static str, String)>,
@@ -57,6 +62,8 @@ impl KubeState {
             owners: WorkloadState::all(&plan.workloads, seed),
             services: plan.services,
             budgets: plan.budgets,
+            network_policies: plan.network_policies,
+            started: Instant::now(),
             nodes: ClusterNode::all(&parameters.nodes, parameters.relist, seed),
             capacity: ResourceRequests {
                 cpu_m: u64::from(parameters.node_cores) * 1_000,
@@ -88,6 +95,12 @@ impl KubeState {
         self.all.iter().find(|pod| pod.id == id)
     }
 
+    /// Returns the pod that has this address, even if its API object is gone.
+    pub(super) fn pod_at(&self, address: IpAddr) -> Option<&ClusterPod> {
+        let mut pods = self.all.iter().rev().filter(|pod| !pod.finished());
+        pods.find(|pod| pod.address.map(IpAddr::from) == Some(address))
+    }
+
     pub(super) fn pod_mut(&mut self, id: PodId) -> Option<&mut ClusterPod> {
         self.all.iter_mut().find(|pod| pod.id == id)
     }
@@ -113,6 +126,7 @@ impl KubeState {
             owner,
             hash: new.hash,
             ordinal: new.ordinal,
+            required_node: new.required_node,
             labels,
             created: now,
             node: None,

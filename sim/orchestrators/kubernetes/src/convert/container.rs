@@ -31,7 +31,7 @@ pub(super) fn container(
         return None;
     }
     let ports = ports(container, place);
-    let (mounted, mounts) = disks.mounts(container, place, seen);
+    let (mounted, mounts) = disks.mounts(container, place);
     let file = |path: &str| disks.file(container, &mounted, path);
     let role = resolution::report(container, resolution, place, seen).cloned();
     let covered = covered(container, &mounted);
@@ -65,6 +65,16 @@ pub(super) fn container(
     let cpu_limit = limit("cpu").map(ResourceQuantity::cores);
     let memory_limit_bytes = limit("memory").map(ResourceQuantity::whole);
     let role = role?;
+    let is_replica = container.env.iter().any(|variable| {
+        let value = variable.value.as_deref().unwrap_or_default();
+        images::bitnami::configures_replica(image, &variable.name, value)
+    });
+    let has_image =
+        role.implementation.local_image().is_some() || seen.around.surroundings.is_real_platform;
+    if is_replica && container.command.is_empty() && !has_image {
+        let message = "the image's entrypoint configures replication, which is not simulated";
+        place.key("env").report_unmodeled(message, "provide the image and list it under `real`");
+    }
     if memory_limit_bytes.is_some() && !role.implementation.is_real() {
         let place = place.at("resources.limits.memory");
         place.note_ignored("memory limits apply only to real programs");

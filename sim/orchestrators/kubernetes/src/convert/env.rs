@@ -192,21 +192,35 @@ pub(super) fn limit(
     seen: &PodContext<'_>,
 ) -> Option<EnvValue> {
     let resource = &selector.resource;
-    let Some(known @ ("cpu" | "memory")) = resource.strip_prefix("limits.") else {
+    let Some((bound @ ("limits" | "requests"), name @ ("cpu" | "memory" | "ephemeral-storage"))) =
+        resource.split_once('.')
+    else {
         let message = format!("the resource `{resource}` is not supported in resourceFieldRef");
-        let help = "use limits.cpu or limits.memory";
+        let help = "use a limit or a request of cpu, memory or ephemeral-storage";
         place.key("resource").report_error_with(message, help);
         return None;
     };
-    let container = seen.container(&selector.containerName);
-    let limits = container.map(|container| &container.resources.limits);
-    let Some(limit) = limits.and_then(|limits| values::quantity(limits, known)) else {
-        let message = format!(
-            "the container's {resource} is not set, and Squall does not support defaulting to the node's capacity"
-        );
-        let help = format!("set `resources.{resource}` on the container");
-        place.report_error_with(message, help);
+    let Some(container) = seen.container(&selector.containerName) else {
+        place.key("containerName").report_error("must name a container of the pod");
         return None;
+    };
+    let limit = values::quantity(&container.resources.limits, name);
+    let limit = match (bound, limit) {
+        ("requests", _) => {
+            let request = values::quantity(&container.resources.requests, name);
+            request.or(limit).or(ResourceQuantity::parse("0"))?
+        }
+        (_, Some(limit)) => limit,
+        (_, None) => {
+            let node = crate::ClusterParameters::default();
+            let capacity = match name {
+                "cpu" => node.node_cores.to_string(),
+                _ => format!("{}Gi", node.node_memory_gib),
+            };
+            place
+                .note_ignored(&format!("{resource} is not set, so a node's {capacity} is assumed"));
+            ResourceQuantity::parse(&capacity)?
+        }
     };
     let divisor = ResourceQuantity::parse(&selector.divisor.to_string());
     let divisor = divisor.filter(|divisor| !divisor.is_zero());

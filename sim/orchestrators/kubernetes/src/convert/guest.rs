@@ -33,5 +33,12 @@ pub(super) fn access(
     read_only_mounts.dedup();
     let has_read_only_root = security("readOnlyRootFilesystem") == Some("true");
     let writable_volumes = volumes.writable(container).into_iter().map(str::to_owned).collect();
-    PodContainerAccess { user, has_read_only_root, read_only_mounts, writable_volumes }
+    let executable_mounts = volumes.executable(container);
+    PodContainerAccess {
+        user,
+        has_read_only_root,
+        read_only_mounts,
+        writable_volumes,
+        executable_mounts,
+    }
 }

@@ -25,10 +25,12 @@ const NAME_SERVER: &str = "kube-dns.kube-system.svc.cluster.local";
 pub(super) fn check(
     plan: &KubePlan,
     around: &PlanningContext<'_>,
+    excluded: &[String],
     notes: &PlanningNotes,
 ) -> Vec<ContainerInfo> {
-    let mut all = Vec::new();
+    let (mut all, discarded) = (Vec::new(), PlanningNotes::default());
     for workload in &plan.workloads {
+        let notes = if excluded.contains(&workload.name) { &discarded } else { notes };
         let templates = [&workload.template].into_iter();
         for template in templates.chain(workload.revisions.values()) {
             let pod = first_pod(

@@ -80,8 +80,7 @@ fn by_hostname(key: &str, place: &FieldPath<'_>) {
     if key != HOSTNAME {
         let message =
             format!("unsupported topology key `{key}`: simulated nodes have no zones or regions");
-        let help = format!("use `{HOSTNAME}`, or remove the rule");
-        place.key("topologyKey").report_error_with(message, help);
+        place.key("topologyKey").report_unmodeled(message, &format!("use `{HOSTNAME}`"));
     }
 }
 
@@ -89,19 +88,27 @@ fn node_requirements(
     term: &NodeSelectorTerm,
     place: &FieldPath<'_>,
 ) -> Vec<NodeSelectorRequirement> {
+    let mut requirements = Vec::new();
     for (place, one) in place.each("matchExpressions", &term.matchExpressions) {
         if !NODE_LABELS.contains(&one.key.as_str()) {
             let message = format!("simulated nodes have no label `{label}`", label = one.key);
             let help = format!("select nodes by `{HOSTNAME}`");
-            place.key("key").report_error_with(message, help);
+            if !["NotIn", "DoesNotExist"].contains(&one.operator.as_str()) {
+                place.key("key").report_unmodeled(message, &help);
+            }
+            // Keep a requirement that every node satisfies, because an empty term matches no node.
+            let (key, operator) = (OS.to_owned(), "Exists".to_owned());
+            requirements.push(NodeSelectorRequirement { key, operator, values: Vec::new() });
+            continue;
         }
+        requirements.push(one.clone());
         if ["Gt", "Lt"].contains(&one.operator.as_str()) {
             let message = format!("the operator `{}` is not supported", one.operator);
             let help = "use In, NotIn, Exists or DoesNotExist";
             place.key("operator").report_error_with(message, help);
         }
     }
-    term.matchExpressions.clone()
+    requirements
 }
 
 /// Returns a pod's effective resource requests: the sum over its concurrent containers, or the

@@ -67,6 +67,7 @@ fn check(probe: &api::Probe, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> O
                 port,
                 path,
                 headers: headers.map(|h| (h.name.clone(), h.value.clone())).collect(),
+                is_https: is_https(&get.scheme, &place, own),
             })
         }
         (None, Some(socket), None, None) => {
@@ -105,6 +106,21 @@ fn http(
     let port = values::own_port(port, ports, &place.key("port"))?;
     let slash = if path.starts_with('/') { "" } else { "/" };
     Some((port, format!("{slash}{path}")))
+}
+
+/// Returns true if a request uses TLS. A substitute for the container's program serves only HTTP.
+fn is_https(scheme: &str, place: &FieldPath<'_>, own: &ProbeContext<'_>) -> bool {
+    if scheme != "HTTPS" {
+        return false;
+    }
+    let is_substitute = own.role.is_some_and(|role| {
+        role.implementation.is_stub() || role.is_substitute && !role.implementation.is_real()
+    });
+    if is_substitute {
+        let reason = "the container's own program does not run, so the request uses plain HTTP";
+        place.key("scheme").note_ignored(reason);
+    }
+    !is_substitute
 }
 
 /// Converts the command of an exec probe or hook. Unsupported parts of a script are skipped. If no
@@ -166,8 +182,8 @@ pub(super) fn hook(
         (None, Some(get), None) => {
             let place = place.key("httpGet");
             let (port, path) = http(&get.port, &get.path, &place, own.ports)?;
-            let headers = Vec::new();
-            Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers }))
+            let (headers, is_https) = (Vec::new(), is_https(&get.scheme, &place, own));
+            Some(LifecycleHook::Run(ProbeCheck::Http { port, path, headers, is_https }))
         }
         (None, None, Some(sleep)) => {
             let seconds = Some(sleep.seconds);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use itertools::Itertools;
 use squall_container::WithOrigin;
-use squall_container::images::{LocalImage, WantedImage};
+use squall_container::images::{LocalImage, PullPolicy, WantedImage};
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{
     self, ContainerSpec, ProbeSpec, Resolution, ResolveError, ResolvedContainer,
@@ -140,7 +140,7 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         EnvValue::Text(text) | EnvValue::Literal(text) => (name, text),
         EnvValue::Field(_) => (name, String::new()),
     });
-    let (mounted, _) = volumes.mounts(container, place, pod);
+    let (mounted, _) = volumes.mounts(container, place);
     let scripts: BTreeMap<_, _> = (mounted.keys())
         .filter_map(|path| Some((path.clone(), volumes.file(container, &mounted, path)?)))
         .collect();
@@ -167,13 +167,19 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
     });
     let security = |name| pod.security(place, name).and_then(YamlNode::text);
     let is_set = |key: &&str| place.key(key).node().and_then(YamlNode::text) == Some("true");
+    // `Always` is Kubernetes' default for `latest`, so it does not show that the user wants a refresh.
+    let pull = match place.key("imagePullPolicy").node().and_then(YamlNode::text) {
+        Some("Never") => PullPolicy::Never,
+        _ => PullPolicy::Missing,
+    };
+    let manifest = (*place.origin().file).into();
     ContainerSpec {
         name: if is_first { pod.workload.to_owned() } else { container.name.clone() },
         host_names: host_names.chain(services.map(|service| service.name.clone())).collect(),
         origin: place.origin(),
         chosen: chosen.cloned(),
         image: Some(image.to_owned()),
-        wanted: WantedImage { reference: image.to_owned(), build: None },
+        wanted: WantedImage { reference: image.to_owned(), build: None, pull, manifest },
         base: image.to_owned(),
         has_unseen_files: false,
         run_instructions: String::new(),

@@ -124,10 +124,9 @@ fn check_service(plan: &KubePlan, service: &KubeService, place: &FieldPath<'_>) 
         let TargetPort::Name(name) = &port.target else {
             continue;
         };
-        let has = |workload: &&Arc<WorkloadPlan>| workload.template.port(&port.target).is_some();
-        if let Some(without) = behind.iter().find(|workload| !has(workload)) {
-            let message =
-                format!("no container of {workload} has a port `{name}`", workload = without.name);
+        // A pod without the named port is not an endpoint for it, such as a migration's pod.
+        if behind.iter().all(|workload| workload.template.port(&port.target).is_none()) {
+            let message = format!("no container of {} has a port `{name}`", behind[0].name);
             let place = place.key("targetPort");
             place.report_error_with(message, "declare it under the container's `ports`");
         }

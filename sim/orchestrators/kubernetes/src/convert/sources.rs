@@ -57,12 +57,14 @@ impl ConfigSource<'_> {
 
 /// All ConfigMaps and Secrets, by kind, namespace and name.
 #[derive(Debug)]
-pub(super) struct ConfigSources<'a>(
-    BTreeMap<(ConfigSourceKind, &'a str, &'a str), ConfigSource<'a>>,
-);
+pub(super) struct ConfigSources<'a> {
+    sources: BTreeMap<(ConfigSourceKind, &'a str, &'a str), ConfigSource<'a>>,
+    /// Whether a pod or a controller may create a missing Secret.
+    may_create_secrets: bool,
+}
 
 impl<'a> ConfigSources<'a> {
-    pub(super) fn new(objects: &'a [ManifestObject]) -> Self {
+    pub(super) fn new(objects: &'a [ManifestObject], may_create_secrets: bool) -> Self {
         let mut sources = BTreeMap::new();
         for object in objects {
             let mut entries = BTreeMap::new();
@@ -79,7 +81,7 @@ impl<'a> ConfigSources<'a> {
             let source = ConfigSource { kind, object, entries };
             sources.insert((kind, object.namespace.as_str(), object.name.as_str()), source);
         }
-        Self(sources)
+        Self { sources, may_create_secrets }
     }
 
     /// Looks up a ConfigMap or Secret. Reports an error if it is missing and not optional.
@@ -91,10 +93,15 @@ impl<'a> ConfigSources<'a> {
         optional: bool,
         place: &FieldPath<'_>,
     ) -> Option<&'s ConfigSource<'a>> {
-        let found = self.0.get(&(kind, namespace, name));
+        let found = self.sources.get(&(kind, namespace, name));
         if found.is_none() && !optional {
             let message = format!("there is no {kind:?} `{name}` in the namespace {namespace}");
-            let elsewhere = self.0.keys().find(|(k, _, n)| (*k, *n) == (kind, name));
+            if self.may_create_secrets && kind == ConfigSourceKind::Secret {
+                let cause = "a pod or a controller may create it, but there is no API server";
+                place.report_unmodeled(format!("{message}; {cause}"), "add it to the manifests");
+                return None;
+            }
+            let elsewhere = self.sources.keys().find(|(k, _, n)| (*k, *n) == (kind, name));
             let help = match elsewhere {
                 Some((_, other, _)) => format!("there is one in the namespace {other}"),
                 None => "add it to the manifests, or set `optional: true`".to_owned(),

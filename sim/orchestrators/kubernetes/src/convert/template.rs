@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use squall_container::images;
+use squall_container::{ContainerImplementation, images};
 use squall_yaml::{YamlNode, YamlValue};
 
 use super::volumes::PodVolumes;
 use super::workloads::required;
-use super::{ConversionContext, container, placement, references, resolution, sources, values};
+use super::{
+    ConversionContext, container, placement, process_namespace, references, resolution, sources,
+    values,
+};
 use crate::api::{self, LabelMap, PodSpec, PodTemplateSpec};
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -106,13 +109,6 @@ impl<'a> PodContext<'a> {
         let given = names.into_iter().find(|name| !name.is_empty());
         given.map_or("default", String::as_str)
     }
-
-    /// Returns true if the pod also mounts the volume with a `subPath` other than `part`.
-    pub(super) fn shares(&self, volume: &str, part: &str) -> bool {
-        self.all()
-            .flat_map(|container| &container.volumeMounts)
-            .any(|mount| mount.name == volume && mount.subPath.trim_matches('/') != part)
-    }
 }
 
 /// Converts a pod template. `image`, if given, replaces one container's image as `set image` does.
@@ -174,7 +170,7 @@ pub(super) fn template<'a>(
     }
     let grace = place.key("terminationGracePeriodSeconds");
     let selected = spec.nodeSelector.get(HOSTNAME_LABEL);
-    Some(PodTemplate {
+    let mut template = PodTemplate {
         labels: source.labels.clone(),
         annotations: source.annotations.clone(),
         init,
@@ -186,7 +182,27 @@ pub(super) fn template<'a>(
         node: spec.nodeName.as_ref().or(selected).cloned(),
         placement: placement::placement(spec, &object.namespace, place),
         claims: volumes.claims,
-    })
+    };
+    note_split_volumes(&template, place);
+    if spec.shareProcessNamespace {
+        process_namespace::share(&mut template, &place.key("shareProcessNamespace"));
+    }
+    Some(template)
+}
+
+/// Notes the volumes that both guests and emulators mount, because they store files separately.
+fn note_split_volumes(template: &PodTemplate, place: &FieldPath<'_>) {
+    let volumes = |is_selected: fn(&ContainerImplementation) -> bool| -> BTreeSet<&String> {
+        let containers = template.init.iter().chain(&template.containers);
+        let selected = containers.filter(|container| is_selected(&container.implementation));
+        selected.flat_map(|container| &container.mounts).map(|mount| &mount.volume).collect()
+    };
+    let emulated = volumes(ContainerImplementation::is_emulator);
+    for volume in volumes(ContainerImplementation::is_real).intersection(&emulated) {
+        place.key("volumes").note_ignored(&format!(
+            "real and emulated containers do not see each other's files in `{volume}`"
+        ));
+    }
 }
 
 /// Returns the container that `set image` changes: the one whose image has the same name, or else
@@ -209,8 +225,12 @@ fn restart(spec: &PodSpec, kind: &WorkloadKind, place: &FieldPath<'_>) -> PodRes
         }
     };
     let good: &[PodRestartPolicy] = match kind {
-        WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) => &[PodRestartPolicy::Always],
-        WorkloadKind::Job(_) => &[PodRestartPolicy::OnFailure, PodRestartPolicy::Never],
+        WorkloadKind::Deployment(_) | WorkloadKind::StatefulSet(_) | WorkloadKind::DaemonSet(_) => {
+            &[PodRestartPolicy::Always]
+        }
+        WorkloadKind::Job(_) | WorkloadKind::CronJob(_) => {
+            &[PodRestartPolicy::OnFailure, PodRestartPolicy::Never]
+        }
         WorkloadKind::Pod => return policy,
     };
     if !good.contains(&policy) {

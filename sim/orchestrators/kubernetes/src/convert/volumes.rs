@@ -106,6 +106,12 @@ impl<'a> PodVolumes<'a> {
         of_files.map(|mount| mount.mountPath.trim_end_matches('/')).collect()
     }
 
+    /// Returns the mount points of the volumes whose files are executable.
+    pub(super) fn executable(&self, container: &api::Container) -> Vec<String> {
+        let mounts = container.volumeMounts.iter().filter(|it| self.executable.contains(&*it.name));
+        mounts.map(|mount| mount.mountPath.trim_end_matches('/').to_owned()).collect()
+    }
+
     /// Returns the mount points of the volumes that any user can write to.
     pub(super) fn writable<'c>(&self, container: &'c api::Container) -> Vec<&'c str> {
         let mounts = container.volumeMounts.iter().filter(|it| self.writable.contains(&*it.name));
@@ -117,7 +123,6 @@ impl<'a> PodVolumes<'a> {
         &self,
         container: &api::Container,
         place: &FieldPath<'_>,
-        seen: &PodContext<'_>,
     ) -> (VolumeFiles, Vec<PodMount>) {
         let mut files = VolumeFiles::new();
         let mut mounts: Vec<PodMount> = Vec::new();
@@ -146,17 +151,7 @@ impl<'a> PodVolumes<'a> {
                     files.extend(found);
                     continue;
                 }
-                Some(Volume::Disk) => {
-                    if !sub.is_empty() && seen.shares(name, sub) {
-                        let message = format!(
-                            "the volume `{name}` is also mounted with a different `subPath`, which Squall does not support"
-                        );
-                        let help =
-                            "use a separate volume for each mount: Squall mounts volumes whole";
-                        place.key("subPath").report_error_with(message, help);
-                    }
-                    None
-                }
+                Some(Volume::Disk) => None,
                 Some(Volume::Shared(shared)) => Some(SharedDirectory {
                     volume: shared.volume.clone(),
                     inside: format!("{}/{sub}", shared.inside.trim_end_matches('/')),
@@ -166,7 +161,9 @@ impl<'a> PodVolumes<'a> {
                 let place = place.key("readOnly");
                 place.note_ignored("writes are not rejected in emulated containers");
             }
-            mounts.push(PodMount { volume: name.clone(), directory: target.to_owned(), shared });
+            let sub_path = sub.split('/').filter(|part| !matches!(*part, "" | ".")).join("/");
+            let (volume, directory) = (name.clone(), target.to_owned());
+            mounts.push(PodMount { volume, directory, sub_path, shared });
         }
         (files, mounts)
     }

@@ -1,4 +1,4 @@
-//! Converts Deployments, StatefulSets, Jobs and standalone pods.
+//! Converts Deployments, StatefulSets, DaemonSets, Jobs, CronJobs and standalone pods.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,17 +6,17 @@ use std::sync::Arc;
 use squall_container::notes::PlanningNotes;
 
 use super::template::{self, PodManifest};
-use super::{ConversionContext, values};
+use super::{ConversionContext, cron_jobs, values};
 use crate::api::{
-    DeploymentSpec, DeploymentStrategy, JobSpec, LabelSelector, PodTemplateSpec, StatefulSetSpec,
-    Typed,
+    DaemonSetSpec, DeploymentSpec, DeploymentStrategy, JobSpec, LabelSelector, PodTemplateSpec,
+    StatefulSetSpec, Typed,
 };
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
 use crate::names;
 use crate::plan::{
-    CountOrPercent, JobCompletion, KubePlan, RollingStrategy, RolloutPolicy, StatefulPolicy,
-    WorkloadKind, WorkloadPlan,
+    CountOrPercent, DaemonPolicy, JobCompletion, KubePlan, RollingStrategy, RolloutPolicy,
+    StatefulPolicy, WorkloadKind, WorkloadPlan,
 };
 
 /// The default `backoffLimit` (batch/v1 JobSpec).
@@ -35,7 +35,9 @@ pub(super) fn workload(
     let (kind, replicas, pods) = pods(object, notes)?;
     let template =
         |image: Option<&str>| template::template(object, &kind, &pods, image, around).map(Arc::new);
-    let first = template(None)?;
+    // Other checks would report the ports of a container that failed to convert as missing.
+    let container_count = pods.spec.as_ref().map(|spec| spec.containers.len());
+    let first = template(None).filter(|it| Some(it.containers.len()) == container_count)?;
     let mut revisions = BTreeMap::new();
     // Setting the current image leaves the template unchanged, so no pod is replaced.
     let is_new = |image: &str| !first.containers.iter().any(|one| one.image == image);
@@ -48,6 +50,7 @@ pub(super) fn workload(
         name: object.name.clone(),
         origin: object.origin(),
         replicas,
+        autoscaler: None,
         template: first,
         revisions,
         kind,
@@ -93,6 +96,23 @@ pub(super) fn pods<'a>(
             let job = job(spec, &place);
             let replicas = job.parallelism.min(job.completions);
             (WorkloadKind::Job(job), replicas, PodManifest::from_template(&spec.template, &place))
+        }
+        Typed::DaemonSet(it) => {
+            let spec = required(&it.spec, &place)?;
+            selector(&spec.selector, &spec.template, &place);
+            let kind = WorkloadKind::DaemonSet(daemon(spec, &place));
+            // See `KubePlan::count_daemon_pods`.
+            (kind, 1, PodManifest::from_template(&spec.template, &place))
+        }
+        // The validation rules report missing fields.
+        Typed::CronJob(it) => {
+            let spec = it.spec.as_ref()?;
+            let (template, job_place) =
+                (spec.jobTemplate.spec.as_ref()?, place.at("jobTemplate.spec"));
+            let job = job(template, &job_place);
+            let kind = WorkloadKind::CronJob(cron_jobs::policy(spec, job, &place)?);
+            let replicas = job.parallelism.min(job.completions);
+            (kind, replicas, PodManifest::from_template(&template.template, &job_place))
         }
         Typed::Pod(it) => {
             let pods = PodManifest {
@@ -156,6 +176,36 @@ fn rolling(strategy: &DeploymentStrategy, place: &FieldPath<'_>) -> Option<Rolli
             None
         }
     }
+}
+
+fn daemon(spec: &DaemonSetSpec, place: &FieldPath<'_>) -> DaemonPolicy {
+    let (strategy, strategy_place) = (&spec.updateStrategy, place.key("updateStrategy"));
+    let rolling = match strategy.r#type.as_str() {
+        "" | "RollingUpdate" => {
+            let (given, place) =
+                (strategy.rollingUpdate.as_ref(), strategy_place.key("rollingUpdate"));
+            let amount = |key, value, default| {
+                values::amount(value, CountOrPercent::Count(default), &place.key(key))
+            };
+            let max_surge = amount("maxSurge", given.and_then(|it| it.maxSurge.as_ref()), 0);
+            let max_unavailable =
+                amount("maxUnavailable", given.and_then(|it| it.maxUnavailable.as_ref()), 1);
+            let is_zero =
+                |amount| matches!(amount, CountOrPercent::Count(0) | CountOrPercent::Percent(0));
+            if is_zero(max_surge) == is_zero(max_unavailable) {
+                place.report_error("exactly one of maxSurge and maxUnavailable must be 0");
+            }
+            Some(RollingStrategy { max_surge, max_unavailable })
+        }
+        "OnDelete" => None,
+        other => {
+            let message = format!("invalid strategy `{other}`: expected RollingUpdate or OnDelete");
+            strategy_place.key("type").report_error(message);
+            None
+        }
+    };
+    let min_ready = values::seconds(spec.minReadySeconds, 0, &place.key("minReadySeconds"));
+    DaemonPolicy { rolling, min_ready }
 }
 
 fn stateful(spec: &StatefulSetSpec, place: &FieldPath<'_>) -> StatefulPolicy {

@@ -2,7 +2,7 @@
 
 use std::ops::Add;
 
-use super::selects;
+use super::{PodTemplate, selects};
 use crate::api::{LabelMap, NodeSelectorRequirement, PodLabelSelector};
 
 /// Hard scheduling constraints. A pod stays Pending until a node satisfies them.
@@ -37,6 +37,24 @@ pub(crate) struct SpreadConstraint {
 pub(crate) struct ResourceRequests {
     pub(crate) cpu_m: u64,
     pub(crate) memory_bytes: u64,
+}
+
+impl PodTemplate {
+    /// Returns true if the node with this name matches the node selector and node affinity.
+    pub(crate) fn fits_node(&self, name: &str) -> bool {
+        let labels = LabelMap::from([
+            ("kubernetes.io/hostname".to_owned(), name.to_owned()),
+            ("kubernetes.io/os".to_owned(), "linux".to_owned()),
+            ("kubernetes.io/arch".to_owned(), "amd64".to_owned()),
+        ]);
+        let terms = &self.placement.nodes;
+        // An empty term matches no node.
+        let fits = |term: &Vec<NodeSelectorRequirement>| {
+            !term.is_empty() && term.iter().all(|one| one.matches(&labels))
+        };
+        self.node.as_ref().is_none_or(|required| required == name)
+            && (terms.is_empty() || terms.iter().any(fits))
+    }
 }
 
 impl PodLabelSelector {

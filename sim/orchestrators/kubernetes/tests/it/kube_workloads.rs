@@ -172,8 +172,18 @@ fn peers(set: WorkloadPlan) -> KubePlan {
 fn stateful_with_volumes() -> (StatefulPolicy, PodTemplate) {
     let mut pod = template("db");
     pod.containers[0].mounts = vec![
-        PodMount { volume: "data".into(), directory: "/var/data".into(), shared: None },
-        PodMount { volume: "scratch".into(), directory: "/tmp".into(), shared: None },
+        PodMount {
+            volume: "data".into(),
+            directory: "/var/data".into(),
+            sub_path: String::new(),
+            shared: None,
+        },
+        PodMount {
+            volume: "scratch".into(),
+            directory: "/tmp".into(),
+            sub_path: String::new(),
+            shared: None,
+        },
     ];
     let stateful = StatefulPolicy { claims: vec!["data".into()], ..stateful() };
     (stateful, pod)
@@ -292,6 +302,7 @@ async fn shared_volume_is_mounted_by_all_pods() {
     pod.containers.push(pod.containers[0].clone());
     pod.containers[1].name = "second".into();
     let at = |directory: &str| PodMount {
+        sub_path: String::new(),
         volume: "v".into(),
         directory: directory.into(),
         shared: Some(SharedDirectory { volume: "nfs files".into(), inside: "/exports".into() }),

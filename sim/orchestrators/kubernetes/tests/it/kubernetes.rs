@@ -93,8 +93,12 @@ fn deployment_and_service_manifests_are_converted_to_a_plan() {
     assert_eq!(nginx.implementation.program(), "nginx");
     assert_eq!(nginx.cpu_limit, Some(0.25));
     assert_eq!(nginx.memory_limit_bytes, Some(64 << 20));
-    let cache =
-        PodMount { volume: "cache".to_owned(), directory: "/var/cache".to_owned(), shared: None };
+    let cache = PodMount {
+        volume: "cache".to_owned(),
+        directory: "/var/cache".to_owned(),
+        sub_path: String::new(),
+        shared: None,
+    };
     assert_eq!(nginx.mounts, [cache]);
     let readiness = nginx.readiness.as_ref().unwrap();
     assert_eq!((readiness.period, readiness.failures), (Duration::from_secs(5), 3));
@@ -135,6 +139,7 @@ fn kubernetes_probes_convert_to_command_lines() {
     let (address, timeout) = (Ipv4Addr::new(10, 42, 0, 9), Duration::from_secs(2));
     let command = |check: ProbeCheck| check.command(address, timeout).join(" ");
     let http = ProbeCheck::Http {
+        is_https: false,
         port: 8000,
         path: "/x?y=1".to_owned(),
         headers: vec![("X-A".to_owned(), "b c".to_owned())],

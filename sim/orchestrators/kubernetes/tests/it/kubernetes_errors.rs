@@ -56,47 +56,14 @@ fn unknown_fields_are_rejected() {
 }
 
 #[test]
-fn unsupported_fields_are_rejected() {
+fn invalid_kinds_are_rejected() {
     assert_errors(
-        &pod(
-            "      hostNetwork: true\n      dnsPolicy: None\n      hostAliases: []\n      containers:\n      - name: c\n        image: nginx\n        volumeDevices: []\n        ports: [{containerPort: 80, hostPort: 80}]\n        livenessProbe: {httpGet: {port: 80, scheme: HTTPS}}\n      volumes:\n      - name: v\n        hostPath: {path: /var/run/docker.sock}\n",
-        ),
+        "apiVersion: networking.k8s.io/v1\nkind: Ingres\nmetadata: {name: a}\n---\napiVersion: v1\nkind: Zzz\n---\napiVersion: apps/v1\nkind: Deplyment\n---\napiVersion: networking.k8.io/v1\nkind: Ingress\n---\nkind: Pod\n---\n- 1\n---\napiVersion: extensions/v1beta1\nkind: Deployment\n",
         &[
-            (
-                9,
-                "Deployment a: spec.template.spec.hostNetwork: the value `true` is not supported\n    help: supported: false",
-            ),
-            (
-                10,
-                "spec.template.spec.dnsPolicy: the value `None` is not supported\n    help: supported: ClusterFirst",
-            ),
-            (11, "spec.template.spec.hostAliases: not supported\n    help: address the peer"),
-            (15, "containers[0].volumeDevices: not supported"),
-            (16, "containers[0].ports[0].hostPort: not supported"),
-            (17, "containers[0].livenessProbe.httpGet.scheme: the value `HTTPS` is not supported"),
-            (
-                20,
-                "spec.template.spec.volumes[0].hostPath: not supported\n    help: nodes have no file system",
-            ),
-        ],
-    );
-}
-
-#[test]
-fn unsupported_kinds_are_rejected() {
-    assert_errors(
-        "apiVersion: networking.k8s.io/v1\nkind: IngressClass\nmetadata: {name: a}\n---\napiVersion: apps/v1\nkind: DaemonSet\n---\napiVersion: apps/v1\nkind: Deplyment\n---\napiVersion: cert-manager.io/v1\nkind: Certificate\n---\nkind: Pod\n---\n- 1\n---\napiVersion: extensions/v1beta1\nkind: Deployment\n",
-        &[
-            (
-                2,
-                "the kind IngressClass is not supported\n    help: remove it: a single controller serves every Ingress",
-            ),
-            (6, "the kind DaemonSet is not supported\n    help: use a Deployment"),
-            (9, "the kind Deplyment is not supported\n    help: did you mean Deployment?"),
-            (
-                12,
-                "the kind Certificate is not supported\n    help: supported kinds: Namespace, Deployment",
-            ),
+            (2, "there is no kind Ingres in `networking.k8s.io/v1`"),
+            (6, "there is no kind Zzz in `v1`"),
+            (9, "there is no kind Deplyment in `apps/v1`\n    help: did you mean Deployment?"),
+            (11, "Ingress: no such apiVersion: `networking.k8.io/v1`"),
             (14, "an object requires apiVersion and kind"),
             (16, "expected an object, found a list"),
             (
@@ -261,7 +228,6 @@ fn invalid_environment_and_volumes_are_rejected() {
                 17,
                 "env[4].valueFrom.fieldRef.fieldPath: unsupported downward API field `metadata.nam`",
             ),
-            (18, "env[5].valueFrom.resourceFieldRef: the container's limits.cpu is not set"),
             (19, "env[6]: expected only one of value and valueFrom"),
             (20, "envFrom[1].secretRef: there is no Secret `s`"),
             (20, "envFrom[2]: expected exactly one of configMapRef and secretRef"),

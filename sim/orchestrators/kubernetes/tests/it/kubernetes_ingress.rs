@@ -97,26 +97,25 @@ fn unmatched_requests_go_to_default_backend() {
 }
 
 #[test]
+fn only_annotations_that_affect_requests_make_runs_inconclusive() {
+    let spec =
+        "  tls: [{hosts: [a]}]\n  defaultBackend: {service: {name: web, port: {number: 8080}}}\n";
+    let plan = |annotation| plan_with_noop_programs(&ingress(annotation, spec));
+    let harmless = plan("nginx.ingress.kubernetes.io/ssl-redirect: 'false'");
+    assert_eq!(harmless.unsupported, []);
+    for part in ["ssl-redirect", "tls: "] {
+        assert!(harmless.ignored.iter().any(|(note, _)| note.contains(part)), "{part}");
+    }
+    let unsupported = plan("nginx.ingress.kubernetes.io/rewrite-target: /").unsupported;
+    assert!(unsupported[0].message.ends_with("rewrite-target: not simulated"), "{unsupported:?}");
+}
+
+#[test]
 fn unsupported_ingress_settings_are_rejected_with_location() {
     let path = |rest: &str| format!("  rules:\n  - http:\n      paths:\n      - {{{rest}}}\n");
     let to = |service: &str| format!("backend: {{service: {service}}}");
     let web = to("{name: web, port: {number: 8080}}");
     for (metadata, spec, line, diagnostic) in [
-        (
-            "nginx.ingress.kubernetes.io/rewrite-target: /",
-            path(&format!("path: /, pathType: Prefix, {web}")),
-            6,
-            "rewrite-target: is not supported",
-        ),
-        (
-            "",
-            format!(
-                "  tls: [{{hosts: [a]}}]\n{}",
-                path(&format!("path: /, pathType: Prefix, {web}"))
-            ),
-            8,
-            "spec.tls: not supported",
-        ),
         (
             "",
             path(&format!("path: /, pathType: Prefix, {}", to("{name: wep, port: {number: 1}}"))),

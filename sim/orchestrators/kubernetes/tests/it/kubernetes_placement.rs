@@ -62,16 +62,16 @@ async fn topology_spread_and_pod_affinity_are_enforced() {
 }
 
 #[test]
-fn required_zone_constraint_is_rejected() {
+fn required_zone_constraint_makes_runs_inconclusive() {
     let with = |rule: &str| {
         let text = format!(
             "apiVersion: v1\nkind: Pod\nmetadata: {{name: p}}\nspec:\n  containers: [{{name: c, image: nginx}}]\n  \
              topologySpreadConstraints: [{{maxSkew: 1, topologyKey: topology.kubernetes.io/zone, {rule}}}]\n"
         );
-        plan_text(&text, &[]).map(drop)
+        plan_text(&text, &[]).unwrap().unsupported
     };
-    assert_eq!(with("whenUnsatisfiable: ScheduleAnyway"), Ok(()));
-    let error = with("whenUnsatisfiable: DoNotSchedule").unwrap_err().to_string();
+    assert_eq!(with("whenUnsatisfiable: ScheduleAnyway"), []);
+    let error = with("whenUnsatisfiable: DoNotSchedule")[0].to_string();
     assert!(error.contains("unsupported topology key"), "{error}");
 }
 
@@ -120,8 +120,8 @@ async fn containers_of_a_pod_share_its_volumes() {
         [
             "add db-0 10.42.0.2",
             "bind /work of db-0 to /html of db-0",
-            "bind /seen of db-0/side to /html of db-0",
             "bind /data of db-0/side to /var/lib/kubelet/volumes/data of db-0",
+            "bind /seen of db-0/side to /html of db-0",
         ]
     );
 }

@@ -78,10 +78,10 @@ fn invalid_kustomization_entries_are_reported() {
     assert_eq!(
         directory.errors(""),
         "kustomization.yaml:1: resorces: unknown key\n    help: did you mean `resources`?\n\
-         kustomization.yaml:2: images: not supported: it modifies objects or loads them from another source\n    help: run `kustomize build` and use its output as the manifest\n\
-         kustomization.yaml:10: configMapGenerator[0].envs: not supported: it modifies objects or loads them from another source\n    help: run `kustomize build` and use its output as the manifest\n\
+         kustomization.yaml:2: images: not supported: it modifies objects or loads them from another source\n    help: Squall builds such a kustomization with `kustomize` or `kubectl`, if one is installed\n\
+         kustomization.yaml:10: configMapGenerator[0].envs: not supported: it modifies objects or loads them from another source\n    help: Squall builds such a kustomization with `kustomize` or `kubectl`, if one is installed\n\
          kustomization.yaml:13: configMapGenerator[1]: expected a mapping, found \"b\"\n\
-         kustomization.yaml:14: generatorOptions.labels: not supported: it modifies objects or loads them from another source\n    help: run `kustomize build` and use its output as the manifest\n\
+         kustomization.yaml:14: generatorOptions.labels: not supported: it modifies objects or loads them from another source\n    help: Squall builds such a kustomization with `kustomize` or `kubectl`, if one is installed\n\
          kustomization.yaml:4: resources: none.yaml: no such file\n\
          kustomization.yaml:5: resources: `https://example.org/x.yaml` is not a local path\n    help: download it and list the local file\n\
          kustomization.yaml:6: resources: the directory plain has no kustomization\n    help: list its files, or add a kustomization.yaml to it\n\

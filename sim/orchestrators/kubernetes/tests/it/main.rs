@@ -14,3 +14,4 @@ mod kubernetes_ingress;
 mod kubernetes_placement;
 mod kustomize;
 mod topology;
+mod unmodeled;

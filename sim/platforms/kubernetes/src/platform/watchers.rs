@@ -22,7 +22,8 @@ impl ClusterPlatform {
 
     /// Handles the creation, update or deletion of a pod.
     fn on_pod(&self, object: &Value, is_gone: bool) {
-        let (pod, at) = (ClusterPod::from_json(object), self.now());
+        let (mut pod, at) = (ClusterPod::from_json(object), self.now());
+        pod.attribute_to_cron_job(&self.system().plan);
         let mut state = self.lock();
         let node = state.node_id(&pod.name);
         let before = state.pods.get(&node).cloned();

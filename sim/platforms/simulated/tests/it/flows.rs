@@ -96,7 +96,7 @@ fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnost
 
 fn run(test: &str, mode: &str, scenario: &str) -> RunRecord {
     let plan = plan(test, mode, scenario).unwrap_or_else(|problems| panic!("{problems}"));
-    let options = RunOptions { seed: 1, trace: None };
+    let options = RunOptions { seed: 1, ..RunOptions::default() };
     squall_platform_simulated::run(&plan, crate::simulated::exec, &options, Arc::new(())).unwrap()
 }
 
@@ -125,6 +125,33 @@ phases:
 
 fn logins(record: &RunRecord) -> usize {
     record.log.lines.iter().filter(|line| line.text.starts_with("login")).count()
+}
+
+#[test]
+fn recorded_exchanges_are_masked_and_do_not_change_the_run() {
+    let phases = "  - {phase: down, for: 1s, steps: [kill: shop]}";
+    let plan = plan("exchanges", "", &login_scenario("${PASSWORD}", phases)).unwrap();
+    let [plain, record] = [false, true].map(|records_exchanges| {
+        let options = RunOptions { seed: 1, trace: None, records_exchanges };
+        squall_platform_simulated::run(&plan, crate::simulated::exec, &options, Arc::new(()))
+            .unwrap()
+    });
+    assert!(plain.exchanges.is_empty());
+    assert_eq!(plain.summary.trace_hash, record.summary.trace_hash);
+    assert_eq!(plain.requests, record.requests);
+    assert_eq!(record.exchanges.len(), record.requests.len());
+
+    let login = &record.exchanges[&0];
+    assert_eq!((&*login.method, &*login.url), ("POST", "http://localhost:8080/login"));
+    assert!(login.request.body.ends_with("&password=***"), "{login:?}");
+    assert_eq!(login.redirected_to.as_deref(), Some("http://localhost:8080/home"));
+    let (status, response) = login.response.as_ref().unwrap();
+    assert_eq!((*status, &*response.body), (200, r#"{"session":"***"}"#));
+    let cookie = ("cookie".to_owned(), "name=***".to_owned());
+    assert!(record.exchanges.values().any(|exchange| exchange.request.headers.contains(&cookie)));
+    assert!(!format!("{:?}", record.exchanges).contains("sesame"));
+    let failed = &record.exchanges[&record.requests.iter().position(|one| !one.is_ok()).unwrap()];
+    assert!(failed.response.is_none() && failed.error.is_some(), "{failed:?}");
 }
 
 #[test]

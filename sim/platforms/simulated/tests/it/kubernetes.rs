@@ -77,7 +77,7 @@ fn run_scenario(test: &str, scenario: &str) -> RunRecord {
     std::fs::write(&path, format!("{head}{scenario}")).unwrap();
     let programs = ProgramRegistry::new([("web", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
-    let options = RunOptions { seed: 1, trace: None };
+    let options = RunOptions { seed: 1, ..RunOptions::default() };
     squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
 }
 

@@ -4,6 +4,7 @@
 mod flows;
 mod kubernetes;
 mod networks;
+mod openapi;
 mod shared;
 mod simulated;
 mod timing;

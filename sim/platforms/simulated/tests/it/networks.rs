@@ -60,7 +60,7 @@ fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
     std::fs::write(&path, scenario).unwrap();
     let programs = ProgramRegistry::new([("x", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|d| panic!("{d}"));
-    let options = RunOptions { seed: 1, trace: None };
+    let options = RunOptions { seed: 1, ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
     let mut output: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in record.log.lines {

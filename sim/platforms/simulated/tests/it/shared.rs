@@ -117,7 +117,7 @@ fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, dying: &st
     let programs = ProgramRegistry::new([("file", load)], |_| Ok(()));
     let plan = ScenarioPlan::open(&path, &programs).unwrap_or_else(|problems| panic!("{problems}"));
     let run = || {
-        let options = RunOptions { seed: 1, trace: None };
+        let options = RunOptions { seed: 1, ..RunOptions::default() };
         squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
     };
     let summary = run().summary;

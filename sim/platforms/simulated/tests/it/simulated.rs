@@ -71,7 +71,7 @@ fn open(path: &Path) -> Result<ScenarioPlan, Diagnostics> {
 
 fn run_scenario(test: &str, seed: u64, scenario: &str) -> RunRecord {
     let plan = open(&files(test, scenario)).unwrap();
-    let options = RunOptions { seed, trace: None };
+    let options = RunOptions { seed, ..RunOptions::default() };
     squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
 }
 
@@ -391,11 +391,12 @@ fn trace_file_has_one_line_per_event_and_write_errors_are_reported() {
     let path = files("trace", KILL);
     let plan = open(&path).unwrap();
     let trace = path.with_extension("trace");
-    let options = RunOptions { seed: 1, trace: Some(trace.clone()) };
+    let options = RunOptions { seed: 1, trace: Some(trace.clone()), ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
     let lines = std::fs::read_to_string(trace).unwrap().lines().count() as u64;
     assert!(lines >= record.summary.events, "{lines} lines, {} events", record.summary.events);
-    let options = RunOptions { seed: 1, trace: Some("/nonexistent/x".into()) };
+    let options =
+        RunOptions { seed: 1, trace: Some("/nonexistent/x".into()), ..RunOptions::default() };
     let error = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap_err();
     assert!(matches!(error, RunError::Trace { .. }), "{error}");
 }

@@ -33,7 +33,7 @@ fn run(test: &str, seed: u64, system: &str, scenario: &str) -> RunRecord {
             Ok(())
         });
     let plan = ScenarioPlan::open(&path, &programs).unwrap();
-    let options = RunOptions { seed, trace: None };
+    let options = RunOptions { seed, ..RunOptions::default() };
     squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap()
 }
 

@@ -146,7 +146,7 @@ phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
         ("patient", patient.into()),
     ];
     let plan = ScenarioPlan::open(&path, &ProgramRegistry::new(programs, |_| Ok(()))).unwrap();
-    let options = RunOptions { seed: 1, trace: None };
+    let options = RunOptions { seed: 1, ..RunOptions::default() };
     let record = squall_platform_simulated::run(&plan, exec, &options, Arc::new(())).unwrap();
     (plan, record)
 }

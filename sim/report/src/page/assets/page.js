@@ -1,4 +1,4 @@
-// Adds charts, container logs and request details to the page. Strings from logs and files are
+// Adds charts to the page, and opens the viewer in viewer.js. Strings from logs and files are
 // untrusted, so they are inserted as text nodes, never as markup.
 //
 // The URL fragment holds the current view so that it can be shared: `#t=00:27&log=db`,
@@ -395,62 +395,7 @@ class Charts {
   }
 }
 
-// ——— The dialog: one request, or the log of a container ———
-
-function open(title, ...children) {
-  const close = make('button', {type: 'button'}, 'Close');
-  close.addEventListener('click', () => dialog.close());
-  const heading = make('h2', {id: 'dialog-title'}, title);
-  dialog.replaceChildren(make('div', {class: 'title'}, heading, close), ...children);
-  if (!dialog.open) dialog.showModal();
-  dialog.scrollTop = 0;
-}
-
-function openRequest(run, place) {
-  const {data} = run;
-  const point = [...data.failed, ...data.ok].find((point) => point[0] === place);
-  if (!point) return;
-  const one = request(run, point);
-  const more = data.details[place] ?? {};
-  const rows = [
-    ['operation', one.label], ['outcome', one.outcome], ['latency', span(one.latency)], ['sent', clock(one.sent)],
-    [one.label ? 'process' : 'client', one.client],
-    ['backend', one.backend], ['database', one.database], ['why it is listed', more.why],
-  ].filter(([, value]) => value).map(([what, value]) => make('div', {}, make('dt', {}, what), make('dd', {}, value)));
-  const text = (what, text) => text ? [make('h3', {}, what), make('pre', {}, text)] : [];
-  open(`${capitalize(one.noun)} ${place}`, make('dl', {}, ...rows), ...text('Request', more.request),
-    ...text('Response', more.response), ...text('Operation', more.operation), ...one.reported ? [] : path(run, place));
-}
-
-// Returns the request's trace if it was recorded, otherwise the command that produces it.
-function path({article, data}, place) {
-  const trace = article.querySelector(`template[data-request="${place}"]`);
-  if (trace) return [make('h3', {}, 'Trace'), make('div', {class: 'path'}, trace.content.cloneNode(true))];
-  if (!data.why) return [];
-  const command = make('p', {class: 'command'}, make('span', {}, 'Trace this request'), ' ',
-    make('code', {}, `${data.why} --request ${place}`));
-  addCopy(command);
-  return [command];
-}
-
-// Opens a container's log, scrolled to the given time.
-async function openLog(run, host, time) {
-  run.log ??= unpack(run.article.querySelector('.log').textContent);
-  let at = 0;
-  const lines = ((await run.log)[host] ?? []).map(([after, text]) => [at += after, text]);
-  const next = lines.findIndex(([at]) => at > time);
-  const text = (lines) => lines.map(([at, text]) => `${clock(at)}  ${text}\n`).join('');
-  const split = next < 0 ? lines.length : next;
-  const here = make('mark', {}, `${clock(time)}  ${lines.length ? '◂ here' : 'No output in this run.'}\n`);
-  open(`Log of ${host}`, make('pre', {class: 'log', tabindex: '0', autofocus: ''}, text(lines.slice(0, split)), here, text(lines.slice(split))));
-  here.scrollIntoView({block: 'center'});
-}
-
-async function unpack(text) {
-  const bytes = Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));
-  const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate'));
-  return JSON.parse(await new Response(stream).text());
-}
+// ——— Commands ———
 
 function addCopy(command) {
   const button = make('button', {type: 'button'}, 'Copy');
@@ -476,13 +421,17 @@ const address = (run, more) => '#' + [
   ...Object.entries(more).map(([what, value]) => `${what}=${encodeURIComponent(value).replaceAll('%3A', ':')}`),
 ].join('&');
 
-function goTo(run, more) {
-  location.hash = address(run, more);
+function goTo(run, more, {replace = false} = {}) {
+  if (replace) location.replace(address(run, more));
+  else location.hash = address(run, more);
 }
 
+const visibleRun = () => runs.find(({article}) => !article.hidden);
+
 // Shows the run, time, container log or request that the URL fragment selects.
-function show() {
-  const params = new URLSearchParams(location.hash.slice(1));
+async function show() {
+  const {hash} = location;
+  const params = new URLSearchParams(hash.slice(1));
   const run = overview ? runs.find(({article}) => params.has(article.id)) : runs[0];
   const page = run?.article ?? overview;
   for (const one of [overview, ...runs.map(({article}) => article)]) if (one) one.hidden = one !== page;
@@ -491,20 +440,39 @@ function show() {
   const seconds = params.get('t')?.split(':').reduce((sum, part) => 60 * sum + Number(part), 0);
   const time = Number.isFinite(seconds) ? 1000 * seconds : null;
   if (run) rendered.get(page).lookAt(time);
-  if (run && params.has('log')) {
-    openLog(run, params.get('log'), time ?? run.first);
-  } else if (run && params.has('request')) {
-    openRequest(run, Number(params.get('request')));
+  if (run && (params.has('log') || params.has('request'))) {
+    run.viewer = await (run.loading ??= Viewer.load(run));
+    if (location.hash !== hash) return;
+    if (params.has('log')) run.viewer.openLog(params.get('log'), time ?? run.first);
+    else run.viewer.openRequest(params.get('request') ? Number(params.get('request')) : null);
   } else {
     dialog.close();
     if (time !== null) box.scrollIntoView();
   }
 }
 
+const browseRequests = (run) => goTo(run, {request: ''});
+const browseLogs = (run) => goTo(run, {t: clock(rendered.get(run.article).moment ?? run.first), log: ''});
+
+for (const run of runs) {
+  const {ok, failed, noun} = run.data;
+  run.article.querySelector('.charts').before(make('nav', {class: 'browse'},
+    ok.length + failed.length ? button(`Search ${noun}s ( / )`, () => browseRequests(run), {'aria-keyshortcuts': '/'}) : null,
+    button('Search logs ( l )', () => browseLogs(run), {'aria-keyshortcuts': 'l'})));
+}
+addEventListener('keydown', (event) => {
+  const run = visibleRun();
+  if (!run || event.ctrlKey || event.metaKey || event.altKey || event.target.matches('input, select')) return;
+  const action = dialog.open ? run.viewer.shortcut(event.key) : {'/': browseRequests, 'l': browseLogs}[event.key];
+  if (!action) return;
+  event.preventDefault();
+  action(run);
+});
 document.querySelectorAll('.command').forEach(addCopy);
 dialog.addEventListener('click', (event) => { if (event.target === dialog) dialog.close(); });
 // Closing the dialog preserves the scroll position and the selected time.
 dialog.addEventListener('close', () => {
+  if (dialog.open) return;
   const left = location.hash.slice(1).split('&').filter((part) => !/^(log|request)=/.test(part)).join('&');
   history.replaceState(null, '', `#${left}`);
 });

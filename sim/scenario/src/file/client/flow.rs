@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use squall_yaml::{Either, FileProblems, InvalidValue, Located, OrderedMap, YamlNode};
 
-use super::operation::{OperationTemplate, RawOperation};
+use super::operation::{OperationTemplate, OperationValue, RawOperation};
+use super::pagination::{Pagination, RawPagination};
 use super::response::{RawCapture, RawResponseCheck, ResponseCapture, ResponseCheck};
-use super::{HttpUrl, header_name};
+use super::{HttpUrl, ResponseExtractor, header_name};
 use crate::file::generate::{TemplateScope, TemplateSource};
 use crate::file::values::{self, NonEmptyList, non_default, usual};
 use crate::units::Time;
@@ -33,6 +34,9 @@ pub struct FlowRequest {
     pub capture: Vec<ResponseCapture>,
     pub expect: ResponseCheck,
     pub operation: Option<OperationTemplate>,
+    /// The user name and password for HTTP basic authentication. Both may contain `${NAME}`.
+    pub auth: Option<(String, String)>,
+    pub paginate: Option<Pagination>,
 }
 
 /// A request body whose strings may contain `${NAME}`.
@@ -56,6 +60,8 @@ impl FlowRequest {
             capture: Vec::new(),
             expect: ResponseCheck::default(),
             operation: None,
+            auth: None,
+            paginate: None,
         }
     }
 }
@@ -109,6 +115,22 @@ pub(super) struct RawRequest {
     /// Records the request and its retries as one operation for the history checkers. Default:
     /// none.
     pub(super) operation: Option<RawOperation>,
+    /// Credentials for HTTP basic authentication: `{user: admin, pass: '${PASSWORD}'}`. Default:
+    /// none.
+    pub(super) auth: Option<RawBasicAuth>,
+    /// Repeats the request for each page, without retries, and records all pages as one
+    /// `operation`: `{page: page}`. Default: one request.
+    pub(super) paginate: Option<RawPagination>,
+}
+
+/// Credentials for HTTP basic authentication.
+#[derive(Clone, Deserialize, Serialize, JsonSchema)]
+#[schemars(rename = "BasicAuth")]
+pub(super) struct RawBasicAuth {
+    /// The user name. May contain `${NAME}`.
+    user: Located<String>,
+    /// The password. May contain `${NAME}`.
+    pass: Located<String>,
 }
 
 impl RawFlowStep {
@@ -178,8 +200,20 @@ impl RawRequest {
         let capture = capture.filter_map(|capture| capture.read(problems)).collect();
         let expect = self.expect.map(|expect| expect.read(problems)).unwrap_or_default();
         let operation = self.operation.and_then(|operation| operation.read(problems));
+        let auth = self.auth.map(|auth| (auth.user.value, auth.pass.value));
+        let paginate = self.paginate.and_then(|paginate| problems.check(line, paginate.read()));
+        match (&paginate, operation.as_ref().map(|operation| &operation.value)) {
+            (None, _) | (Some(Pagination::Each { .. }), Some(OperationValue::Output(_))) => {}
+            (_, Some(OperationValue::Output(ResponseExtractor::Json(path))))
+                if path.iter().any(|step| step == "*") => {}
+            _ => {
+                let message = "`paginate` needs an `operation` that reads the items of a page";
+                let help = "write for example `operation: {f: read, value: '$.items[*].name'}`";
+                problems.add_with_help(line, message, help);
+            }
+        }
         let url = Located { line, value: url? };
-        Some(FlowRequest { method, url, headers, body, capture, expect, operation })
+        Some(FlowRequest { method, url, headers, body, capture, expect, operation, auth, paginate })
     }
 
     /// Returns the strings that may contain `${NAME}`. `captured` lists the variables that earlier
@@ -192,6 +226,8 @@ impl RawRequest {
             bodies.extend(expect.url.iter().chain(&expect.body).cloned());
             nodes.extend(expect.json.0.iter().map(|(_, value)| value));
         }
+        bodies.extend(self.auth.iter().flat_map(|auth| [auth.user.clone(), auth.pass.clone()]));
+        bodies.extend(self.operation.iter().filter_map(|operation| operation.confirmed_by.clone()));
         nodes.extend(self.operation.iter().flat_map(RawOperation::templates));
         nodes.into_iter().for_each(|node| collect_strings(node, &mut bodies));
         let headers = self.headers.0.iter().map(|(_, text)| (TemplateScope::Header, text.clone()));
@@ -220,6 +256,9 @@ impl From<&FlowRequest> for RawRequest {
             capture: NonEmptyList::new(request.capture.iter().map(RawCapture::from)),
             expect: non_default(&ResponseCheck::default(), &request.expect, Into::into),
             operation: request.operation.as_ref().map(RawOperation::from),
+            auth: (request.auth.clone())
+                .map(|(user, pass)| RawBasicAuth { user: user.into(), pass: pass.into() }),
+            paginate: request.paginate.as_ref().map(RawPagination::from),
             ..Self::default()
         };
         match &request.body {

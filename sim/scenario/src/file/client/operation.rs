@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use squall_yaml::{FileProblems, YamlNode, YamlValue};
+use squall_yaml::{FileProblems, Located, YamlNode, YamlValue};
 
 use super::ResponseExtractor;
 use super::flow::to_yaml;
@@ -18,6 +18,8 @@ pub struct OperationTemplate {
     pub key: Value,
     /// The replica that the request is sent to.
     pub node: Option<String>,
+    /// Text that the body contains if the operation succeeded. May contain `${NAME}`.
+    pub confirmed_by: Option<String>,
 }
 
 /// The source of an operation's value.
@@ -45,6 +47,9 @@ pub(super) struct RawOperation {
     key: Option<YamlNode>,
     /// The replica that the request is sent to. Default: none.
     node: Option<String>,
+    /// Text that the body contains if the operation succeeded, for servers that report errors with
+    /// status 200. Without it, the operation is indeterminate. Default: the status decides.
+    pub(super) confirmed_by: Option<Located<String>>,
 }
 
 impl RawOperation {
@@ -68,7 +73,8 @@ impl RawOperation {
             node => OperationValue::Input(node.as_ref().map_or(Value::Null, Value::from)),
         };
         let key = self.key.as_ref().map_or(Value::Null, Value::from);
-        Some(OperationTemplate { f: self.f, value, key, node: self.node })
+        let confirmed_by = self.confirmed_by.map(|text| text.value);
+        Some(OperationTemplate { f: self.f, value, key, node: self.node, confirmed_by })
     }
 
     /// Returns the values that may contain `${NAME}`.
@@ -85,7 +91,8 @@ impl From<&OperationTemplate> for RawOperation {
             OperationValue::Output(extractor) => squall_yaml::tree(extractor).ok(),
         };
         let (f, node) = (operation.f.clone(), operation.node.clone());
-        Self { f, value, key: unless_null(&operation.key), node }
+        let confirmed_by = operation.confirmed_by.clone().map(Into::into);
+        Self { f, value, key: unless_null(&operation.key), node, confirmed_by }
     }
 }
 

@@ -29,6 +29,8 @@ pub struct ResponseCheck {
 pub struct ResponseCapture {
     pub name: String,
     pub from: ResponseExtractor,
+    /// Whether all values are retained until the end of the run.
+    pub collect: bool,
 }
 
 /// An inclusive range of HTTP statuses: `503`, `400-499`.
@@ -123,6 +125,9 @@ pub(super) struct RawCapture {
     /// Name of the variable, which later steps use as `${NAME}`.
     #[serde(rename = "as")]
     pub(super) name: Located<String>,
+    /// Retain all values, for `paginate.each`. Default: false.
+    #[serde(default, skip_serializing_if = "usual")]
+    collect: bool,
 }
 
 impl RawCapture {
@@ -140,14 +145,16 @@ impl RawCapture {
                 "write for example `capture: {json: $.id, as: order}`",
             )),
         };
-        Some(ResponseCapture { from: problems.check(self.name.line, from)?, name: self.name.value })
+        let from = problems.check(self.name.line, from)?;
+        Some(ResponseCapture { from, name: self.name.value, collect: self.collect })
     }
 }
 
 impl From<&ResponseCapture> for RawCapture {
     fn from(capture: &ResponseCapture) -> Self {
         let name = capture.name.clone().into();
-        let mut raw = Self { json: None, header: None, regexp: None, name };
+        let mut raw =
+            Self { json: None, header: None, regexp: None, name, collect: capture.collect };
         match &capture.from {
             ResponseExtractor::Json(steps) => raw.json = Some(JsonPath(steps.clone())),
             ResponseExtractor::Header(name) => raw.header = Some(name.to_string()),

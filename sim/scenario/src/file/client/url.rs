@@ -16,6 +16,9 @@ pub struct HttpUrl {
 impl HttpUrl {
     /// Parses `http[s]://HOST[:PORT][/PATH]`. The error describes why the URL is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
+        if !text.contains("://") {
+            return Err("it does not begin with http://".to_owned());
+        }
         let uri: http::Uri = text.trim().parse().map_err(|error| format!("{error}"))?;
         let is_https = match uri.scheme_str() {
             Some("http") => false,

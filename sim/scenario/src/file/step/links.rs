@@ -42,7 +42,8 @@ pub(in crate::file) struct RawLinkEnds {
     from: Option<RawNames>,
     /// Select packets sent to these hosts. Default with `from`: any host.
     to: Option<RawNames>,
-    /// Select the links between these hosts and those in `and`, in both directions.
+    /// Select the links between these hosts and those in `and`, in both directions. Without `and`,
+    /// a list of two hosts.
     between: Option<RawNames>,
     /// The hosts at the other end of the links selected by `between`.
     and: Option<RawNames>,
@@ -63,6 +64,25 @@ pub(super) fn selected_links(reach: RawLinks) -> Result<Links, InvalidValue> {
     }
 }
 
+/// Like [`selected_links`], but a list names the two sides of a partition.
+pub(super) fn partitioned_links(sides: RawLinks) -> Result<Links, InvalidValue> {
+    match sides {
+        Either::Left(names) if names.0.len() > 1 => between_pair(names),
+        sides => selected_links(sides),
+    }
+}
+
+/// Selects the links between the two hosts in a list.
+fn between_pair(names: RawNames) -> Result<Links, InvalidValue> {
+    match <[_; 2]>::try_from(names.0) {
+        Ok([one, other]) => Ok(Links::between(Some(vec![one]), Some(vec![other]))),
+        Err(names) => Err(InvalidValue::new(
+            format!("a list of {} hosts does not define two sides", names.len()),
+            "write `{between: [A, B], and: C}`, or `{target: [A, B, C]}` for all of their links",
+        )),
+    }
+}
+
 impl TryFrom<RawLinkEnds> for Links {
     type Error = InvalidValue;
 
@@ -73,6 +93,7 @@ impl TryFrom<RawLinkEnds> for Links {
             (None, None, None, Some(between), Some(and)) => {
                 Ok(Self::between(Some(between.0), Some(and.0)))
             }
+            (None, None, None, Some(pair), None) if pair.0.len() > 1 => between_pair(pair),
             (None, from, towards, None, None) if from.is_some() || towards.is_some() => {
                 Ok(Self::one_way(from.map(names), towards.map(names)))
             }

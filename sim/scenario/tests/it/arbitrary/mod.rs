@@ -149,7 +149,7 @@ pub(crate) fn without_lines(mut scenario: Scenario) -> Scenario {
     scenario.expected_failures.iter_mut().for_each(nowhere);
     scenario.allow_failure.iter_mut().flat_map(|known| &mut known.checks.0).for_each(nowhere);
     let system = &mut scenario.system;
-    system.manifests.paths_mut().iter_mut().for_each(nowhere);
+    system.manifests.paths_mut().into_iter().for_each(nowhere);
     if let SystemManifests::Kubernetes(kubernetes) = &mut system.manifests {
         kubernetes.namespace.iter_mut().for_each(nowhere);
         kubernetes.forward.iter_mut().for_each(|one| nowhere(&mut one.to));
@@ -317,6 +317,11 @@ fn manifests() -> impl Strategy<Value = SystemManifests> {
         vec(name(), 1..3).prop_map(SystemManifests::Compose),
         kubernetes.prop_map(|(paths, forward, parameters, namespace)| {
             SystemManifests::Kubernetes(Box::new(KubernetesManifests {
+                helm: squall_scenario::file::HelmSettings {
+                    release: namespace.as_ref().map(|name| name.value.clone()),
+                    values: paths[1..].to_vec(),
+                    set: paths[1..].iter().map(|it| (it.value.clone(), "1".to_owned())).collect(),
+                },
                 paths,
                 forward,
                 parameters,
@@ -613,7 +618,8 @@ fn expectations() -> impl Strategy<Value = Vec<PhaseExpectation>> {
             .boxed()),
         (time(), time())
             .prop_map(|(p50, max)| {
-                vec![ExpectedQuantity::Latency("p50", p50), ExpectedQuantity::Latency("max", max)]
+                let latency = |name: &str, is| ExpectedQuantity::Latency(name.parse().unwrap(), is);
+                vec![latency("p50", p50), latency("max", max)]
             })
             .boxed(),
     ];

@@ -29,6 +29,8 @@ struct State {
     notes: Vec<String>,
     zone: BTreeMap<String, Vec<IpAddr>>,
     plugged: BTreeMap<u32, bool>,
+    /// The host whose network each joined host uses.
+    owners: BTreeMap<u32, u32>,
     /// Exit delay and status after SIGTERM, by host. Processes without an entry ignore SIGTERM.
     sigterm_exits: BTreeMap<String, (Duration, i32)>,
     /// Whether health checks fail, by host. Default: they pass.
@@ -200,7 +202,10 @@ impl Machine for Fake {
 
     fn start(&self, node: NodeId, _: &Program, _: &ProcessSpec) {
         let name = self.name(node);
-        let plugged = self.state.lock().unwrap().plugged[&node.0];
+        let plugged = {
+            let State { plugged, owners, .. } = &*self.state.lock().unwrap();
+            plugged[&node.0] || owners.get(&node.0).is_some_and(|owner| plugged[owner])
+        };
         assert!(plugged, "{name} starts without a network");
         self.log(format!("start {name}"));
         let ends = {
@@ -277,6 +282,7 @@ impl Machine for Fake {
             place: Default::default(),
         });
         let mut state = self.state.lock().unwrap();
+        state.owners.insert(joined.0, node.0);
         let plugged = state.plugged.get(&node.0).copied();
         state.plugged.extend(plugged.map(|plugged| (joined.0, plugged)));
         joined

@@ -109,6 +109,7 @@ pub(crate) fn workload(
         name: name.to_owned(),
         origin: Origin::new("app.yaml", 1),
         replicas,
+        autoscaler: None,
         revisions: BTreeMap::from([("app:2".to_owned(), Arc::new(template.clone()))]),
         template: Arc::new(template),
     }

@@ -1,0 +1,114 @@
+//! Tests real programs that share a network namespace or volumes, or that use the Docker socket.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use squall_testing::{has_package, has_program};
+
+use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
+use crate::images;
+
+fn project(name: &str, compose: &str, scenario: &str) -> PathBuf {
+    let project = directory(name);
+    fs::write(project.join("compose.yaml"), compose).unwrap();
+    fs::write(project.join("scenario.yaml"), scenario).unwrap();
+    project
+}
+
+/// Runs `scenario.yaml`, asserts its exit status, and returns the report and the logs.
+#[track_caller]
+fn run(project: &Path, options: &[&str], status: i32) -> Option<String> {
+    let output =
+        squall(project, &[&["run", "scenario.yaml", "--logs", "--verbose"], options].concat());
+    let text = out(&output) + &err(&output);
+    if !had_real_programs(&output) {
+        return None;
+    }
+    assert_eq!(output.status.code(), Some(status), "{text}");
+    Some(unwrapped(&text))
+}
+
+#[test]
+fn containers_share_a_network_namespace_and_the_volumes_of_an_image() {
+    if !has_package("busybox-static", images::BUSYBOX) {
+        return;
+    }
+    let compose = "x-idle: &idle {image: 'acme/web:1', healthcheck: {disable: true}, init: true}
+services:
+  vpn:
+    <<: *idle
+    entrypoint: [sh, -c, 'echo written >/data/page; exec sleep 1000']
+    ports: [':8080:8000']
+  web:
+    <<: *idle
+    entrypoint: [httpd, -f, -p, '8000', -h, /data]
+    network_mode: service:vpn
+    volumes_from: ['vpn:ro']
+";
+    let scenario = "scenario: shared
+system: {compose: compose.yaml, images: [web.tar]}
+clients: [{name: visitor, get: 'http://localhost:8080/page', rate: 2/s}]
+phases:
+  - phase: joined
+    for: 1s
+    steps: [exec: {target: vpn, command: 'echo localhost has $(wget -qO- localhost:8000/page)'}]
+    expect: {success: 100%}
+  - {phase: restart, for: 3s, steps: [restart: vpn]}
+  - {phase: joined again, for: 1s, expect: {success: 100%}}
+  - {phase: kill, for: 1s, steps: [kill: vpn]}
+  - {phase: detached, for: 3s, steps: [start: vpn], expect: {success: 0%}}
+";
+    let project = project("compose-shared", compose, scenario);
+    images::save(&project.join("web.tar"));
+    let Some(text) = run(&project, &[], 0) else { return };
+    assert!(text.contains("localhost has written"), "{text}");
+}
+
+#[test]
+fn docker_socket_serves_the_simulated_system_and_rejects_writes() {
+    if !has_program("curl") {
+        return;
+    }
+    let compose = r#"name: shop
+services:
+  agent:
+    image: example/agent
+    command: [curl, -sSN, --unix-socket, /run/docker.sock, 'http://docker/v1.41/events']
+    volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']
+  plain: {image: example/plain, command: [sleep, infinity]}
+  web: {image: nginx, environment: {DB_PASSWORD: s3cr3t-of-web}}
+"#;
+    let scenario = r#"scenario: socket
+system: {compose: compose.yaml, real: [agent, plain]}
+phases:
+  - phase: use
+    for: 2s
+    steps:
+      - exec: {target: agent, command: 'test -S /var/run/docker.sock && curl -sS --unix-socket /var/run/docker.sock docker/containers/shop-web-1/json'}
+      - exec: {target: agent, command: 'curl -sS --unix-socket /var/run/docker.sock -XPOST docker/containers/shop-web-1/stop'}
+      - exec: {target: plain, command: 'curl -s --unix-socket /var/run/docker.sock docker/_ping; echo without a mount: $?'}
+      - {at: 1s, kill: web}
+"#;
+    let project = project("compose-socket", compose, scenario);
+    let Some(text) = run(&project, &["--check-determinism"], 2) else { return };
+    for part in [
+        r#""DB_PASSWORD=${DB_PASSWORD}""#,
+        r#""Action":"die""#,
+        "without a mount: 7",
+        "shop-agent-1: the simulated Docker API is read-only and rejected `POST /containers/shop-web-1/stop`",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(!text.contains("s3cr3t"), "{text}");
+}
+
+#[test]
+#[ignore = "needs traefik"]
+fn traefik_routes_by_docker_labels() {
+    let project = project("compose-traefik", "", "");
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/real/traefik");
+    for name in ["compose.yaml", "scenario.yaml"] {
+        fs::copy(fixture.join(name), project.join(name)).unwrap();
+    }
+    run(&project, &["--check-determinism"], 0).unwrap();
+}

@@ -1,0 +1,168 @@
+//! End-to-end tests of the default scenario: discovery, its failure reports, and `squall init`.
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::common::{directory, err, out, squall, unwrapped};
+
+const WEB: &str = "web: {image: nginx, ports: ['80:80'], depends_on: [api], \
+                   volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}";
+
+/// Creates a project with these services, and these `server` blocks in `nginx.conf`.
+fn project(name: &str, services: &str, servers: &str) -> PathBuf {
+    let directory = directory(&format!("discovery-{name}"));
+    fs::write(directory.join("compose.yaml"), format!("services: {{{services}}}")).unwrap();
+    fs::write(directory.join("nginx.conf"), format!("events {{}}\nhttp {{ {servers} }}")).unwrap();
+    directory
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    let text = unwrapped(text);
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in\n{text}");
+    }
+}
+
+#[test]
+fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
+    let services = format!(
+        "{WEB}, db: {{image: postgres, environment: {{POSTGRES_PASSWORD: hunter2x}}}}, api: {{
+          image: shop, environment: {{PORT: 3000, DATABASE_URL: 'postgres://postgres:hunter2x@db'}},
+          labels: {{traefik.http.routers.api.rule: 'Host(`api.test`)'}},
+          healthcheck: {{test: 'curl -f localhost:3000/deep', interval: 1s}}}}"
+    );
+    let servers = "server { listen 80; location / { return 200; } }
+        server { listen 80; server_name api.test;
+            location / { return 404; } location /deep { proxy_pass http://api:3000; } }";
+    let project = project("routed", &services, servers);
+    let init = squall(&project, &["init"]);
+    assert_eq!(init.status.code(), Some(0), "{}", err(&init));
+    let text = fs::read_to_string(project.join("scenario.yaml")).unwrap();
+    let parts = [
+        "# Reaches web, api, db. - name: load host: api.test get: \"http://localhost:80/deep\"",
+        "kill: db",
+        // Only the traffic shows this dependency.
+        "partition: {between: db, and: [api]}",
+        "recreate: [api]",
+    ];
+    assert_contains(&text, &parts);
+    assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
+    assert_eq!(squall(&project, &["validate", "scenario.yaml"]).status.code(), Some(0));
+
+    fs::write(project.join("scenario.yaml"), "edited").unwrap();
+    assert_contains(&err(&squall(&project, &["init"])), &["already exists", "--force"]);
+    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), "edited");
+    squall(&project, &["init", "--force"]);
+    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), text);
+}
+
+#[test]
+fn warm_up_covers_a_server_that_starts_slowly() {
+    let services = "api: {image: nginx, ports: ['80:80'], \
+                    command: [sh, -c, \"sleep 20; exec nginx -g 'daemon off;'\"]}";
+    let init = squall(&project("slow", services, ""), &["init", "--output", "-"]);
+    let text = unwrapped(&out(&init));
+    let (_, rest) = text.split_once("phase: warm-up for: ").expect(&text);
+    let seconds: u64 = rest.split('s').next().unwrap().parse().unwrap();
+    assert!((21..60).contains(&seconds), "{text}{}", err(&init));
+}
+
+#[test]
+fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
+    let services =
+        "cache: {image: nginx, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
+        api: {image: nginx, ports: ['80:80'], command: [sh, -c,
+            \"curl -s cache || { echo refused; exit 1; }; exec nginx -g 'daemon off;'\"]}";
+    let init = squall(&project("race", services, ""), &["init", "--output", "-"]);
+    assert_eq!(init.status.code(), Some(0), "{}", err(&init));
+    assert_contains(&out(&init), &["Startup race: api failed", "api: 8s"]);
+}
+
+#[test]
+fn system_in_which_only_the_health_check_works_is_inconclusive() {
+    let servers =
+        "server { listen 80; location / { return 500; } location /health { return 200; } }";
+    let project = project("only-health", &WEB.replace("depends_on: [api], ", ""), servers);
+    let run = squall(&project, &["run", "."]);
+    assert_eq!(run.status.code(), Some(2), "{}", out(&run));
+    assert_contains(&out(&run), &["only `/` or health checks succeeded", "status 500"]);
+}
+
+#[test]
+fn system_without_a_working_request_is_inconclusive_and_gets_no_faults() {
+    let services = format!("{WEB}, api: {{image: shop, environment: {{PORT: 3000}}}}");
+    let servers = "server { listen 80; location / { proxy_pass http://api:4000; } }";
+    let project = project("wrong-port", &services, servers);
+    let cause = ["no request succeeded", "http://localhost:80/: status 502"];
+    let run = squall(&project, &["run", ".", "--seed", "7"]);
+    assert_eq!(run.status.code(), Some(2), "{}", err(&run));
+    assert_contains(&out(&run), &cause);
+    assert!(
+        out(&run).contains("nothing listens on port 4000") && !out(&run).contains("FINDINGS"),
+        "{}",
+        out(&run)
+    );
+    let sweep = squall(&project, &["sweep", "."]);
+    assert_eq!(sweep.status.code(), Some(2));
+    assert_contains(&err(&sweep), &cause);
+    assert_eq!(squall(&project, &["validate", "."]).status.code(), Some(0));
+
+    let scenario = "scenario: s\nsystem: {compose: compose.yaml}
+clients: [{name: load, get: 'http://localhost/', rate: 2/s}]
+phases: [{phase: p, for: 6s, steps: [{at: 3s, kill: web}], expect: {requests: '> 0'}}]";
+    fs::write(project.join("s.yaml"), scenario).unwrap();
+    let text = out(&squall(&project, &["run", "s.yaml"]));
+    assert_contains(&text, &["already failing before it", "every request failed before the first"]);
+    assert!(!text.contains("was down"), "{text}");
+}
+
+#[test]
+fn crash_loop_is_reported_early_with_its_masked_error() {
+    let services = "api: {image: busybox, ports: ['80:80'], restart: always, \
+        environment: {DB_PASSWORD: hunter2x}, command: [sh, -c, \
+        'sleep 1; echo KeyError: $$DB_PASSWORD; echo; echo a; echo b; echo c; exit 3']}";
+    let run = squall(&project("crash", services, ""), &["run", ".", "--format", "json"]);
+    assert_eq!(run.status.code(), Some(2), "{}", err(&run));
+    assert_contains(&out(&run), &["did not start", "with status 3", "KeyError: ${DB_PASSWORD}"]);
+    let summary: serde_json::Value = serde_json::from_slice(&run.stdout).unwrap();
+    assert!(summary["virtual_ms"].as_u64().unwrap() < 15_000, "{summary}");
+}
+
+#[test]
+fn kubernetes_manifest_is_tested_through_its_ingress() {
+    let manifest = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: api}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: api}}
+  template:
+    metadata: {labels: {app: api}}
+    spec: {containers: [{name: api, image: shop, env: [{name: PORT, value: '3000'}]}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec: {selector: {app: api}, ports: [{port: 3000}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: shop}
+spec:
+  rules:
+    - host: shop.test
+      http:
+        paths: [{path: /v1, pathType: Prefix, backend: {service: {name: shop, port: {number: 3000}}}}]
+";
+    let directory = directory("discovery-kubernetes");
+    fs::write(directory.join("shop.yaml"), manifest).unwrap();
+    let run = squall(&directory, &["run", "shop.yaml"]);
+    assert_eq!(run.status.code(), Some(0), "{}{}", out(&run), err(&run));
+    let parts = [
+        "/v1 (Host: shop.test) reaches ingress-nginx-controller, api.",
+        "api-1 killed",
+        "api recreated",
+    ];
+    assert_contains(&out(&run), &parts);
+}

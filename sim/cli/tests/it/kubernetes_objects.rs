@@ -1,0 +1,180 @@
+//! Runs the scenarios in `tests/kubernetes`, one for each Kubernetes object or field that affects
+//! traffic or pods.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use squall_record::{Event, Pod, RunRecord, State, Verdict};
+use squall_testing::has_program;
+
+use crate::common::{directory, err, had_real_programs, out, squall};
+
+#[test]
+fn network_policies_drop_only_the_traffic_that_they_do_not_allow() {
+    let record = run("network-policy", None).unwrap();
+    assert_verdict(&record, Verdict::Passed);
+    let note = "(egress) dropped traffic from no-dns to the cluster DNS, UDP port 53";
+    assert!(record.summary.notes.iter().any(|it| it.ends_with(note)), "{:?}", record.summary.notes);
+    assert_verdict(&run("network-policy", Some("closed-node-port")).unwrap(), Verdict::Passed);
+}
+
+#[test]
+fn policy_that_may_admit_the_real_ingress_controller_is_inconclusive() {
+    assert_unsupported(&run("network-policy", Some("ingress")).unwrap(), "may have other labels");
+}
+
+#[test]
+fn daemon_sets_and_autoscalers_maintain_their_pods() {
+    let record = run("workloads", None).unwrap();
+    let phases = &record.summary.phases;
+    let at_end = |workload, phase: usize| ready_pods(&record, workload, phases[phase].to_ms);
+    let nodes = |pods: &[&Pod]| Vec::from_iter(pods.iter().map(|pod| pod.node.clone().unwrap()));
+    for phase in 0..phases.len() {
+        let mut nodes = nodes(&at_end("agent", phase));
+        nodes.sort();
+        assert_eq!(nodes, ["agent-0", "agent-1", "agent-2", "server-0"].map(Into::into));
+    }
+    assert_eq!(at_end("agent", 0), at_end("agent", 1), "a drain evicts no DaemonSet pod");
+    assert!(at_end("agent", 2).iter().all(|pod| !at_end("agent", 1).contains(pod)));
+    for time_ms in (phases[2].from_ms..phases[2].to_ms).step_by(100) {
+        assert!(ready_pods(&record, "agent", time_ms).len() >= 3, "maxUnavailable is 1");
+        assert!(!ready_pods(&record, "surge", time_ms).is_empty(), "maxUnavailable is 0");
+    }
+    assert_eq!(at_end("agent", 3).iter().map(|pod| pod.restarts).sum::<u32>(), 1);
+    assert_eq!(nodes(&at_end("surge", 3)), ["agent-1".into()]);
+    assert_ne!(at_end("surge", 2), at_end("surge", 3));
+
+    assert_eq!(at_end("web", 0).len(), 3, "minReplicas applies from the start");
+    assert_eq!(ready_pods(&record, "web", phases[4].from_ms + 1_000).len(), 1);
+    assert_eq!(at_end("web", 4).len(), 3, "the autoscaler reverts the `scale` step");
+    assert!(is_noted(&record, "scaling under load is not simulated"));
+}
+
+#[test]
+fn cron_jobs_follow_their_schedule_and_concurrency_policy() {
+    let record = run("cron-job", None).unwrap();
+    // Each Job takes 70 s. Start times are rounded down to 10 s.
+    for (workload, starts_s, running) in [
+        ("allow", &[60, 120, 180][..], 2),
+        ("forbid", &[60, 130], 1),
+        ("replace", &[60, 120, 180], 1),
+        ("late", &[60, 180], 1),
+        ("killed", &[60, 80], 1),
+        ("suspended", &[], 0),
+    ] {
+        let events = record.events.iter().filter(|it| it.host.as_str().starts_with(workload));
+        let starts = events.filter(|it| it.event == Event::ContainerStarted);
+        let starts = Vec::from_iter(starts.map(|it| it.at_us / 10_000_000 * 10));
+        assert_eq!(starts, starts_s, "{workload}");
+        assert_eq!(ready_pods(&record, workload, 126_000).len(), running, "{workload}");
+    }
+    assert_eq!(pods(&record, "allow", 170_000).len(), 2, "a completed Job is retained");
+    assert!(pods(&record, "late", 170_000).is_empty(), "its history limit is 0");
+}
+
+#[test]
+fn faults_on_a_cron_job_apply_to_pods_that_start_later() {
+    let record = run("cron-job-faults", None).unwrap();
+    let exits = record.events.iter().filter_map(|it| match it.event {
+        Event::ContainerExited(status) => Some(status),
+        _ => None,
+    });
+    // curl exits with 28 after a timeout, and with 6 if the name does not resolve.
+    assert_eq!(Vec::from_iter(exits), [28, 6, 0]);
+}
+
+#[test]
+fn http_routes_match_split_rewrite_and_redirect() {
+    let record = run("http-route", None).unwrap();
+    assert_verdict(&record, Verdict::Passed);
+    let flow = record.requests.iter().filter(|request| request.client.as_str() == "rules");
+    assert_eq!(flow.count(), 19, "every step of the flow ran");
+}
+
+#[test]
+fn unsupported_route_features_are_inconclusive() {
+    assert_unsupported(&run("http-route", Some("mirror")).unwrap(), "RequestMirror");
+    assert_unsupported(&run("http-route", Some("tls")).unwrap(), "does not terminate TLS");
+}
+
+#[test]
+fn sub_paths_are_directories_of_one_volume() {
+    for record in [None, Some("guests")].into_iter().filter_map(|variant| run("sub-paths", variant))
+    {
+        assert_verdict(&record, Verdict::Passed);
+    }
+}
+
+#[test]
+fn shared_process_namespace_changes_signals_and_reports_its_limits() {
+    let Some(record) = run("processes", Some("reloader")) else { return };
+    assert_unsupported(&record, "container reloader uses `pkill`");
+    // As pid 1, `sleep` would ignore SIGTERM for the whole grace period.
+    assert_eq!(pods(&record, "shared", record.summary.phases[0].to_ms).len(), 1);
+    assert!(is_noted(&record, "containers do not see each other's processes"));
+}
+
+#[test]
+fn https_probe_needs_a_tls_server_unless_the_container_is_a_stub() {
+    let stub = run("https-probe-stub", None).unwrap();
+    assert_verdict(&stub, Verdict::Passed);
+    assert!(is_noted(&stub, "the request uses plain HTTP"));
+    assert_verdict(&run("https-probe-stub", Some("plain")).unwrap(), Verdict::Failed);
+    if has_program("openssl")
+        && let Some(record) = run("https-probe", None)
+    {
+        assert_verdict(&record, Verdict::Passed);
+    }
+}
+
+/// Runs a scenario. Returns `None` if it has guests and this machine cannot run them.
+fn run(scenario: &str, variant: Option<&str>) -> Option<RunRecord> {
+    let project = directory(&format!("kubernetes-{scenario}-{}", variant.unwrap_or("default")));
+    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kubernetes");
+    for file in fs::read_dir(sources).unwrap().flatten() {
+        fs::copy(file.path(), project.join(file.file_name())).unwrap();
+    }
+    let file = format!("{scenario}.yaml");
+    let mut args = vec!["run", &file, "--record", "run.json"];
+    args.extend(variant.into_iter().flat_map(|name| ["--variant", name]));
+    let output = squall(&project, &args);
+    had_real_programs(&output).then(|| {
+        let record = fs::read(project.join("run.json"));
+        let record = record.unwrap_or_else(|_| panic!("{}{}", out(&output), err(&output)));
+        serde_json::from_slice(&record).unwrap()
+    })
+}
+
+#[track_caller]
+fn assert_verdict(record: &RunRecord, verdict: Verdict) {
+    assert_eq!(record.summary.verdict, verdict, "{:#?}", record.summary);
+}
+
+#[track_caller]
+fn assert_unsupported(record: &RunRecord, reason: &str) {
+    assert_verdict(record, Verdict::Inconclusive);
+    let reasons = &record.summary.unsupported;
+    assert!(reasons.iter().any(|it| it.contains(reason)), "{reasons:?}");
+}
+
+fn is_noted(record: &RunRecord, text: &str) -> bool {
+    record.summary.ignored.iter().any(|setting| setting.what.contains(text))
+}
+
+/// Returns the pods of a workload at a time, by name.
+fn pods<'a>(record: &'a RunRecord, workload: &str, time_ms: u64) -> Vec<&'a Pod> {
+    let mut pods = BTreeMap::new();
+    for change in record.changes.iter().take_while(|change| change.at_us / 1_000 <= time_ms) {
+        match &change.state {
+            State::Pod(pod) if pod.workload.as_str() == workload => pods.insert(&pod.name, pod),
+            State::PodGone { name } => pods.remove(name),
+            _ => None,
+        };
+    }
+    pods.into_values().collect()
+}
+
+fn ready_pods<'a>(record: &'a RunRecord, workload: &str, time_ms: u64) -> Vec<&'a Pod> {
+    pods(record, workload, time_ms).into_iter().filter(|pod| pod.ready).collect()
+}

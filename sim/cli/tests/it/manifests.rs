@@ -1,0 +1,225 @@
+//! Kubernetes input: the standard input, directories, Helm charts and kustomizations.
+
+use std::fs;
+use std::io::Write;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::PathBuf;
+use std::process::Stdio;
+
+use crate::common::{command, directory, err, out, unwrapped};
+
+/// A stub behind a Service whose named port differs from its target port.
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: example/web}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{name: http, port: 80, targetPort: 3000}]}
+";
+
+const DATABASE: &str = "apiVersion: postgresql.cnpg.io/v1\nkind: Cluster\nmetadata: {name: db}\n";
+
+const CHART: &str = "apiVersion: v2\nname: shop\nversion: 1.0.0\n";
+
+/// Logs its arguments, and prints the templates and a Secret that differs on every call.
+const FAKE_HELM: &str = r#"#!/bin/sh
+echo "$* $(cat values-0.yaml 2>/dev/null)" >>"$0.log"
+cat chart/templates/*
+printf '%s\n' --- '# Source: shop/templates/secret.yaml' 'apiVersion: v1' 'kind: Secret' \
+    'metadata: {name: login}' "stringData: {password: random-$$}"
+"#;
+
+/// A repository in `project`, next to a `bin` directory that is first in `PATH`.
+struct Project(PathBuf);
+
+impl Project {
+    fn new(name: &str, files: &[(&str, &str)]) -> Self {
+        let project = Self(directory(name).join("project"));
+        project.write(".git/HEAD", "");
+        files.iter().for_each(|(path, text)| project.write(path, text));
+        project
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        let path = self.0.join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+
+    fn install(&self, name: &str, script: &str) {
+        let path = format!("../bin/{name}");
+        self.write(&path, script);
+        fs::set_permissions(self.0.join(path), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    /// Writes `s.yaml`, which requests the Service `web`.
+    fn scenario(&self, system: &str) {
+        let text = format!(
+            "scenario: s\nsystem: {{forward: {{80: 'svc/web:80'}}, {system}}}
+clients: [{{name: load, get: 'http://localhost/', rate: 2/s}}]
+phases: [{{phase: run, for: 1s, expect: {{success: 100%}}}}]\n"
+        );
+        self.write("s.yaml", &text);
+    }
+
+    /// Runs `squall`, checks its exit status and that its output has `part`, and returns the output.
+    #[track_caller]
+    fn check_with_input(&self, line: &str, input: &str, status: i32, part: &str) -> String {
+        let path = format!("{}/../bin:{}", self.0.display(), std::env::var("PATH").unwrap());
+        let mut child = command(&self.0, &Vec::from_iter(line.split(' ')))
+            .env("PATH", path)
+            .env("XDG_CACHE_HOME", self.0.join("../cache"))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+        let output = child.wait_with_output().unwrap();
+        let text = unwrapped(&(err(&output) + &out(&output)));
+        assert!(output.status.code() == Some(status) && text.contains(part), "{line}: {text}");
+        text
+    }
+
+    #[track_caller]
+    fn check(&self, line: &str, status: i32, part: &str) -> String {
+        self.check_with_input(line, "", status, part)
+    }
+}
+
+#[test]
+fn stub_listens_on_the_target_port_and_custom_resources_are_inconclusive_until_excluded() {
+    let project = Project::new("manifests-skipped", &[("web.yaml", WEB), ("db.yaml", DATABASE)]);
+    project.scenario("kubernetes: .");
+    project.check("run .", 2, "db.yaml:2: Cluster/db (postgresql.cnpg.io/v1) is not simulated");
+    project.check("validate .", 0, "runs are inconclusive, see the warnings");
+    project.scenario("kubernetes: ., exclude: Cluster/bd");
+    project.check("validate .", 254, "did you mean `Cluster/db`?");
+    project.scenario("kubernetes: ., exclude: Cluster/db");
+    project.check("run .", 0, "passed");
+}
+
+#[test]
+fn directory_selects_its_manifests_or_those_of_one_conventional_subdirectory() {
+    let project =
+        Project::new("manifests-directory", &[("k8s/web.yaml", WEB), ("k8s/a.yml", "a: 1")]);
+    project.check("validate .", 0, ".: Kubernetes manifests: 2 objects");
+    project.check("validate k8s", 0, "2 objects");
+    project.write("deploy/test/kustomization.yaml", "resources: [../../k8s/web.yaml]");
+    project.check("validate deploy/test", 0, "2 objects");
+    project.check("validate .", 254, "name one: ./deploy/test, ./k8s");
+}
+
+#[test]
+fn standard_input_is_saved_once_and_privately() {
+    let project = Project::new("manifests-stdin", &[]);
+    for (input, saved) in [(WEB, "stdin-1.yaml"), (DATABASE, "stdin-2.yaml"), (WEB, "stdin-1.yaml")]
+    {
+        project.check_with_input("validate -", input, 0, &format!(".squall/{saved}: Kubernetes"));
+    }
+    let saved = project.0.join(".squall/stdin-1.yaml").metadata().unwrap();
+    assert_eq!(saved.permissions().mode() & 0o077, 0);
+    project.check("run -", 254, "the standard input is empty");
+    project.check_with_input("sweep -", "services: {}", 254, "expected Kubernetes manifests");
+    fs::rename(project.0.join(".squall"), project.0.join("../outside")).unwrap();
+    symlink("../outside", project.0.join(".squall")).unwrap();
+    project.check_with_input("validate -", WEB, 254, "not a directory that you own");
+}
+
+#[test]
+fn validation_defers_a_container_whose_image_a_run_would_pull() {
+    let project =
+        Project::new("manifests-pull", &[("a.yaml", &WEB.replace("example/web", "traefik"))]);
+    project.check("validate . --no-build", 0, "needs the image traefik");
+    project.write("a.yaml", &WEB.replace("example/web", "postgress"));
+    project.check("validate .", 254, "did you mean `postgres`?");
+}
+
+#[test]
+fn random_values_of_a_chart_are_reused_and_a_change_is_reported() {
+    let files = [("Chart.yaml", CHART), ("templates/web.yaml", WEB), ("mine.yaml", "size: 3")];
+    let project = Project::new("manifests-chart", &files);
+    project.install("helm", FAKE_HELM);
+    project.scenario("kubernetes: ., helm: {release: shop, values: mine.yaml, set: {a.b: 1}}");
+    project.check("run . --record run.json", 0, "generates random values in templates/secret.yaml");
+    let log = fs::read_to_string(project.0.join("../bin/helm.log")).unwrap();
+    assert!(log.contains("--values=values-0.yaml --set=a.b=1 -- shop ./chart size: 3"), "{log}");
+    // The record is a new file in the chart.
+    let text = project.check("replay run.json", 0, "reproduced");
+    assert!(!text.contains("manifests changed"), "{text}");
+    // One in 256 changes has the same hash.
+    let is_reported = (0..5).any(|_| {
+        fs::remove_dir_all(project.0.join("../cache/squall/charts")).unwrap();
+        project.check("replay run.json", 0, "").contains("rendered manifests changed")
+    });
+    assert!(is_reported);
+}
+
+#[test]
+fn renderers_get_neither_outside_paths_nor_urls_nor_plugins() {
+    let project =
+        Project::new("manifests-confined", &[("chart/Chart.yaml", CHART), ("k/web.yaml", WEB)]);
+    project.write("../private/kustomization.yaml", "resources: []");
+    project.install("helm", FAKE_HELM);
+    project.install("kustomize", "#!/bin/sh\necho >>\"$0.log\"\ncat \"$2/web.yaml\"");
+    symlink("../../private", project.0.join("chart/files")).unwrap();
+    symlink("../../private", project.0.join("k/link")).unwrap();
+    project.check("validate chart", 254, "outside the project");
+    project.write("k/plugin.yaml", "apiVersion: builtin\nkind: PatchTransformer\nPath: http://a/b");
+    for (field, error) in [
+        ("bases: [../../private]", "outside the project"),
+        ("components: [link]", "outside the project"),
+        ("patches: [{path: 'http://localhost/a'}]", "is not a local path"),
+        ("configMapGenerator: [{name: a, files: ['a=https://a/b']}]", "is not a local path"),
+        ("transformers: [plugin.yaml]", "is not a local path"),
+        ("generators: ['{apiVersion: a/v1, kind: Exec}']", "does not run the plugin `Exec`"),
+        ("helmCharts: [{name: a}]", "not supported"),
+    ] {
+        project.write("k/kustomization.yaml", &format!("namePrefix: a-\n{field}"));
+        project.check("validate k", 254, error);
+    }
+    assert_eq!(fs::read_dir(project.0.join("../bin")).unwrap().count(), 2, "there is no log");
+    project.write("k/kustomization.yaml", "namePrefix: a-\nresources: [web.yaml]");
+    project.check("validate k", 0, "2 objects");
+}
+
+#[test]
+#[ignore = "needs helm and kustomize"]
+fn installed_helm_and_kustomize_render_manifests() {
+    let template = WEB.replace("{name: web}\nspec: {", "{name: {{ .Values.name }} }\nspec: {");
+    let secret =
+        "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {a: x{{ randAlpha 20 }} }";
+    let patch = "[{op: replace, path: /metadata/name, value: web}]";
+    let overlay =
+        format!("resources: [../base]\npatches: [{{target: {{kind: Service}}, patch: '{patch}'}}]");
+    let project = Project::new(
+        "manifests-installed",
+        &[
+            ("chart/Chart.yaml", CHART),
+            ("chart/values.yaml", "name: other"),
+            ("chart/templates/web.yaml", &template),
+            ("chart/templates/secret.yaml", secret),
+            ("mine.yaml", "name: web"),
+            ("base/kustomization.yaml", "resources: [web.yaml]"),
+            ("base/web.yaml", &template.replace("{{ .Values.name }}", "other")),
+            ("overlay/kustomization.yaml", &overlay),
+        ],
+    );
+    for (system, status, part) in [
+        ("chart", 1, "no service `web`"),
+        ("chart, helm: {values: mine.yaml}", 0, "random values in templates/secret.yaml"),
+        ("chart, namespace: shop, helm: {set: {name: web}}", 0, "passed"),
+        ("base", 1, "no service `web`"),
+        ("overlay", 0, "passed"),
+    ] {
+        project.scenario(&format!("kubernetes: {system}"));
+        project.check("run s.yaml", status, part);
+    }
+}

@@ -1,0 +1,30 @@
+//! `squall run` without a scenario finds lost and duplicated writes in a real Flask application.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::common::{err, had_real_programs, out, squall};
+
+#[test]
+#[ignore = "takes 20 s in a debug build"]
+fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
+    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
+    let output =
+        squall(&project, &["run", ".", "--real", "api", "--real", "redis", "--format", "json"]);
+    if !had_real_programs(&output) {
+        return;
+    }
+    let text = out(&output) + &err(&output);
+    assert!(output.status.code() == Some(1) && !text.contains("not-a-real-key"), "{text}");
+    let summary: Value = serde_json::from_str(&out(&output)).unwrap();
+    let checks = summary["invariants"].as_array().unwrap().iter();
+    let sets = Vec::from_iter(checks.filter(|check| check["name"] == "set"));
+    let has = |passed: bool, parts: &[&str]| {
+        let mut details = sets.iter().filter(|set| set["passed"] == passed);
+        details.any(|set| parts.iter().all(|part| set["detail"].to_string().contains(part)))
+    };
+    assert!(has(true, &["acknowledged elements were read"]), "{sets:?}");
+    assert!(has(false, &[" lost: ", "read-notes"]), "{sets:?}");
+    assert!(has(false, &["the system repeated the write", "read-orders"]), "{sets:?}");
+}

@@ -1,0 +1,378 @@
+//! Tests that missing images are pulled from a registry on a loopback port, and that nothing
+//! contacts a public registry.
+
+mod registry;
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use squall_testing::has_package;
+
+use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::images::BUSYBOX;
+use registry::{Action, FORWARD, Proxy, Published, Registry};
+
+const SCENARIO: &str = "scenario: pull
+system: {compose: compose.yml}
+clients: [{name: visitor, get: 'http://localhost:8080/version', rate: 5/s}]
+phases: [{phase: run, for: 1s, expect: {success: 100%}}]
+";
+const SERVER: [&str; 6] = ["/busybox", "httpd", "-f", "-p", "80", "-h/"];
+/// `alice:wonderland7` as a bcrypt hash and in Base64.
+const HTPASSWD: &str = "alice:$2y$04$zGdB/QqzrI2hLgp5Kpo2zeaGPa2NXEBAAcLbfoupT/g6X4mNPatdW";
+const BASIC: &str = "YWxpY2U6d29uZGVybGFuZDc=";
+
+struct Project(PathBuf);
+
+impl Project {
+    /// Returns `None` if the programs that the tests need are not installed.
+    fn new(name: &str) -> Option<Self> {
+        let project = Self(directory(&format!("pull-{name}")));
+        // The repository's `.squall-no-pull` does not apply to a nested repository.
+        fs::create_dir(project.0.join(".git")).unwrap();
+        project.write("s.yaml", SCENARIO);
+        let has_programs = has_package("docker-registry", registry::PROGRAM)
+            && has_package("busybox-static", BUSYBOX);
+        has_programs.then_some(project)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.join(name), text).unwrap();
+        fs::set_permissions(self.0.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn use_image(&self, image: &str, keys: &str) {
+        let service = format!("image: '{image}', ports: ['8080:80'], {keys}");
+        self.write("compose.yml", &format!("services: {{web: {{{service}}}}}"));
+    }
+
+    /// Returns a command with the default pull policy. Other addresses than loopback are unreachable.
+    fn command(&self, args: &str) -> Command {
+        let mut command = command(&self.0, &Vec::from_iter(args.split(' ')));
+        for name in ["SQUALL_PULL", "NO_PROXY", "no_proxy", "SSL_CERT_DIR"] {
+            command.env_remove(name);
+        }
+        command.env("ALL_PROXY", "http://127.0.0.1:1").env("SSL_CERT_FILE", "ca.pem");
+        command.env("SQUALL_IMAGES", self.0.join("store")).env("DOCKER_CONFIG", &self.0);
+        command.env("PATH", format!("{}:/usr/bin:/bin", self.0.display()));
+        command
+    }
+
+    /// Runs a command and returns its output.
+    fn run(&self, args: &str) -> String {
+        text(&self.command(args).output().unwrap())
+    }
+
+    /// Runs the scenario with an empty cache.
+    fn run_cold(&self) -> String {
+        drop(fs::remove_dir_all(self.0.join("store")));
+        self.run("run s.yaml")
+    }
+}
+
+fn text(output: &Output) -> String {
+    unwrapped(&format!("{}{} status {:?}", err(output), out(output), output.status.code()))
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in\n{text}");
+    }
+}
+
+fn layer(files: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut layer = tar::Builder::new(Vec::new());
+    for (name, content) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_mode(0o755);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_size(content.len() as u64);
+        layer.append_data(&mut header, name, *content).unwrap();
+    }
+    layer.into_inner().unwrap()
+}
+
+fn publish_server(registry: &Registry, version: &str) -> Published {
+    let busybox = fs::read(BUSYBOX).unwrap();
+    registry.publish(&layer(&[("busybox", &busybox), ("version", version.as_bytes())]), &SERVER)
+}
+
+/// Publishes an image without programs, for tests that end with the pull.
+fn publish_data(registry: &Registry) -> Published {
+    registry.publish(&layer(&[("data", &[7; 100_000])]), &["/missing"])
+}
+
+#[test]
+fn project_runs_without_an_engine_and_a_moved_tag_is_not_followed_silently() {
+    let Some(project) = Project::new("run") else { return };
+    let registry = Registry::start(&project.0, "", "");
+    let first = publish_server(&registry, "first");
+    let proxy = Proxy::start(&registry.address, |_, _| FORWARD);
+    project.use_image(&format!("{}/web:1", proxy.address), "");
+    for args in ["validate s.yaml", "run s.yaml --pull never", "run s.yaml --no-build"] {
+        assert_has(&project.run(args), &["status Some(0)"]);
+        assert_eq!(proxy.requests(""), [""; 0], "{args}");
+    }
+
+    // Concurrent processes download the image once.
+    let children = ["run s.yaml --record run.json", "sweep s.yaml --seeds 0..2"].map(|args| {
+        project.command(args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    });
+    let [run, sweep] = children.map(|child| child.wait_with_output().unwrap());
+    if !had_real_programs(&run) {
+        return;
+    }
+    assert_has(&text(&run), &["web the image", "passed: pull", "status Some(0)"]);
+    assert_has(&text(&sweep), &["status Some(0)"]);
+    assert_has(&(text(&run) + &text(&sweep)), &[&format!("digest {}", first.index)]);
+    assert_eq!(proxy.requests(&first.layer).len(), 1);
+
+    let second = publish_server(&registry, "second");
+    assert_has(&project.run("replay run.json --pull always"), &["reproduced: passed"]);
+    assert_eq!(proxy.requests("manifests/1").len(), 1);
+    assert_has(&project.run("run s.yaml --pull always"), &[&second.index, "status Some(0)"]);
+    assert_has(&project.run("replay run.json"), &["/web:1 changed"]);
+}
+
+#[test]
+fn shared_files_have_one_link_in_a_guest() {
+    let Some(project) = Project::new("links") else { return };
+    let registry = Registry::start(&project.0, "", "");
+    let layer = layer(&[("busybox", &fs::read(BUSYBOX).unwrap())]);
+    let [first, second] = ["first", "second"].map(|name| {
+        let command = ["/busybox", "stat", "-c", &format!("{name} has %h links"), "/busybox"];
+        let digest = registry.publish(&layer, &command).index;
+        format!("{name}: {{image: '{}/web@{digest}'}}", registry.address)
+    });
+    project.write("compose.yml", &format!("services: {{{first}, {second}}}"));
+    project.write(
+        "s.yaml",
+        "{scenario: a, system: {compose: compose.yml}, phases: [{phase: a, for: 1s}]}",
+    );
+    let output = project.command("run s.yaml --logs").output().unwrap();
+    if had_real_programs(&output) {
+        assert_has(&text(&output), &["first has 1 links", "second has 1 links"]);
+    }
+    let entries = fs::read_dir(project.0.join("store")).unwrap();
+    let files = entries.filter_map(|it| it.unwrap().path().join("root/busybox").metadata().ok());
+    let links = Vec::from_iter(files.map(|file| std::os::unix::fs::MetadataExt::nlink(&file)));
+    assert!(!links.is_empty() && links.iter().all(|count| *count == 2), "{links:?}");
+}
+
+#[test]
+fn basic_authentication_uses_dockers_config_and_helpers() {
+    let Some(project) = Project::new("basic") else { return };
+    project.write("htpasswd", HTPASSWD);
+    let registry = Registry::start(&project.0, "", "auth: {htpasswd: {realm: a, path: htpasswd}}");
+    publish_data(&registry);
+    let host = &registry.address;
+    project.use_image(&format!("{host}/web:1"), "");
+    let helper = format!(
+        "#!/bin/sh\n[ \"$1 $(cat)\" = 'get {host}' ] && echo '{}'",
+        r#"{"Username": "alice", "Secret": "wonderland7"}"#
+    );
+    project.write("docker-credential-test", &helper);
+    for (config, expected) in [
+        ("{}", "denied anonymous access; run `docker login"),
+        (r#"{"auths": {"HOST": {"username": "alice", "password": "wonderland8"}}}"#, "denied your"),
+        (r#"{"auths": {"http://HOST/v2/": {"auth": "BASIC"}}}"#, "pulled "),
+        (r#"{"credsStore": "test", "auths": {"HOST": {}}}"#, "pulled "),
+        (r#"{"credsStore": "absent", "credHelpers": {"HOST": "test"}}"#, "pulled "),
+        (r#"{"credsStore": "absent"}"#, "`docker-credential-absent get` failed"),
+    ] {
+        project.write("config.json", &config.replace("HOST", host).replace("BASIC", BASIC));
+        let text = project.run_cold();
+        assert_has(&text, &[expected]);
+        assert!(!text.contains("wonderland") && !text.contains(BASIC), "{text}");
+    }
+}
+
+#[test]
+fn token_is_not_sent_to_a_redirect_target() {
+    let Some(project) = Project::new("token") else { return };
+    let registry = Registry::start(&project.0, "", "");
+    let image = publish_data(&registry);
+    let storage = Proxy::start(&registry.address, |_, _| FORWARD);
+    let storage_address = storage.address.clone();
+    let proxy = Proxy::start(&registry.address, move |address, head| {
+        let path = head.split(' ').nth(1).unwrap();
+        let challenge = format!("Bearer realm=\"http://{address}/token\",service=\"test\"");
+        match path.split(['/', '?']).collect::<Vec<_>>()[..] {
+            ["", "token", _] if head.contains(BASIC) => {
+                Action::Respond("200 OK".into(), r#"{"token": "t0ken"}"#)
+            }
+            _ if !head.contains("Bearer t0ken") => {
+                Action::Respond(format!("401 No\r\nwww-authenticate: {challenge}"), "")
+            }
+            [.., "blobs", _] => Action::Respond(
+                format!("307 Moved\r\nlocation: http://{storage_address}{path}"),
+                "",
+            ),
+            _ => FORWARD,
+        }
+    });
+    project.use_image(&format!("{}/web:1", proxy.address), "");
+    assert_has(&project.run_cold(), &["denied anonymous access", "status Some(254)"]);
+    let auths = serde_json::json!({"auths": {&proxy.address: {"auth": BASIC}}});
+    project.write("config.json", &auths.to_string());
+    assert_has(&project.run_cold(), &["pulled "]);
+    assert_has(&proxy.requests("/token?")[1], &["service=test", "web", "pull"]);
+    assert_eq!(storage.requests(&image.layer).len(), 1);
+    assert_eq!(storage.requests("authorization"), [""; 0]);
+}
+
+#[test]
+fn corrupt_layer_or_manifest_is_an_error_and_is_not_cached() {
+    let Some(project) = Project::new("corrupt") else { return };
+    let registry = Registry::start(&project.0, "", "");
+    let image = publish_data(&registry);
+    project.use_image(&format!("{}/web:1", registry.address), "");
+    for (digest, expected) in
+        [(&image.manifest, "corrupt manifest"), (&image.layer, "corrupt blob")]
+    {
+        let original = fs::read(registry.file(digest)).unwrap();
+        let mut modified = original.clone();
+        modified.insert(1, b' ');
+        fs::write(registry.file(digest), modified).unwrap();
+        let text = project.run("run s.yaml");
+        assert_has(&text, &[expected, &format!("expected {digest}"), "status Some(254)"]);
+        fs::write(registry.file(digest), original).unwrap();
+    }
+    assert_has(&project.run("run s.yaml"), &["pulled "]);
+}
+
+#[test]
+fn interrupted_download_resumes_in_the_same_and_in_the_next_process() {
+    let Some(project) = Project::new("interrupted") else { return };
+    let registry = Registry::start(&project.0, "", "");
+    let image = publish_data(&registry);
+    let (layer, mut count) = (image.layer.clone(), 0);
+    let proxy = Proxy::start(&registry.address, move |_, head| {
+        count += usize::from(head.contains(&layer));
+        match count {
+            _ if !head.contains(&layer) => FORWARD,
+            3..=6 => Action::Respond("503 Unavailable".into(), ""),
+            _ => Action::Forward(40_000),
+        }
+    });
+    project.use_image(&format!("{}/web:1", proxy.address), "");
+    assert_has(&project.run("run s.yaml"), &["download stopped after 7", "status Some(254)"]);
+    assert_has(&project.run("run s.yaml"), &["pulled "]);
+    let requests = proxy.requests(&image.layer);
+    assert_eq!(requests.len(), 7);
+    assert_has(&requests[6], &["range: bytes=7"]);
+}
+
+#[test]
+fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
+    let project = Project::new("https").filter(|_| has_package("openssl", "/usr/bin/openssl"));
+    let Some(project) = project else { return };
+    let args = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem \
+        -out cert.pem -subj /CN=test -addext subjectAltName=DNS:registry.test \
+        -addext basicConstraints=CA:FALSE";
+    let output = Command::new("openssl").args(args.split(' ')).current_dir(&project.0).output();
+    assert!(output.unwrap().status.success());
+    let registry = Registry::start(&project.0, "tls: {certificate: cert.pem, key: key.pem}", "");
+    publish_data(&registry);
+    let proxy = Proxy::start(&registry.address, |_, _| Action::Tunnel);
+    project.use_image("registry.test/web:1", "");
+    for (certificates, expected) in [("ca.pem", "add its CA certificate"), ("cert.pem", "pulled ")]
+    {
+        let mut command = project.command("run s.yaml");
+        command.env_remove("ALL_PROXY").env_remove("all_proxy").env("SSL_CERT_FILE", certificates);
+        command.env("HTTPS_PROXY", format!("http://{}", proxy.address));
+        assert_has(&text(&command.output().unwrap()), &[expected]);
+    }
+    assert_eq!(proxy.requests("CONNECT registry.test:443"), proxy.requests(""));
+}
+
+#[test]
+fn failed_pull_is_an_error_instead_of_a_stub() {
+    let Some(project) = Project::new("offline") else { return };
+    project.use_image("registry.test/web:1", "");
+    let parts = ["cannot pull registry.test/web:1", "cannot reach", "`--pull never`", "Some(254)"];
+    assert_has(&project.run("run s.yaml"), &parts);
+    assert_has(&project.run("run s.yaml --pull never --record run.json"), &["stub", "Some(0)"]);
+    assert_has(&project.run("replay run.json"), &["reproduced: passed"]);
+}
+
+/// A container engine without images, which logs each pull and then reports a network error.
+fn offline_engine(project: &Project) -> PathBuf {
+    let script = r#"#!/bin/sh
+case "$1" in
+    version) ;;
+    pull) echo "$*" >>"$0.log"; echo 'dial tcp: no route to host' >&2; exit 1 ;;
+    *) echo 'No such image' >&2; exit 1 ;;
+esac"#;
+    project.write("docker", script);
+    project.0.join("docker")
+}
+
+/// Runs a command with [`offline_engine`] and returns the arguments of its pulls.
+fn pulls(project: &Project, args: &str) -> String {
+    project.write("docker.log", "");
+    let output = project.command(args).env("SQUALL_ENGINES", offline_engine(project)).output();
+    assert!(!text(&output.unwrap()).contains("Usage:"), "{args}");
+    fs::read_to_string(project.0.join("docker.log")).unwrap()
+}
+
+#[test]
+fn engine_pulls_only_what_the_policies_allow() {
+    let Some(project) = Project::new("engine") else { return };
+    let services = "services:
+  a: {image: 'team/a', pull_policy: never}
+  b: {image: 'localhost/b'}
+  c: {image: 'nginx:1.27'}
+  d: {image: 'team/d:1', pull_policy: daily}
+  e: {image: 'team/e:1'}
+";
+    project.write("compose.yml", services);
+    // The registry is not tried again for `e`.
+    assert_eq!(pulls(&project, "run s.yaml"), "pull --platform linux/amd64 docker.io/team/d:1\n");
+    assert_has(&pulls(&project, "run s.yaml --pull missing"), &["team/a:latest"]);
+    let pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [
+        {name: a, image: team/a, imagePullPolicy: Never}, {name: b, image: team/b}]}}";
+    project.write("pod.yaml", pod);
+    project.write(
+        "s.yaml",
+        "{scenario: a, system: {kubernetes: pod.yaml}, phases: [{phase: a, for: 1s}]}",
+    );
+    assert_has(&pulls(&project, "run s.yaml"), &["team/b:latest"]);
+    project.write(".squall-no-pull", "");
+    assert_eq!(pulls(&project, "run s.yaml"), "");
+}
+
+#[test]
+fn systems_in_this_repository_are_not_pulled() {
+    let Some(project) = Project::new("repository") else { return };
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    // Unlike the tutorial's, the images of this system have no `pull_policy`.
+    let file = root.join("examples/sentinel/docker-compose.yml");
+    // The unknown target ends the command after the images are looked up.
+    let phases = "phases: [{phase: a, for: 1s, steps: [kill: absent]}]";
+    project.write("s.yaml", &format!("{{scenario: a, system: {{compose: {file:?}}}, {phases}}}"));
+    let run =
+        |option| pulls(&project, &format!("run s.yaml --allow-path {}{option}", root.display()));
+    assert_has(&run(" --pull missing"), &["pull --platform"]);
+    assert_eq!(run(""), "");
+    for name in ["docker-compose.yml", "nginx.conf"] {
+        fs::copy(root.join("examples/tutorial").join(name), project.0.join(name)).unwrap();
+    }
+    project.write("s.yaml", &SCENARIO.replace("compose.yml", "docker-compose.yml"));
+    assert_eq!(pulls(&project, "run s.yaml"), "");
+}
+
+#[test]
+fn every_test_that_starts_squall_disables_pulls() {
+    let mut pending = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("tests")];
+    while let Some(path) = pending.pop() {
+        pending.extend(fs::read_dir(&path).into_iter().flatten().map(|it| it.unwrap().path()));
+        let source = fs::read_to_string(&path).unwrap_or_default();
+        let is_safe = source.contains(r#".env("SQUALL_PULL", "never")"#);
+        assert!(is_safe || !source.contains("CARGO_BIN_EXE_squall"), "{}", path.display());
+    }
+}

@@ -1,0 +1,4 @@
+scenario: cron-job
+system: {kubernetes: [cron-job.k8s.yaml]}
+phases:
+  - {phase: run, for: 190s, steps: [{at: 70s, kill: killed}]}

@@ -1,0 +1,5 @@
+scenario: processes
+system: {kubernetes: [processes.k8s.yaml], real: [shared]}
+phases: [{phase: run, for: 5s, steps: [delete_pod: shared]}]
+variants:
+  reloader: {system: {kubernetes: [processes.k8s.yaml, processes-reloader.k8s.yaml], real: [shared, reloader]}}

@@ -1,0 +1,99 @@
+//! Generates the default scenario of a system that has no scenario file.
+//!
+//! Discovery is one simulated run without faults and with a fixed seed. A client tries the
+//! system's entry points, and the traffic shows which services each request reaches. The result is
+//! ordinary scenario text, so later stages need no special case.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `entry` | the ports, host names and paths that the manifests declare |
+//! | `run` | the discovery run, and the explanation if no request works |
+//! | `probe` | the client of that run |
+//! | `transport` | sends one request |
+//! | `crash_loop` | ends the run early if a container keeps crashing |
+//! | `startup_race` | delays services that start before their dependencies |
+//! | `select` | chooses the requests, and derives timing and dependencies |
+//! | `faults` | chooses the faults |
+//! | `text` | writes the scenario |
+
+mod crash_loop;
+mod entry;
+mod faults;
+mod probe;
+mod run;
+mod select;
+mod startup_race;
+mod text;
+mod transport;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use squall_scenario::ScenarioPlan;
+
+pub use run::{DiscoveryOutcome, discover};
+pub use startup_race::StartupRace;
+
+/// What a discovery run found. Contains no secrets.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Discovery {
+    /// The selected requests. The first one reaches the most services.
+    requests: Vec<SelectedRequest>,
+    workload: ApiWorkload,
+    /// The observed dependencies, as the calling and the called service.
+    calls: BTreeSet<(String, String)>,
+    /// The time until all containers were ready.
+    system_startup: Duration,
+    /// The further time until the selected requests worked.
+    warm_up: Duration,
+    /// The longest time that one container took to become ready.
+    container_startup: Duration,
+    /// The highest latency of the selected requests.
+    latency: Duration,
+    notes: Vec<String>,
+    /// See [`squall_record::Summary::unsupported`].
+    pub unsupported: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct SelectedRequest {
+    url: String,
+    /// The `Host` header, if it differs from the URL's.
+    host: Option<String>,
+    is_redirect: bool,
+    /// The services that the request reached. Empty if it was not verified.
+    services: Vec<String>,
+}
+
+/// See [`squall_openapi::DerivedWorkload`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct ApiWorkload {
+    host: Option<String>,
+    read_clients: String,
+    write_clients: String,
+    final_phase: String,
+    invariants: String,
+    writers: Vec<String>,
+    notes: Vec<String>,
+    anomalies: Vec<String>,
+}
+
+/// Returns true if the system has a port that may serve HTTP.
+pub fn has_entry_points(plan: &ScenarioPlan) -> bool {
+    !entry::entry_points(plan).is_empty()
+}
+
+impl Discovery {
+    /// Returns a result that requests the first entry point, for a system without a successful
+    /// discovery run.
+    pub fn unverified(plan: &ScenarioPlan) -> Self {
+        let requests = entry::entry_points(plan).into_iter().take(1).map(|entry| SelectedRequest {
+            url: format!("{}{}", entry.origin, entry.paths[0]),
+            host: entry.host,
+            is_redirect: false,
+            services: Vec::new(),
+        });
+        Self { requests: requests.collect(), ..Self::default() }
+    }
+}

@@ -1,0 +1,326 @@
+//! The client of the discovery run: waits until the entry points respond, looks for an OpenAPI
+//! document, and measures which hosts each working request reaches.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::future::join_all;
+use squall_host::net::Net;
+use squall_openapi::ApiDocument;
+use squall_platform_simulated::TrafficLog;
+use squall_record::{Failure, HttpResult, Name};
+use squall_runner::client::redirect_location;
+use squall_scenario::ScenarioPlan;
+use squall_scenario::file::HttpUrl;
+use tokio::time::{Instant, sleep};
+
+use crate::ApiWorkload;
+use crate::entry::{EntryPoint, is_valid_path};
+use crate::transport::EntryTransport;
+
+/// The name of the client's host.
+pub(crate) const CLIENT: &str = "squall-discovery";
+
+/// How long to wait for a server that may still be starting, if no request works yet.
+const STARTUP_WAIT: Duration = Duration::from_secs(120);
+
+/// Like [`STARTUP_WAIT`], if another request works.
+const PARTIAL_STARTUP_WAIT: Duration = Duration::from_secs(60);
+
+/// How long to repeat a request whose result is probably permanent.
+const ERROR_WAIT: Duration = Duration::from_secs(8);
+
+/// Limit on all requests. It is below the runner's limit for a workload.
+const TOTAL_TIME_MAX: Duration = Duration::from_secs(540);
+
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(250);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
+
+/// Maximum number of paths per entry point, including redirects.
+const PATHS_MAX: usize = 20;
+
+/// Maximum number of GET operations that are tried per OpenAPI document.
+const OPERATIONS_MAX: usize = 20;
+
+/// Maximum number of entry points at which an OpenAPI document is searched.
+const DOCUMENT_SEARCHES_MAX: usize = 6;
+
+/// Each working request is repeated, to exclude one-time effects and background traffic.
+const SAMPLES: usize = 3;
+
+/// Time between samples. It does not divide common polling intervals.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(37);
+
+/// Parts of the paths of health checks.
+const HEALTH_WORDS: [&str; 5] = ["health", "ready", "live", "ping", "status"];
+
+/// One path of an entry point, and its results.
+#[derive(Clone, Debug)]
+pub(crate) struct ProbedPath {
+    /// Index of the entry point.
+    pub(crate) entry: usize,
+    pub(crate) path: String,
+    pub(crate) result: Option<HttpResult>,
+    /// The time from the start of the client to the first success.
+    pub(crate) works_after: Duration,
+    /// The hosts that each sample reached.
+    pub(crate) traces: Vec<Vec<Name>>,
+    pub(crate) latency: Duration,
+    pub(crate) is_rate_limited: bool,
+}
+
+/// The client's results so far.
+#[derive(Debug, Default)]
+pub(crate) struct ProbeResults {
+    pub(crate) paths: Vec<ProbedPath>,
+    pub(crate) workload: ApiWorkload,
+    /// The time from the start of the client until all entry points had settled.
+    pub(crate) api_works_after: Duration,
+}
+
+pub(crate) struct Prober<'a> {
+    pub(crate) net: &'a Net,
+    pub(crate) plan: &'a ScenarioPlan,
+    pub(crate) entries: &'a [EntryPoint],
+    pub(crate) traffic: &'a TrafficLog,
+    pub(crate) variables: &'a BTreeMap<String, String>,
+    pub(crate) start: Instant,
+}
+
+impl ProbedPath {
+    fn new(entry: usize, path: &str) -> Self {
+        Self {
+            entry,
+            path: path.to_owned(),
+            result: None,
+            works_after: Duration::ZERO,
+            traces: Vec::new(),
+            latency: Duration::ZERO,
+            is_rate_limited: false,
+        }
+    }
+
+    pub(crate) fn works(&self) -> bool {
+        matches!(self.result, Some(HttpResult::Status(200..=399)))
+    }
+
+    /// Returns true if the server itself responded, whatever the status.
+    pub(crate) fn has_response(&self) -> bool {
+        matches!(self.result, Some(HttpResult::Status(..500)))
+    }
+
+    /// Returns how long after the start the request is repeated.
+    fn retry_period(&self, entry_works: bool, any_works: bool) -> Duration {
+        let startup = if any_works { PARTIAL_STARTUP_WAIT } else { STARTUP_WAIT };
+        match self.result {
+            None => Duration::MAX,
+            Some(HttpResult::Status(..400)) => Duration::ZERO,
+            Some(HttpResult::Status(400..500)) if entry_works => Duration::ZERO,
+            Some(HttpResult::Status(500) | HttpResult::Failure(_)) if entry_works => ERROR_WAIT,
+            // A proxy responds with 404 until it has loaded its routes.
+            Some(HttpResult::Status(400..500)) => ERROR_WAIT,
+            // The port probably serves another protocol.
+            Some(HttpResult::Failure(Failure::Malformed | Failure::Tls)) => Duration::ZERO,
+            Some(HttpResult::Failure(Failure::Closed | Failure::Reset)) if any_works => ERROR_WAIT,
+            Some(_) => startup,
+        }
+    }
+}
+
+impl Prober<'_> {
+    /// Tries the external entry points, and the internal ones if that finds nothing.
+    pub(crate) async fn run(&self, results: &mut ProbeResults) {
+        for is_internal in [false, true] {
+            let entries = self.entries.iter().enumerate();
+            let entries = entries.filter(|(_, entry)| entry.is_internal == is_internal);
+            let groups = entries.map(|(index, entry)| {
+                Vec::from_iter(entry.paths.iter().map(|path| ProbedPath::new(index, path)))
+            });
+            let mut groups = Vec::from_iter(groups);
+            self.wait_for_responses(&mut groups).await;
+            let document = self.find_documents(&mut groups).await;
+            let mut paths = groups.concat();
+            for path in &mut paths {
+                self.measure(path).await;
+            }
+            if let Some((entry, document)) = document {
+                let own = paths.iter().filter(|path| path.entry == entry);
+                results.api_works_after = own.map(|one| one.works_after).max().unwrap_or_default();
+                results.workload = self.derive_workload(entry, &document).await;
+            }
+            results.paths.extend(paths);
+            if results.has_load() {
+                return;
+            }
+        }
+    }
+
+    /// Repeats the requests of each entry point until their results are unlikely to change.
+    async fn wait_for_responses(&self, groups: &mut [Vec<ProbedPath>]) {
+        let mut delay = FIRST_RETRY_DELAY;
+        loop {
+            let any_works = groups.iter().flatten().any(ProbedPath::works);
+            let rounds = groups.iter_mut().map(|paths| self.retry(paths, any_works));
+            if !join_all(rounds).await.contains(&true) {
+                return;
+            }
+            sleep(delay).await;
+            delay = RETRY_DELAY_MAX.min(delay * 3 / 2);
+        }
+    }
+
+    /// Sends the pending requests of one entry point. Returns false if there were none.
+    async fn retry(&self, paths: &mut Vec<ProbedPath>, any_works: bool) -> bool {
+        let (elapsed, entry_works) = (self.start.elapsed(), paths.iter().any(ProbedPath::works));
+        let is_pending = |path: &ProbedPath| elapsed < path.retry_period(entry_works, any_works);
+        let has_pending = paths.iter().any(is_pending);
+        let mut next = 0;
+        while let Some(offset) = paths[next..].iter().position(is_pending) {
+            let index = next + offset;
+            next = index + 1;
+            let had_response = paths[index].has_response();
+            let redirect = self.send(&mut paths[index]).await;
+            if paths[index].works() || (paths[index].has_response() && !had_response) {
+                paths[index].works_after = self.start.elapsed();
+            }
+            let is_new = |path: &String| paths.iter().all(|known| known.path != *path);
+            if let Some(path) = redirect.filter(is_new).filter(|_| paths.len() < PATHS_MAX) {
+                paths.push(ProbedPath::new(paths[index].entry, &path));
+            }
+            // Without any response, the other paths would fail in the same way.
+            let result = paths[index].result;
+            let is_silent = match result {
+                Some(HttpResult::Failure(Failure::Timeout)) => index > 0,
+                result => matches!(result, Some(HttpResult::Failure(_))),
+            };
+            if is_silent && !paths.iter().any(ProbedPath::has_response) {
+                let rest = paths[next..].iter_mut().filter(|path| is_pending(path));
+                rest.for_each(|path| path.result = result);
+                break;
+            }
+        }
+        has_pending
+    }
+
+    /// Sends a request and stores its result. Returns the path of a redirect to the same server.
+    async fn send(&self, probed: &mut ProbedPath) -> Option<String> {
+        let response = self.transport(probed.entry).get(&probed.path).await;
+        probed.result = Some(match &response {
+            Ok(response) => HttpResult::Status(response.status().as_u16()),
+            Err(failure) => HttpResult::Failure(*failure),
+        });
+        let (response, entry) = (response.ok()?, &self.entries[probed.entry]);
+        let mut headers = response.headers().keys();
+        probed.is_rate_limited |= headers.any(|name| name.as_str().contains("ratelimit"));
+        let mut url = HttpUrl::parse(&format!("{}{}", entry.origin, probed.path)).ok()?;
+        url.host = entry.host.clone().unwrap_or(url.host);
+        let target = redirect_location(&url, &response)?;
+        let is_same_server = target.host == url.host && target.is_https == url.is_https;
+        (is_same_server && is_valid_path(self.plan, &target.path)).then_some(target.path)
+    }
+
+    /// Adds the GET operations of each OpenAPI document to its entry point's paths. Returns the
+    /// first document, with the index of its entry point.
+    async fn find_documents(&self, groups: &mut [Vec<ProbedPath>]) -> Option<(usize, ApiDocument)> {
+        let mut first = None;
+        let responding =
+            groups.iter_mut().filter(|paths| paths.iter().any(ProbedPath::has_response));
+        for paths in responding.take(DOCUMENT_SEARCHES_MAX) {
+            let index = paths[0].entry;
+            let origin = &self.entries[index].origin;
+            let Some(document) = squall_openapi::find(origin, &mut self.transport(index)).await
+            else {
+                continue;
+            };
+            let works_after = paths.iter().map(|path| path.works_after).max().unwrap_or_default();
+            for url in document.read_urls().iter().take(OPERATIONS_MAX) {
+                let Ok(HttpUrl { path, .. }) = HttpUrl::parse(url) else { continue };
+                if is_valid_path(self.plan, &path) && paths.iter().all(|known| known.path != path) {
+                    let mut probed = ProbedPath { works_after, ..ProbedPath::new(index, &path) };
+                    self.send(&mut probed).await;
+                    paths.push(probed);
+                }
+            }
+            first.get_or_insert((index, document));
+        }
+        first
+    }
+
+    /// Traces a request that works, and the first request of an entry point in any case. A
+    /// request that fails in any sample no longer counts as working.
+    async fn measure(&self, probed: &mut ProbedPath) {
+        let is_first = probed.path == self.entries[probed.entry].paths[0];
+        let is_server_error = matches!(probed.result, Some(HttpResult::Status(500..)));
+        let samples =
+            if probed.works() { SAMPLES } else { usize::from(is_first || is_server_error) };
+        let worked = probed.works();
+        for _ in 0..samples {
+            sleep(SAMPLE_INTERVAL).await;
+            self.traffic.start_trace(CLIENT);
+            let sent = Instant::now();
+            self.send(probed).await;
+            probed.latency = probed.latency.max(sent.elapsed());
+            probed.traces.push(self.traffic.reached());
+            if !probed.works() {
+                break;
+            } else if !worked {
+                probed.works_after = self.start.elapsed();
+            }
+        }
+    }
+
+    async fn derive_workload(&self, entry: usize, document: &ApiDocument) -> ApiWorkload {
+        let mut transport = self.transport(entry);
+        let derived = squall_openapi::derive(document, self.variables, &mut transport).await;
+        ApiWorkload {
+            host: self.entries[entry].host.clone(),
+            read_clients: derived.read_clients,
+            write_clients: derived.write_clients,
+            final_phase: derived.final_phase,
+            invariants: derived.invariants,
+            writers: derived.writers,
+            anomalies: derived.anomalies,
+            notes: derived.notes.iter().map(|note| self.plan.secrets.masked(note)).collect(),
+        }
+    }
+
+    fn transport(&self, entry: usize) -> EntryTransport<'_> {
+        let deadline = self.start + TOTAL_TIME_MAX;
+        EntryTransport { net: self.net, entry: &self.entries[entry], deadline }
+    }
+}
+
+impl ProbeResults {
+    /// Returns true if a scenario can have a client.
+    pub(crate) fn has_load(&self) -> bool {
+        let ApiWorkload { read_clients, write_clients, .. } = &self.workload;
+        self.paths.iter().any(ProbedPath::works)
+            || !read_clients.is_empty()
+            || !write_clients.is_empty()
+    }
+
+    /// Returns the requests that the server fails, if only trivial requests to it succeed: `/` or
+    /// health checks that reach no further host. Those alone would pass despite a broken system.
+    pub(crate) fn hidden_failures(&self, entries: &[EntryPoint]) -> Vec<&ProbedPath> {
+        let ApiWorkload { read_clients, write_clients, .. } = &self.workload;
+        let failed = self.paths.iter().filter(|path| {
+            let is_failure = matches!(
+                path.result,
+                Some(HttpResult::Status(500 | 502..=504) | HttpResult::Failure(Failure::Timeout))
+            );
+            // Some servers respond with 500 to a path that does not exist.
+            let may_be_guess = path.path != "/" && entries[path.entry].paths.contains(&path.path);
+            is_failure && !may_be_guess && !path.traces.is_empty()
+        });
+        let failed = Vec::from_iter(failed);
+        let hosts = Vec::from_iter(failed.iter().flat_map(|path| path.traces.iter().flatten()));
+        let is_trivial = |working: &ProbedPath| {
+            (working.path == "/" || HEALTH_WORDS.iter().any(|word| working.path.contains(word)))
+                && working.traces.iter().flatten().all(|host| hosts.contains(&host))
+        };
+        let is_hidden = read_clients.is_empty()
+            && write_clients.is_empty()
+            && self.paths.iter().filter(|path| path.works()).all(is_trivial);
+        if is_hidden { failed } else { Vec::new() }
+    }
+}

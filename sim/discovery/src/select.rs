@@ -1,0 +1,168 @@
+//! Chooses the requests that together reach the most services, and derives the timing and the
+//! dependencies from the discovery run.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use squall_platform_simulated::TrafficLog;
+use squall_record::{Event, HttpResult, Name, RunRecord, State};
+use squall_runner::diagnosis::pod_name;
+use squall_scenario::ScenarioPlan;
+
+use crate::entry::EntryPoint;
+use crate::probe::{ProbeResults, ProbedPath};
+use crate::run::describe_failures;
+use crate::{Discovery, SelectedRequest};
+
+/// Maximum number of selected requests.
+const REQUESTS_MAX: usize = 3;
+
+/// A request with a higher latency is selected only if no faster one works.
+const SLOW: Duration = Duration::from_secs(1);
+
+/// A request that works.
+struct RequestCandidate<'a> {
+    probed: &'a ProbedPath,
+    /// The services that each sample reached.
+    samples: Vec<Vec<String>>,
+}
+
+pub(crate) fn select(
+    plan: &ScenarioPlan,
+    entries: &[EntryPoint],
+    results: ProbeResults,
+    traffic: &TrafficLog,
+    record: &RunRecord,
+) -> Discovery {
+    let workloads = BTreeMap::from_iter(record.changes.iter().filter_map(|one| match &one.state {
+        State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
+        _ => None,
+    }));
+    let service = |host: &Name| workloads.get(host.as_str()).map(|name| (*name).to_owned());
+    let candidates = results.paths.iter().filter(|path| path.works()).map(|probed| {
+        let samples = probed.traces.iter().map(|trace| distinct(trace.iter().filter_map(service)));
+        RequestCandidate { probed, samples: samples.collect() }
+    });
+    let selected = cover(candidates.collect(), entries);
+    let requests = selected.iter().map(|RequestCandidate { probed, samples }| SelectedRequest {
+        url: format!("{}{}", entries[probed.entry].origin, probed.path),
+        host: entries[probed.entry].host.clone(),
+        is_redirect: is_redirect(probed),
+        services: by_depth(samples),
+    });
+    let calls = traffic.calls().into_iter();
+    let calls = calls.filter_map(|(from, to)| service(&from).zip(service(&to)));
+    let warm_ups = selected.iter().map(|one| one.probed.works_after);
+    let note = unresponsive_note(entries, &results.paths, record);
+    Discovery {
+        requests: requests.collect(),
+        calls: calls.filter(|(from, to)| from != to).collect(),
+        system_startup: Duration::ZERO,
+        warm_up: warm_ups.fold(results.api_works_after, Duration::max),
+        container_startup: container_startup(record),
+        latency: selected.iter().map(|one| one.probed.latency).max().unwrap_or_default(),
+        notes: note.iter().map(|note| plan.secrets.masked(note)).collect(),
+        unsupported: record
+            .summary
+            .unsupported
+            .iter()
+            .map(|one| plan.secrets.masked(one))
+            .collect(),
+        workload: results.workload,
+    }
+}
+
+/// Repeatedly selects the request that reaches the most services that are not reached yet.
+fn cover<'a>(
+    mut candidates: Vec<RequestCandidate<'a>>,
+    entries: &[EntryPoint],
+) -> Vec<RequestCandidate<'a>> {
+    let is_unsuitable =
+        |one: &RequestCandidate<'_>| one.probed.is_rate_limited || one.probed.latency > SLOW;
+    if !candidates.iter().all(is_unsuitable) {
+        candidates.retain(|one| !is_unsuitable(one));
+    }
+    let (mut selected, mut covered) = (Vec::new(), BTreeSet::new());
+    while selected.len() < REQUESTS_MAX {
+        // The minimum ignores background traffic that coincided with one sample.
+        let gain = |one: &RequestCandidate<'_>| {
+            let counts = one
+                .samples
+                .iter()
+                .map(|sample| sample.iter().filter(|service| !covered.contains(*service)).count());
+            counts.min().unwrap_or(0)
+        };
+        let ranked = candidates.iter().enumerate();
+        let best = ranked.min_by_key(|(_, one)| (Reverse(gain(one)), is_redirect(one.probed)));
+        let Some((index, _)) = best.filter(|(_, one)| selected.is_empty() || gain(one) > 0) else {
+            break;
+        };
+        let best = candidates.remove(index);
+        covered.extend(best.samples.concat());
+        // Users do not call the Services behind the first one.
+        if entries[best.probed.entry].is_internal {
+            candidates.retain(|other| other.probed.entry == best.probed.entry);
+        }
+        selected.push(best);
+    }
+    selected
+}
+
+/// Describes the external entry points whose server never responded, although another one works.
+fn unresponsive_note(
+    entries: &[EntryPoint],
+    paths: &[ProbedPath],
+    record: &RunRecord,
+) -> Option<String> {
+    let first_host = |path: &ProbedPath| path.traces.first()?.first().cloned();
+    let working_hosts = Vec::from_iter(paths.iter().filter(|one| one.works()).map(first_host));
+    let is_unresponsive = |path: &&ProbedPath| match path.result {
+        Some(HttpResult::Status(502..=504)) => true,
+        Some(HttpResult::Status(500..)) => {
+            !paths.iter().any(|other| other.entry == path.entry && other.works())
+        }
+        // Another port of a working service may be for a debugger.
+        Some(HttpResult::Failure(_)) => !working_hosts.contains(&first_host(path)),
+        _ => false,
+    };
+    let external = paths.iter().filter(|path| !entries[path.entry].is_internal);
+    let failed = external.filter(|path| !path.traces.is_empty()).filter(is_unresponsive);
+    let failed = Vec::from_iter(failed);
+    (!failed.is_empty()).then(|| {
+        let failures = describe_failures(entries, &failed, record);
+        format!("Not tested, because it fails without faults: {failures}")
+    })
+}
+
+/// Returns the longest time from the last start of a container until it was ready and listening.
+fn container_startup(record: &RunRecord) -> Duration {
+    let starts = record.events.iter().filter(|timed| timed.event == Event::ContainerStarted);
+    let starts = BTreeMap::from_iter(starts.map(|one| (pod_name(one.host.as_str()), one.at_us)));
+    let ready_us = starts.into_iter().filter_map(|(name, start_us)| {
+        let mut changes = record.changes.iter().filter(|change| change.at_us >= start_us);
+        let ready = changes.find(
+            |one| matches!(&one.state, State::Pod(pod) if pod.ready && pod.name.as_str() == name),
+        );
+        Some(ready?.at_us - start_us)
+    });
+    let listening_ms = record.summary.startups.values().filter_map(|one| one.listening_ms);
+    let times = ready_us.map(Duration::from_micros).chain(listening_ms.map(Duration::from_millis));
+    times.max().unwrap_or_default()
+}
+
+/// Returns the services of all samples, ordered by their position in a sample and then by name.
+fn by_depth(samples: &[Vec<String>]) -> Vec<String> {
+    let positions =
+        BTreeSet::from_iter(samples.iter().flat_map(|sample| sample.iter().enumerate()));
+    distinct(positions.into_iter().map(|(_, service)| service.clone()))
+}
+
+fn is_redirect(probed: &ProbedPath) -> bool {
+    matches!(probed.result, Some(HttpResult::Status(300..)))
+}
+
+fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    names.filter(|name| seen.insert(name.clone())).collect()
+}

@@ -1,0 +1,62 @@
+//! Detects services that connect to a dependency before it listens, and never try again. Whether
+//! such a system starts depends on timing, on a real platform too.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use squall_record::{Event, RunRecord, State};
+use squall_scenario::{Scenario, ScenarioPlan};
+
+use crate::Discovery;
+
+/// The startup time that gives the dependencies time to listen.
+const DELAY: Duration = Duration::from_secs(8);
+
+/// A service has stopped trying if it exited and was not restarted, or if its last refused
+/// connection is this old.
+const IDLE_US: u64 = 30_000_000;
+
+/// The services that lost a race with their dependencies in a discovery run.
+#[derive(Debug)]
+pub struct StartupRace {
+    services: BTreeSet<String>,
+}
+
+impl StartupRace {
+    /// Returns the race, if the log of a failed discovery run shows one.
+    pub fn find(record: &RunRecord) -> Option<Self> {
+        let end_us = record.summary.virtual_ms * 1000;
+        let pods = record.changes.iter().filter_map(|change| match &change.state {
+            State::Pod(pod) => Some((pod.name.as_str(), pod.workload.as_str())),
+            _ => None,
+        });
+        let has_stopped_trying = |host: &str| {
+            let mut lines = record.log.lines.iter().filter(|line| line.host.as_str() == host);
+            let refusal = lines.rfind(|line| line.text.to_ascii_lowercase().contains("refused"));
+            let events = record.events.iter().filter(|timed| timed.host.as_str() == host);
+            let exits = events.filter(|timed| matches!(timed.event, Event::ContainerExited(1..)));
+            refusal.is_some_and(|line| line.at_us + IDLE_US < end_us || exits.count() == 1)
+        };
+        let pods = BTreeSet::from_iter(pods).into_iter().filter(|(pod, _)| has_stopped_trying(pod));
+        let services = BTreeSet::from_iter(pods.map(|(_, service)| service.to_owned()));
+        (!services.is_empty()).then_some(Self { services })
+    }
+
+    /// Returns the scenario of `plan`, in which the services start later.
+    pub fn avoid(&self, plan: &ScenarioPlan) -> Scenario {
+        let mut scenario = Scenario::clone(&plan.scenario);
+        let delays = self.services.iter().map(|service| (service.clone(), DELAY.into()));
+        scenario.system.startup.extend(delays);
+        scenario
+    }
+
+    /// Reports the race in the scenario of a discovery run that avoided it.
+    pub fn report(&self, discovery: &mut Discovery) {
+        let services = Vec::from_iter(self.services.iter().map(String::as_str)).join(", ");
+        discovery.notes.push(format!(
+            "Startup race: {services} failed to connect to a dependency and did not retry, so \
+             `system.startup` delays the start by {} s. Retry the connection, or wait for a health check.",
+            DELAY.as_secs()
+        ));
+    }
+}

@@ -1,0 +1,272 @@
+//! Sends request templates as a scenario's client would.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::{HeaderMap, Request, header};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use crate::ApiTransport;
+use crate::json::to_text;
+use crate::step::{CaptureSource, RequestStep};
+
+/// The first value of `${id}`. It has as many digits as the largest value in a run, and differs from
+/// the ids that a server assigns.
+pub(crate) const FIRST_ID: u64 = 90_001;
+
+const REQUESTS_MAX: usize = 3000;
+
+/// The total time that may be spent waiting for writes to appear and for rate limits.
+const WAIT_MAX: Duration = Duration::from_secs(220);
+
+/// A connection to the system, with limits on the whole discovery.
+pub(crate) struct ApiProbe<'a, T> {
+    pub(crate) environment: &'a BTreeMap<String, String>,
+    /// Whether any response had status 429.
+    pub(crate) is_rate_limited: bool,
+    /// See [`crate::DerivedWorkload::anomalies`].
+    pub(crate) anomalies: Vec<String>,
+    /// Whether a list has contained duplicates that its pagination cannot explain.
+    pub(crate) has_duplicates: bool,
+    origin: &'a str,
+    transport: &'a mut T,
+    next_id: u64,
+    request_count: usize,
+    waited: Duration,
+}
+
+/// The state of a user who has logged in.
+#[derive(Clone, Default)]
+pub(crate) struct ProbeSession {
+    pub(crate) variables: BTreeMap<String, Value>,
+    /// The path and value of each cookie, by name.
+    pub(crate) cookies: BTreeMap<String, (String, String)>,
+}
+
+#[derive(Default)]
+pub(crate) struct ProbeResponse {
+    /// 0 if there was no response.
+    pub(crate) status: u16,
+    pub(crate) headers: HeaderMap,
+    pub(crate) text: String,
+    /// Null if the body is not JSON.
+    pub(crate) json: Value,
+    /// The value of `${id}` in the request.
+    pub(crate) id: u64,
+}
+
+impl ProbeResponse {
+    pub(crate) fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// Describes a failure without the body, which may contain secrets.
+    pub(crate) fn describe(&self, step: &RequestStep) -> String {
+        match self.status {
+            0 => format!("{} got no response", step.name()),
+            status => format!("{} got status {status}", step.name()),
+        }
+    }
+}
+
+impl<'a, T: ApiTransport> ApiProbe<'a, T> {
+    pub(crate) fn new(
+        origin: &'a str,
+        environment: &'a BTreeMap<String, String>,
+        transport: &'a mut T,
+    ) -> Self {
+        let (next_id, waited) = (FIRST_ID, Duration::ZERO);
+        Self {
+            environment,
+            is_rate_limited: false,
+            anomalies: Vec::new(),
+            has_duplicates: false,
+            origin,
+            transport,
+            next_id,
+            request_count: 0,
+            waited,
+        }
+    }
+
+    /// Sends a request, and stores its cookies and captures in `session`.
+    pub(crate) async fn send(
+        &mut self,
+        step: &RequestStep,
+        session: &mut ProbeSession,
+    ) -> ProbeResponse {
+        let id = self.next_id;
+        self.next_id += u64::from(!step.body.is_null());
+        self.request_count += 1;
+        let request = self.build(step, session, id).filter(|_| self.request_count <= REQUESTS_MAX);
+        let response = match request {
+            Some(request) => self.transport.send(request).await.ok(),
+            None => None,
+        };
+        let Some((head, body)) = response.map(http::Response::into_parts) else {
+            return ProbeResponse::default();
+        };
+        let response = ProbeResponse {
+            status: head.status.as_u16(),
+            headers: head.headers,
+            json: serde_json::from_slice(&body).unwrap_or_default(),
+            text: String::from_utf8_lossy(&body).into_owned(),
+            id,
+        };
+        self.is_rate_limited |= response.status == 429;
+        session.update(step, &response);
+        response
+    }
+
+    /// Runs the steps of a login in a new session.
+    pub(crate) async fn log_in(&mut self, steps: &[RequestStep]) -> Result<ProbeSession, String> {
+        let mut session = ProbeSession::default();
+        for step in steps {
+            let response = self.send(step, &mut session).await;
+            let (min, max) = step.statuses.unwrap_or((200, 299));
+            let mut captures = step.captures.iter();
+            if !(min..=max).contains(&response.status)
+                || !captures.all(|(name, _)| session.variables.contains_key(name))
+            {
+                return Err(response.describe(step));
+            }
+        }
+        Ok(session)
+    }
+
+    /// Sleeps, or returns false if the time for waiting is used up.
+    pub(crate) async fn wait(&mut self, duration: Duration) -> bool {
+        let is_allowed = self.waited + duration <= WAIT_MAX;
+        if is_allowed {
+            self.waited += duration;
+            tokio::time::sleep(duration).await;
+        }
+        is_allowed
+    }
+
+    fn build(
+        &self,
+        step: &RequestStep,
+        session: &ProbeSession,
+        id: u64,
+    ) -> Option<Request<Vec<u8>>> {
+        let scope = Scope { environment: self.environment, variables: &session.variables, id };
+        let url = scope.text(&step.url);
+        let mut request =
+            Request::builder().method(&step.method).uri(format!("{}{url}", self.origin));
+        request = request.header(header::ACCEPT, "*/*");
+        for (name, value) in &step.headers {
+            request = request.header(name, scope.text(value));
+        }
+        if let Some((user, password)) = &step.basic_auth {
+            let credentials = STANDARD.encode(scope.text(&format!("{user}:{password}")));
+            request = request.header(header::AUTHORIZATION, format!("Basic {credentials}"));
+        }
+        let cookies = session.cookies.iter().filter(|(_, (path, _))| url.starts_with(path));
+        let cookies = Vec::from_iter(cookies.map(|(name, (_, value))| format!("{name}={value}")));
+        if !cookies.is_empty() {
+            request = request.header(header::COOKIE, cookies.join("; "));
+        }
+        let (content_type, body) = match scope.json(&step.body) {
+            Value::Null => return request.body(Vec::new()).ok(),
+            Value::Object(fields) if step.is_form => {
+                let fields = fields.iter();
+                let fields = fields
+                    .map(|(name, value)| format!("{}={}", encode(name), encode(&to_text(value))));
+                ("application/x-www-form-urlencoded", Vec::from_iter(fields).join("&"))
+            }
+            json => ("application/json", json.to_string()),
+        };
+        request.header(header::CONTENT_TYPE, content_type).body(body.into_bytes()).ok()
+    }
+}
+
+impl ProbeSession {
+    /// Stores the cookies and captures of a response.
+    pub(crate) fn update(&mut self, step: &RequestStep, response: &ProbeResponse) {
+        for line in response.headers.get_all(header::SET_COOKIE) {
+            let parts = line.to_str().unwrap_or_default().split(';');
+            let mut pairs = parts.filter_map(|part| part.trim().split_once('='));
+            let Some((name, value)) = pairs.next() else { continue };
+            let directory = step.url.rsplit_once('/').map_or("", |(directory, _)| directory);
+            let path = pairs.find(|(key, _)| key.eq_ignore_ascii_case("path"));
+            let path = path.map_or(directory, |(_, path)| path);
+            self.cookies.insert(name.to_owned(), (path.to_owned(), value.to_owned()));
+        }
+        for (name, source) in &step.captures {
+            let value = match source {
+                CaptureSource::Json(path) => path.first(&response.json).cloned(),
+                CaptureSource::Header(name) => response
+                    .headers
+                    .get(*name)
+                    .and_then(|value| value.to_str().ok())
+                    .map(Value::from),
+            };
+            self.variables.extend(value.map(|value| (name.clone(), value)));
+        }
+    }
+}
+
+/// Substitutes `${id}` and `${digitsN}`.
+pub(crate) fn fill_generated(template: &str, id: u64) -> String {
+    Scope { environment: &BTreeMap::new(), variables: &BTreeMap::new(), id }.text(template)
+}
+
+/// Returns the smallest and the largest value of `${digitsN}`.
+pub(crate) fn digits_range(name: &str) -> Option<(u64, u64)> {
+    let count: u32 =
+        name.strip_prefix("digits")?.parse().ok().filter(|count| (1..=18).contains(count))?;
+    Some((10_u64.pow(count - 1), 10_u64.pow(count) - 1))
+}
+
+/// Percent-encodes everything except unreserved characters (RFC 3986, 2.3).
+pub(crate) fn encode(text: &str) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+struct Scope<'a> {
+    environment: &'a BTreeMap<String, String>,
+    variables: &'a BTreeMap<String, Value>,
+    id: u64,
+}
+
+impl Scope<'_> {
+    fn variable(&self, name: &str) -> Option<Value> {
+        match digits_range(name) {
+            Some((min, max)) => Some((min + self.id % (max - min + 1)).into()),
+            None if name == "id" => Some(self.id.into()),
+            None => (self.variables.get(name).cloned())
+                .or_else(|| self.environment.get(name).map(|value| value.as_str().into())),
+        }
+    }
+
+    fn text(&self, template: &str) -> String {
+        let mut parts = template.split("${");
+        let mut text = parts.next().unwrap_or_default().to_owned();
+        for (name, rest) in parts.filter_map(|part| part.split_once('}')) {
+            text.extend(self.variable(name).map(|value| to_text(&value)));
+            text += rest;
+        }
+        text
+    }
+
+    /// A string that consists of one placeholder takes the type of the variable.
+    fn json(&self, template: &Value) -> Value {
+        match template {
+            Value::String(text) => {
+                let name = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+                name.and_then(|name| self.variable(name)).unwrap_or_else(|| self.text(text).into())
+            }
+            Value::Array(items) => items.iter().map(|item| self.json(item)).collect(),
+            Value::Object(fields) => {
+                fields.iter().map(|(key, field)| (key.clone(), self.json(field))).collect()
+            }
+            other => other.clone(),
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! Writes the verified requests as scenario text.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use serde_json::{Map, Value, json};
+
+use crate::auth::ApiAccess;
+use crate::collection::VerifiedCollection;
+use crate::document::is_in;
+use crate::probe::digits_range;
+use crate::read_back::Paging;
+use crate::step::RequestStep;
+use crate::{ApiDocument, DerivedWorkload};
+
+/// The pause between two writes, if there is one collection.
+const THINK_TIME_MS: usize = 500;
+
+/// The time that a write may take to appear in reads, in addition to twice the measured lag.
+const LAG_S: u64 = 10;
+
+/// The time after which a rate limit is assumed to allow requests again.
+const RATE_LIMIT_S: u64 = 61;
+
+pub(crate) fn workload(
+    document: &ApiDocument,
+    access: &ApiAccess,
+    collections: &[VerifiedCollection],
+    is_rate_limited: bool,
+    details: Vec<String>,
+) -> DerivedWorkload {
+    let mut workload = DerivedWorkload::default();
+    let writer = ClientWriter { document, access };
+    if let Some(read) =
+        access.protected_read.as_ref().filter(|_| !access.is_exclusive || collections.is_empty())
+    {
+        let clients =
+            if access.registers { &mut workload.write_clients } else { &mut workload.read_clients };
+        *clients +=
+            "  # Reads as a user. It logs in again after a 401 or 403, which is not an outage.\n";
+        *clients += &writer.client(
+            "user",
+            "think_time: 1s",
+            "401, 403, 429",
+            &access.login,
+            &step(read, json!({})),
+        );
+    }
+    let pause_s = |lag_s: u64| if is_rate_limited { lag_s.max(RATE_LIMIT_S) } else { lag_s };
+    for collection in collections {
+        let slowdown = if collection.is_slow { 10 } else { collections.len() };
+        let pause_s = pause_s(collection.lag.as_secs() + 1);
+        workload.write_clients += &writer.collection(collection, THINK_TIME_MS * slowdown, pause_s);
+        workload
+            .writers
+            .extend((!collection.is_slow).then(|| format!("write-{}", collection.name)));
+        workload.invariants += &invariant(collection);
+        workload.notes.push(note(collection));
+    }
+    if let Some(lag_s) = collections.iter().map(lag_s).max() {
+        let readers = collections.iter().map(|one| (format!("read-{}", one.name), json!("on")));
+        workload.final_phase = format!(
+            "  # Every acknowledged write must appear in reads by the end of this phase.
+  - {{phase: writes stop, for: {}s, load: off}}
+  - {{phase: read back, requests: 3, load: {}}}
+",
+            pause_s(lag_s),
+            yaml(&readers.collect())
+        );
+    }
+    workload.notes.extend(details);
+    let source = &document.source;
+    let summary = match collections.len() {
+        0 => format!(
+            "no write in {source} could be verified, so lost and duplicated writes are not checked"
+        ),
+        _ => format!("the writes were derived from {source}"),
+    };
+    workload
+        .notes
+        .push(format!("{summary}; to change that, edit the scenario that `squall init` writes"));
+    workload
+}
+
+struct ClientWriter<'a> {
+    document: &'a ApiDocument,
+    access: &'a ApiAccess,
+}
+
+impl ClientWriter<'_> {
+    /// Returns the client that writes to a collection, and the client that reads it back.
+    fn collection(
+        &self,
+        collection: &VerifiedCollection,
+        think_time_ms: usize,
+        pause_s: u64,
+    ) -> String {
+        let VerifiedCollection { name, login, write, read_back, .. } = collection;
+        let mut add = json!({"operation": {"f": "add", "value": read_back.marker}});
+        if let Some(text) = &collection.confirmation {
+            add["operation"]["confirmed_by"] = json!(text);
+        }
+        if let Paging::ById(variable, path) = &read_back.paging {
+            add["capture"] = json!({"json": path.to_string(), "as": variable, "collect": true});
+        }
+        let mut read = json!({"operation": {"f": "read", "value": read_back.path.to_string()}});
+        if let Some(paginate) = read_back.paging.to_json() {
+            read["paginate"] = paginate;
+        }
+        // Random values can violate a unique constraint, to which some servers respond with 500.
+        let ignored =
+            if write.body.to_string().contains("${digits") { "400-500" } else { "400-499" };
+        // Some servers respond with 400 or 404 to an error that follows the commit.
+        let no_effect = "no_effect: [429]";
+        let mut text = format!("  # Adds items with a unique `{}`.\n", read_back.path.key());
+        let keys = format!("think_time: {think_time_ms}ms\n    retries: 1\n    {no_effect}");
+        text += &self.client(
+            &format!("write-{name}"),
+            &keys,
+            ignored,
+            login,
+            &step(write, add.clone()),
+        );
+        text += "  # Reads them back. It adds an item first: a read that grows is not truncated.\n";
+        let tolerant = RequestStep { statuses: Some((200, 599)), ..write.clone() };
+        let flow = format!(
+            "{}      - think: {pause_s}s\n{}",
+            step(&tolerant, add),
+            step(&read_back.step, read)
+        );
+        let keys = format!("idle: true\n    think_time: 1s\n    {no_effect}");
+        text + &self.client(&format!("read-{name}"), &keys, ignored, login, &flow)
+    }
+
+    /// `ignored` lists the statuses for `ignore_status`.
+    fn client(
+        &self,
+        name: &str,
+        keys: &str,
+        ignored: &str,
+        login: &[RequestStep],
+        flow: &str,
+    ) -> String {
+        let conflict =
+            self.access.conflict_status.map(|status| format!(", {status}")).unwrap_or_default();
+        let mut steps = String::new();
+        if !login.is_empty() {
+            steps += "    login:\n";
+            steps.extend(login.iter().map(|one| step(one, json!({}))));
+        }
+        steps += &format!("    flow:\n{flow}");
+        let mut text = format!(
+            "  - name: {name}\n    base_url: {}\n    {keys}\n    ignore_status: [{ignored}{conflict}]\n",
+            yaml(&json!(self.document.origin))
+        );
+        let names = steps.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+        let ranges = BTreeSet::from_iter(names).into_iter().filter_map(|name| {
+            digits_range(name).map(|(min, max)| (name.to_owned(), json!(format!("{min}..{max}"))))
+        });
+        let ranges: Map<String, Value> = ranges.collect();
+        if !ranges.is_empty() {
+            text += &format!("    generate: {}\n", yaml(&ranges.into()));
+        }
+        text + &steps
+    }
+}
+
+fn lag_s(collection: &VerifiedCollection) -> u64 {
+    LAG_S + 2 * collection.lag.as_secs()
+}
+
+fn invariant(collection: &VerifiedCollection) -> String {
+    let name = &collection.name;
+    // Status 202 does not promise when a write is applied.
+    let lag =
+        if collection.is_queued { "1h".to_owned() } else { format!("{}s", lag_s(collection)) };
+    let mut text = format!(
+        "  # No write with {} is lost or duplicated.
+  - set:
+      of: [write-{name}, read-{name}]
+      lag: {lag}
+      allow_preexisting: true
+      allow_truncated_reads: true
+",
+        collection.write.name()
+    );
+    if collection.read_back.has_marked_items {
+        text += "      allow_duplicates: true\n";
+    } else if !collection.is_idempotent {
+        text += "      allow_retry_duplicates: true\n";
+    }
+    text
+}
+
+fn note(collection: &VerifiedCollection) -> String {
+    let VerifiedCollection { name, write, read_back, .. } = collection;
+    let mut note = format!(
+        "write-{name} adds items with {}, and read-{name} reads their `{}` back with {}",
+        write.name(),
+        read_back.path.key(),
+        read_back.step.name()
+    );
+    let limits = [
+        (matches!(read_back.paging, Paging::ById(..)), "a read by id cannot find duplicates"),
+        (
+            read_back.has_marked_items,
+            "duplicates are not checked, because existing items have the same values",
+        ),
+        (
+            collection.is_queued,
+            "a missing item does not count as lost, because the status of a write is 202",
+        ),
+    ];
+    note.extend(
+        limits.iter().filter(|(applies, _)| *applies).map(|(_, limit)| format!("; {limit}")),
+    );
+    note
+}
+
+/// Returns a list item of `login` or `flow`, with the additional keys in `extra`.
+fn step(step: &RequestStep, extra: Value) -> String {
+    let mut text = format!("      - {}:\n", step.method.as_str().to_ascii_lowercase());
+    for (key, value) in step.keys().iter().chain(extra.as_object().into_iter().flatten()) {
+        let _ = writeln!(text, "          {key}: {}", yaml(value));
+    }
+    text
+}
+
+/// Formats a value in YAML's flow style.
+fn yaml(value: &Value) -> String {
+    match value {
+        Value::String(text) => {
+            let is_plain = text.starts_with(|c: char| c.is_ascii_lowercase())
+                && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
+                && !is_in("true false null", text);
+            if is_plain {
+                text.clone()
+            } else if text.chars().all(|c| (' '..='~').contains(&c)) {
+                format!("'{}'", text.replace('\'', "''"))
+            } else {
+                let escape = |c: char| match c {
+                    ' '..='~' if !"\"\\".contains(c) => c.to_string(),
+                    _ => format!("\\U{:08x}", u32::from(c)),
+                };
+                format!("\"{}\"", String::from_iter(text.chars().map(escape)))
+            }
+        }
+        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(yaml)).join(", ")),
+        Value::Object(fields) => {
+            let fields =
+                fields.iter().map(|(key, field)| format!("{}: {}", yaml(&json!(key)), yaml(field)));
+            format!("{{{}}}", Vec::from_iter(fields).join(", "))
+        }
+        other => other.to_string(),
+    }
+}

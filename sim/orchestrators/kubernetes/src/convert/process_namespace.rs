@@ -1,0 +1,61 @@
+//! Applies `shareProcessNamespace`.
+//!
+//! The pause container is then pid 1, so a signal without a handler terminates a container's
+//! program. That is simulated. Containers still do not see each other's processes.
+
+use squall_container::guest_env;
+
+use crate::field_path::FieldPath;
+use crate::plan::{EnvValue, FileValue, LifecycleHook, PodContainer, PodTemplate, ProbeCheck};
+
+/// Programs that find or signal other processes.
+const PROCESS_TOOLS: [&str; 7] = ["kill", "killall", "pkill", "pgrep", "pidof", "ps", "nsenter"];
+
+pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
+    let containers = template.init.iter_mut().chain(&mut template.containers);
+    for container in containers.filter(|it| it.implementation.is_real()) {
+        container.env.push((guest_env::INIT.to_owned(), EnvValue::Literal(String::new())));
+    }
+    let sidecars = template.init.iter().filter(|init| init.sidecar);
+    let concurrent: Vec<_> = template.containers.iter().chain(sidecars).collect();
+    let user = concurrent.iter().find_map(|it| Some((&it.name, process_access(it)?)));
+    match user.filter(|_| concurrent.len() > 1) {
+        Some((container, access)) => place.report_unsupported(format!(
+            "container {container} uses `{access}`, but simulated containers do not see each other's processes"
+        )),
+        None => place.note_ignored(
+            "containers do not see each other's processes, orphaned processes are not reaped, and an \
+             emulated shell still ignores SIGTERM",
+        ),
+    }
+}
+
+/// Returns the first sign that a container's commands or scripts access other processes.
+fn process_access(container: &PodContainer) -> Option<&str> {
+    let probes = [&container.startup, &container.readiness, &container.liveness];
+    let hooks = container.pre_stop.iter().chain(&container.post_start);
+    let hooks = hooks.filter_map(|hook| match hook {
+        LifecycleHook::Run(check) => Some(check),
+        LifecycleHook::Sleep(_) => None,
+    });
+    let checks = probes.into_iter().flatten().map(|probe| &probe.check).chain(hooks);
+    let checks = checks.flat_map(|check| match check {
+        ProbeCheck::Exec(command) => command.as_slice(),
+        _ => &[],
+    });
+    let scripts = container.files.iter().filter_map(|(path, file)| match file {
+        FileValue::Text(file) if path.ends_with(".sh") || file.content.starts_with("#!") => {
+            Some(&*file.content)
+        }
+        _ => None,
+    });
+    let commands = container.args.iter().chain([&container.command]).chain(checks);
+    let is_separator = |c: char| !c.is_alphanumeric() && !"-_./".contains(c);
+    let mut words =
+        commands.map(String::as_str).chain(scripts).flat_map(|it| it.split(is_separator));
+    words.find(|word| {
+        let program = word.rsplit('/').next().unwrap_or_default();
+        let is_pid = |rest: &str| rest.is_empty() || rest.starts_with(|c: char| c.is_ascii_digit());
+        PROCESS_TOOLS.contains(&program) || word.strip_prefix("/proc/").is_some_and(is_pid)
+    })
+}

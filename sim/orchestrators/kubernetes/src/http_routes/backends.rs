@@ -1,0 +1,90 @@
+//! Translates the `backendRefs` of an HTTPRoute rule to a weighted upstream.
+
+use crate::api::{HTTPBackendRef, HTTPRouteRule, Typed};
+use crate::documents::ManifestObject;
+use crate::field_path::FieldPath;
+
+/// The server that replaces an invalid backend, and responds with 500.
+const ERROR_SERVER: &str = "127.0.0.1:10246";
+
+pub(super) fn error_server() -> String {
+    format!("server {{ listen {ERROR_SERVER}; access_log off; return 500; }}\n")
+}
+
+/// Returns the `upstream` block of a rule.
+pub(super) fn upstream(
+    name: &str,
+    route: &ManifestObject,
+    rule: &HTTPRouteRule,
+    objects: &[ManifestObject],
+    place: &FieldPath<'_>,
+) -> String {
+    let mut servers = String::new();
+    for (place, backend) in place.each("backendRefs", &rule.backendRefs) {
+        if place
+            .key("filters")
+            .node()
+            .is_some_and(|node| node.value != squall_yaml::YamlValue::List(Vec::new()))
+        {
+            place
+                .key("filters")
+                .report_unsupported("filters of a single backend are not simulated");
+        }
+        let address = address(route, backend, objects, &place);
+        let (address, weight) =
+            (address.as_deref().unwrap_or(ERROR_SERVER), backend.weight.unwrap_or(1));
+        if weight > 0 {
+            servers += &format!("server {address} weight={weight} max_fails=0;\n");
+        }
+    }
+    if servers.is_empty() {
+        servers = format!("server {ERROR_SERVER};\n");
+    }
+    format!("upstream {name} {{\n{servers}}}\n")
+}
+
+/// Returns the address of a backend, or `None` if the reference is invalid.
+fn address(
+    route: &ManifestObject,
+    backend: &HTTPBackendRef,
+    objects: &[ManifestObject],
+    place: &FieldPath<'_>,
+) -> Option<String> {
+    let kind = backend.kind.as_deref().unwrap_or("Service");
+    if kind != "Service" || !backend.group.is_empty() {
+        place.report_unsupported(format!("a backend of the kind {kind} is not simulated"));
+        return None;
+    }
+    let Some(port) = backend.port else {
+        place.key("port").report_error("is required");
+        return None;
+    };
+    let (name, namespace) = (&backend.name, backend.namespace.as_ref().unwrap_or(&route.namespace));
+    let neighbours = || objects.iter().filter(|object| object.namespace == *namespace);
+    let service = neighbours().find_map(|object| match &object.typed {
+        Typed::Service(service) if object.name == *name => Some(&service.spec),
+        _ => None,
+    });
+    let is_grant = |object: &ManifestObject| {
+        let Typed::ReferenceGrant(grant) = &object.typed else { return false };
+        let (from, to) = (&grant.spec.from, &grant.spec.to);
+        from.iter().any(|it| it.kind == "HTTPRoute" && it.namespace == route.namespace)
+            && to.iter().any(|it| it.kind == kind && it.name.as_ref().is_none_or(|it| it == name))
+    };
+    let problem = match service {
+        None => format!("there is no Service `{name}` in the namespace {namespace}"),
+        Some(service) if service.ports.iter().all(|it| it.port != port) => {
+            format!("the Service has no port {port}")
+        }
+        Some(_) if *namespace != route.namespace && !neighbours().any(is_grant) => {
+            format!("no ReferenceGrant in the namespace {namespace} allows this reference")
+        }
+        Some(service) if service.clusterIP == "None" => {
+            place.report_unsupported("a headless Service as a backend is not simulated");
+            return None;
+        }
+        Some(_) => return Some(format!("{name}.{namespace}.svc.cluster.local:{port}")),
+    };
+    place.warn(format!("{problem}, so requests to this backend get the status 500"));
+    None
+}

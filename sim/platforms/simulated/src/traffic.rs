@@ -1,0 +1,105 @@
+//! Observes which hosts send requests to which, and which hosts one request reaches.
+//!
+//! This runs on the simulation thread, so it must not consume entropy, as a `HashMap` does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use squall_engine::observe::{NetworkEvent, NetworkEventKind, PacketKind};
+use squall_host::Mutex;
+use squall_record::{Name, RunRecord};
+use squall_runner::{ProgressListener, RunError, RunOptions};
+use squall_scenario::ScenarioPlan;
+
+use crate::ContainerExec;
+
+/// The TCP traffic of a run. Clones share their state, so a client can read it during the run.
+#[derive(Clone, Default)]
+pub struct TrafficLog(Arc<Mutex<TrafficState>>);
+
+#[derive(Default)]
+struct TrafficState {
+    names: BTreeMap<u32, Name>,
+    owners: BTreeMap<IpAddr, Name>,
+    /// The open connections, as the addresses of the initiator and of its peer.
+    connections: BTreeSet<(SocketAddr, SocketAddr)>,
+    calls: BTreeSet<(Name, Name)>,
+    servers: BTreeMap<Name, u64>,
+    /// The origin of the current trace, followed by the hosts that it has reached.
+    trace: Vec<Name>,
+}
+
+impl TrafficLog {
+    /// Runs a plan and observes its traffic. The caller must mask the record.
+    pub fn run(
+        &self,
+        plan: &ScenarioPlan,
+        exec: ContainerExec,
+        options: &RunOptions,
+        progress: Arc<dyn ProgressListener>,
+    ) -> Result<RunRecord, RunError> {
+        let state = self.0.clone();
+        let observer = Box::new(move |event: &NetworkEvent<'_>| state.lock().record(event));
+        crate::run_plan(plan, exec, options, progress, Some(observer), None)
+    }
+
+    /// Starts a new trace at the host `origin`. A host is reached when the origin, or a host that
+    /// was reached earlier, connects or sends a request to it.
+    pub fn start_trace(&self, origin: &str) {
+        self.0.lock().trace = vec![origin.into()];
+    }
+
+    /// Returns the hosts that the current trace has reached, in order.
+    pub fn reached(&self) -> Vec<Name> {
+        self.0.lock().trace.iter().skip(1).cloned().collect()
+    }
+
+    /// Returns the pairs of hosts of which the first sent data on a connection to the second.
+    pub fn calls(&self) -> BTreeSet<(Name, Name)> {
+        self.0.lock().calls.clone()
+    }
+
+    /// Returns the time at which each host first accepted a connection, in microseconds.
+    pub fn servers(&self) -> BTreeMap<Name, u64> {
+        self.0.lock().servers.clone()
+    }
+}
+
+impl TrafficState {
+    fn record(&mut self, event: &NetworkEvent<'_>) {
+        let packet = match &event.what {
+            NetworkEventKind::Address(name, address) => {
+                self.owners.insert(*address, (*name).into());
+                self.names.insert(event.host.0, (*name).into());
+                return;
+            }
+            NetworkEventKind::Sent(packet) => packet,
+            _ => return,
+        };
+        let Some(from) = self.names.get(&event.host.0) else { return };
+        let connection = (packet.source, packet.target);
+        match packet.kind {
+            PacketKind::Syn => drop(self.connections.insert(connection)),
+            PacketKind::Data if self.connections.contains(&connection) => {}
+            PacketKind::SynAck => {
+                self.servers.entry(from.clone()).or_insert(event.at_ns / 1_000);
+                return;
+            }
+            PacketKind::Fin | PacketKind::Reset => {
+                self.connections.remove(&connection);
+                return;
+            }
+            _ => return,
+        }
+        let Some(to) = self.owners.get(&packet.target.ip()).filter(|to| *to != from) else {
+            return;
+        };
+        if packet.kind == PacketKind::Data {
+            self.calls.insert((from.clone(), to.clone()));
+        }
+        if self.trace.contains(from) && !self.trace.contains(to) {
+            self.trace.push(to.clone());
+        }
+    }
+}

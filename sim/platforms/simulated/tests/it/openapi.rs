@@ -1,0 +1,107 @@
+//! Default scenarios for APIs with an OpenAPI document: real bugs are found, and nothing else is
+//! reported.
+
+mod fake_api;
+
+use std::sync::Arc;
+
+use squall_discovery::{DiscoveryOutcome, discover};
+use squall_record::Verdict;
+use squall_runner::RunOptions;
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+
+use crate::simulated::exec;
+use fake_api::PASSWORD;
+
+/// Runs the default scenario of the API in `mode`. Returns the verdict and the detail of `set`, or
+/// the reason why discovery stopped.
+fn run(mode: &str) -> (Verdict, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let compose = format!(
+        "services: {{api: {{image: test/api, ports: ['8080:80'], environment: {{MODE: {mode}, API_KEY: {PASSWORD}}}}}}}"
+    );
+    std::fs::write(directory.path().join("compose.yaml"), compose).unwrap();
+    std::fs::write(
+        directory.path().join(".env"),
+        format!("ADMIN_USER=ann\nADMIN_PASSWORD={PASSWORD}"),
+    )
+    .unwrap();
+    let plan = |text: &str| {
+        let programs = ProgramRegistry::new([("api", fake_api::load)], |_| Ok(()));
+        let scenario =
+            Scenario::read("x.yaml".into(), text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        // Run the serialized form, which `shrink` and `generate` write.
+        let written = squall_scenario::file::write::write(&scenario, "");
+        let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
+        ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()
+    };
+    let system = plan("scenario: x\nsystem: {compose: compose.yaml, programs: {test/api: api}}");
+    let outcome = discover(&system, system.client_variables(directory.path()), exec).unwrap();
+    let discovery = match outcome {
+        DiscoveryOutcome::Found(discovery) => discovery,
+        DiscoveryOutcome::NoBaseline(record) => {
+            return (record.summary.verdict, record.summary.unsupported.concat());
+        }
+    };
+    let text = discovery.scenario_text(&system, &system.scenario.system, true);
+    assert!(!text.contains(PASSWORD) && text.contains("- set:"), "{text}");
+    assert!(!discovery.scenario_text(&system, &system.scenario.system, false).contains("/signup'"));
+    let options = RunOptions { seed: 1, ..RunOptions::default() };
+    let record =
+        squall_platform_simulated::run(&plan(&text), exec, &options, Arc::new(())).unwrap();
+    let summary = record.summary;
+    let (set, others): (Vec<_>, Vec<_>) =
+        summary.invariants.into_iter().partition(|one| one.name == "set");
+    assert!(others.iter().all(|one| one.passed != Some(false)), "{mode}: {others:?}");
+    (summary.verdict, set.into_iter().next().unwrap().detail)
+}
+
+fn assert_results(verdict: Verdict, cases: &[(&str, &str)]) {
+    for (mode, detail) in cases {
+        let result = run(mode);
+        assert!(result.0 == verdict && result.1.contains(detail), "{mode}: {result:?}");
+    }
+}
+
+#[test]
+fn correct_apis_pass_despite_expired_sessions_pages_caches_and_rate_limits() {
+    assert_results(
+        Verdict::Passed,
+        &[
+            ("limit skip 502", "the client's own retries duplicated"),
+            ("signup page cache", "acknowledged elements were read"),
+            ("key limit cursor error-200 quota", "acknowledged elements were read"),
+        ],
+    );
+}
+
+#[test]
+fn lost_and_duplicated_writes_fail_the_run() {
+    assert_results(
+        Verdict::Failed,
+        &[
+            ("limit page write-behind", " lost: "),
+            ("basic by-id write-behind", " lost: "),
+            ("limit skip repeat", "the client sent it once, so the system repeated the write"),
+        ],
+    );
+}
+
+#[test]
+fn reads_that_may_be_incomplete_are_inconclusive() {
+    assert_results(
+        Verdict::Inconclusive,
+        &[("latest", "may be truncated"), ("limit skip unstable", "an item is on two pages")],
+    );
+}
+
+#[test]
+fn writes_that_are_lost_or_duplicated_without_faults_stop_discovery() {
+    assert_results(
+        Verdict::Inconclusive,
+        &[
+            ("key limit skip twice", "listed more than once"),
+            ("key limit skip drop", "is not listed"),
+        ],
+    );
+}

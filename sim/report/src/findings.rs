@@ -1,0 +1,157 @@
+//! Ranks what a run found: lost and duplicated writes, then the impact of each fault.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use squall_record::{RequestRecord, RunRecord};
+
+use crate::exposure::FaultExposure;
+use crate::operation;
+use crate::outages::FaultImpact;
+use crate::untrusted::one_line;
+
+/// Minimum latency at which a request is slow.
+const SLOW_US: u64 = 1_000_000;
+
+/// Failures within this time after a fault do not show that the system has not recovered.
+const RECOVERY_US: u64 = 5_000_000;
+
+/// Maximum length of a check's name in a finding.
+const NAME_CHARS_MAX: usize = 40;
+
+/// The classes of findings, worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum FindingSeverity {
+    LostWrite,
+    DuplicatedWrite,
+    NoRecovery,
+    Errors,
+    Latency,
+    NoImpact,
+    Untested,
+}
+
+pub(crate) struct RankedFinding {
+    pub(crate) severity: FindingSeverity,
+    /// The fault or the check.
+    pub(crate) subject: String,
+    pub(crate) description: String,
+}
+
+/// Returns the findings, worst first.
+pub(crate) fn ranked(record: &RunRecord, mut impacts: Vec<FaultImpact>) -> Vec<RankedFinding> {
+    let mut findings = Vec::new();
+    let classes =
+        [("lost", FindingSeverity::LostWrite), ("duplicated", FindingSeverity::DuplicatedWrite)];
+    for (class, severity) in classes {
+        for check in record.summary.invariants.iter().filter(|one| one.passed == Some(false)) {
+            let count = check.metrics.get(class).filter(|count| **count > 0);
+            findings.extend(count.map(|count| RankedFinding {
+                severity,
+                subject: one_line(&check.name, NAME_CHARS_MAX),
+                description: format!("{count} {class}; see CHECKS"),
+            }));
+        }
+    }
+    impacts.sort_by_key(|one| {
+        let slowest_us = if one.severity == FindingSeverity::Latency { one.slowest_us } else { 0 };
+        (one.severity, Reverse((one.failed, slowest_us)))
+    });
+    findings.extend(impacts.into_iter().map(|one| RankedFinding {
+        severity: one.severity,
+        subject: one.label,
+        description: one.description,
+    }));
+    findings
+}
+
+impl FindingSeverity {
+    /// Classifies a fault by the `requests` that were exposed to it.
+    pub(crate) fn new(
+        record: &RunRecord,
+        exposure: &FaultExposure<'_>,
+        requests: &[&RequestRecord],
+    ) -> Self {
+        if requests.is_empty() {
+            Self::Untested
+        } else if requests.iter().any(|one| !one.is_ok()) {
+            if has_recovered(record, exposure) { Self::Errors } else { Self::NoRecovery }
+        } else if requests.iter().any(|one| one.latency_us >= SLOW_US) {
+            Self::Latency
+        } else {
+            Self::NoImpact
+        }
+    }
+
+    pub(crate) fn label(self) -> &'static str {
+        match self {
+            Self::LostWrite => "lost write",
+            Self::DuplicatedWrite => "duplicate",
+            Self::NoRecovery => "no recovery",
+            Self::Errors => "errors",
+            Self::Latency => "latency",
+            Self::NoImpact => "no impact",
+            Self::Untested => "untested",
+        }
+    }
+}
+
+/// Returns false if the last request of a client before the next fault failed, well after the end of
+/// this one.
+fn has_recovered(record: &RunRecord, exposure: &FaultExposure<'_>) -> bool {
+    let Some(end_us) = exposure.fault.restored_us.or(exposure.fault.to_us) else {
+        return true;
+    };
+    let after = record.requests.iter().filter(|one| {
+        one.sent_us >= end_us.saturating_add(RECOVERY_US)
+            && one.ended_us() < exposure.next_us
+            && !operation::is_reported(one)
+            && !exposure.prior.includes(one)
+    });
+    BTreeMap::from_iter(after.map(|one| (&one.client, one.is_ok()))).values().all(|is_ok| *is_ok)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn findings_are_ranked_and_earlier_failures_are_not_attributed_to_a_fault() {
+        // One request per second. Each host is down for 5 s: a at 10 s, b at 30 s, and so on.
+        let requests = (0..100_u64).map(|second| {
+            let status = if (50..55).contains(&second) || second >= 70 { 503 } else { 200 };
+            let latency_us = if second == 31 { 2_000_000 } else { 10 };
+            json!({"client": "load", "sent_us": second * 1_000_000 + 1, "latency_us": latency_us,
+                   "outcome": {"status": status}})
+        });
+        let events = ["a", "b", "c", "d", "e"].iter().zip(0_u64..).flat_map(|(host, index)| {
+            [(10, "killed"), (15, "started")].map(|(second, event)| {
+                json!({"at_us": (20 * index + second) * 1_000_000, "host": host, "event": event})
+            })
+        });
+        let record = json!({
+            "summary": {
+                "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
+                "trace_hash": "", "phases": [],
+                "invariants": [{"name": "set", "passed": false, "detail": "", "metrics": {"lost": 1, "duplicated": 2}}],
+            },
+            "requests": Vec::from_iter(requests), "events": Vec::from_iter(events),
+            "changes": [], "log": {"lines": [], "dropped": 0},
+        });
+        let record = serde_json::from_value(record).unwrap();
+        let findings = ranked(&record, crate::outages::all_impacts(&record));
+        let rows = findings.iter().map(|one| format!("{}: {}", one.severity.label(), one.subject));
+        let expected = [
+            "lost write: set",
+            "duplicate: set",
+            "no recovery: without d",
+            "errors: without c",
+            "latency: without b",
+            "no impact: without a",
+            "untested: without e",
+        ];
+        assert_eq!(Vec::from_iter(rows), expected);
+    }
+}
