@@ -8,14 +8,12 @@
 #     cargo xtask bench etcd-6s --seeds 20 --without-preemption     interleaved with runs that disable preemption
 #     cargo xtask bench jdk --write DIR          writes the project to DIR/jdk, for profiling
 #
-# Needs cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/guests, and the Git history.
+# Needs perf, cc, javac, nginx, ab and etcd. `shop` also needs the programs of examples/guests, and the Git history.
 
 import argparse
 import copy
-import ctypes
 import json
 import os
-import resource
 import statistics
 import subprocess
 import sys
@@ -24,8 +22,6 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from workloads import SCALING, TABLE  # noqa: E402
-
-PR_SET_CHILD_SUBREAPER = 36
 
 
 def main():
@@ -46,8 +42,6 @@ def main():
     if not args.squall and not args.write:
         parser.error("set SQUALL or pass --squall")
 
-    # Guests that are killed with their pid namespace are then reaped by this process, which accounts for their CPU time.
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     with tempfile.TemporaryDirectory() as temporary:
         for name in names:
             directory = (args.write or Path(temporary)) / name
@@ -81,16 +75,19 @@ def measure(workload, builds, seeds):
 
 def run(workload, binary, scenario, seed):
     """Returns the CPU seconds of the whole process tree. Exits if the run did not complete its work."""
-    before = children_cpu_s()
-    command = [Path(binary).resolve(), "run", scenario.name, "--seed", str(seed), "--logs"]
+    counters = scenario.with_name("perf.csv")
+    # `getrusage` omits processes that are killed with their pid namespace. The counter includes them.
+    perf = ["perf", "stat", "--event=task-clock", "--field-separator=;", f"--output={counters}", "--"]
+    command = [*perf, Path(binary).resolve(), "run", scenario.name, "--seed", str(seed), "--logs"]
     # Without a container engine, the installed programs run in place of images.
-    environment = os.environ | {"SQUALL_PULL": "never", "DOCKER_HOST": "unix:///nonexistent"}
+    environment = os.environ | {"LC_ALL": "C", "SQUALL_PULL": "never", "DOCKER_HOST": "unix:///nonexistent"}
     result = subprocess.run(command, cwd=scenario.parent, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    reap_orphans()
     count = sum(workload.marker in line for line in result.stdout.splitlines())
     if count < workload.count:
         sys.exit(f"{result.stdout[-4000:]}\nerror: {binary}, seed {seed}: found `{workload.marker}` {count} times, expected {workload.count}")
-    return children_cpu_s() - before
+    milliseconds, unit, *_ = counters.read_text().splitlines()[-1].split(";")
+    assert unit == "msec", counters.read_text()
+    return float(milliseconds) / 1000
 
 
 def report(name, times):
@@ -99,19 +96,6 @@ def report(name, times):
         median, mean = (average(times[0]) / average(times[1]) for average in (statistics.median, statistics.mean))
         columns.append(f"ratio of medians {median:.2f}, of means {mean:.2f}")
     print(f"{name:16}" + "  |  ".join(columns), flush=True)
-
-
-def reap_orphans():
-    try:
-        while True:
-            os.wait()
-    except ChildProcessError:
-        pass
-
-
-def children_cpu_s():
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
 
 
 def write(path, scenario):
