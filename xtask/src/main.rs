@@ -1,15 +1,19 @@
-//! `cargo xtask`: runs development tasks. Each task is a script or a separate package.
+//! `cargo xtask`: runs development tasks. All but `check` are scripts or separate packages.
 
-use std::ffi::OsString;
+mod check;
+mod workspace;
+
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::{env, fs, io};
 
+use workspace::Workspace;
+
 /// The name, summary and implementation of each task.
 const TASKS: [(&str, &str, Task); 11] = [
-    ("ci", "Check formatting, lint, and run the tests", Task::Script(".ci/run")),
-    ("nightly", "Run the slow checks and differential tests", Task::Script("xtask/nightly.sh")),
+    ("check", "Run a tier of checks (push, nightly, release) or single checks", Task::Check),
+    ("docs", "Regenerate the figures in the documentation", Task::Test("xtask/docs.sh")),
     ("release", "Build the release artifacts", Task::Script("xtask/release.sh")),
     ("arm64", "Build for arm64 and test under QEMU", Task::Script("xtask/arm64/main.sh")),
     ("cluster", "Start or stop a local Kubernetes cluster", Task::Script("xtask/cluster.sh")),
@@ -37,6 +41,7 @@ const TASKS: [(&str, &str, Task); 11] = [
 /// leading comment is its `--help` text.
 #[derive(Clone, Copy)]
 enum Task {
+    Check,
     Script(&'static str),
     /// A script that tests the binary in `$SQUALL`, which defaults to a fresh release build.
     Test(&'static str),
@@ -45,54 +50,45 @@ enum Task {
 }
 
 fn main() -> ExitCode {
-    let mut args = env::args_os().skip(1);
-    let name = args.next().unwrap_or_else(|| "--help".into());
-    if is_help(&name) {
+    let args: Vec<String> = env::args().skip(1).collect();
+    let Some((name, args)) = args.split_first().filter(|(name, _)| !is_help(name)) else {
         print_tasks();
         return ExitCode::SUCCESS;
-    }
-    let result = match TASKS.iter().find(|(known, ..)| name == *known) {
-        Some((.., task)) => run(*task, &args.collect::<Vec<_>>()),
+    };
+    let result = match TASKS.iter().find(|(known, ..)| name == known) {
+        Some((.., task)) => run(*task, args),
         None => Err(io::Error::other("unknown task; see `cargo xtask --help`")),
     };
-    if let Err(error) = result {
-        eprintln!("error: {}: {error}", name.display());
-        return ExitCode::from(2);
+    match result {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("error: {name}: {error}");
+            ExitCode::from(2)
+        }
     }
-    ExitCode::SUCCESS
 }
 
-/// Replaces this process with the task, or prints the task's help.
-fn run(task: Task, args: &[OsString]) -> io::Result<()> {
+/// Runs a task, and returns true if it succeeded. A script or package replaces this process.
+fn run(task: Task, args: &[String]) -> io::Result<bool> {
+    let workspace = Workspace::from_environment()?;
     let mut command = match task {
-        Task::Script(script) | Task::Test(script) if args.iter().any(is_help) => {
-            return print_leading_comment(&root().join(script));
+        Task::Check => return check::main(&workspace, args),
+        Task::Script(script) | Task::Test(script) if args.iter().any(|arg| is_help(arg)) => {
+            return print_leading_comment(&workspace.root.join(script)).map(|()| true);
         }
-        Task::Script(script) => Command::new(root().join(script)),
+        Task::Script(script) => Command::new(workspace.root.join(script)),
         Task::Test(script) => {
-            let mut command = Command::new(root().join(script));
-            command.env("SQUALL", find_or_build_squall()?);
-            command
+            workspace.build_release()?;
+            workspace.command(workspace.root.join(script))
         }
         Task::Package(package) => {
-            let mut command = Command::new("cargo");
+            let mut command = workspace.command("cargo");
             command.args(["run", "--locked", "--release", "--package", package, "--"]);
             command
         }
     };
     Err(command.args(args).exec())
-}
-
-fn find_or_build_squall() -> io::Result<PathBuf> {
-    if let Some(binary) = env::var_os("SQUALL") {
-        return std::path::absolute(binary);
-    }
-    let build = ["build", "--locked", "--release", "--features", "all", "--bin", "squall"];
-    if !Command::new("cargo").args(build).current_dir(root()).status()?.success() {
-        return Err(io::Error::other("cannot build `squall`"));
-    }
-    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    Ok(root().join(target).join("release/squall"))
 }
 
 fn print_tasks() {
@@ -112,10 +108,6 @@ fn print_leading_comment(script: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn is_help(arg: &OsString) -> bool {
+fn is_help(arg: &str) -> bool {
     arg == "--help" || arg == "-h"
-}
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }

@@ -37,10 +37,8 @@ variants:
   django: {system: {environment: {PROGRAM: django}}}
   dnsmasq: {system: {environment: {PROGRAM: dnsmasq}}}
   etcd: {system: {environment: {PROGRAM: etcd}}}
-  fastify: {system: {environment: {PROGRAM: fastify}}}
   galera: {system: {environment: {PROGRAM: galera}}}
   influxdb: {system: {environment: {PROGRAM: influxdb}}}
-  koa: {system: {environment: {PROGRAM: koa}}}
   lighttpd-php: {system: {environment: {PROGRAM: lighttpd-php}}}
   mariadb: {system: {environment: {PROGRAM: mariadb}}}
   memcached: {}
@@ -51,7 +49,6 @@ variants:
   puma: {system: {environment: {PROGRAM: puma}}}
   rabbitmq: {system: {environment: {PROGRAM: rabbitmq}}}
   redis-cluster: {system: {environment: {PROGRAM: redis-cluster}}}
-  sanic: {system: {environment: {PROGRAM: sanic}}}
   tomcat: {system: {environment: {PROGRAM: tomcat}}}
   unbound: {system: {environment: {PROGRAM: unbound}}}
   varnish: {system: {environment: {PROGRAM: varnish}}}

@@ -9,7 +9,7 @@ set -eu
 members=${1:-3}
 seconds=${2:-30}
 port=${PORT:-27580}
-node=${NODE:-target/debug/squall-service}
+node=${SQUALL_SERVICE:-target/debug/squall-service}
 directory=$(mktemp -d)
 pids=
 stop() {
@@ -47,8 +47,7 @@ eval "kill -STOP \$pid$last"
 sleep $((seconds / 8))
 eval "kill -CONT \$pid$last"
 while kill -0 "$workload" 2>/dev/null && ! grep -q '"op":"end"' "$directory/lines"; do sleep 1; done
-cp "$directory/lines" "${LINES:-$directory/kept}"
 kill "$workload"
 wait "$workload"
 
-SQUALL_ETCD_WORKLOAD_LOG=$directory/lines cargo test -q -p squall-ha-counter-invariants --test it -- --ignored --nocapture
+SQUALL_ETCD_WORKLOAD_LOG=$directory/lines tests/ignored.sh invariants_pass_on_real_etcd --nocapture

@@ -306,7 +306,7 @@ async fn final_read_combines_paginated_results() {
 /// ```
 #[tokio::test]
 #[ignore = "needs the PostgreSQL that SQUALL_PG names"]
-async fn workload_logs_same_events_against_real_postgres() {
+async fn workload_logs_same_events_on_real_postgres() {
     let address: SocketAddr = std::env::var("SQUALL_PG").unwrap().parse().unwrap();
     query_value(address, "DROP TABLE IF EXISTS witness").await;
     let witness = start_workload(&[("pg0", address)], &[]).await;

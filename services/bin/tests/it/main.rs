@@ -3,7 +3,6 @@
 
 mod agents;
 mod command;
-#[path = "../../../emulators/patroni/tests/it/support/drill.rs"]
 mod drill;
 mod driver;
 #[path = "../../../emulators/patroni/tests/it/support/etcd.rs"]

@@ -1,4 +1,3 @@
-# apache2
 # A proxy in front of another machine.
 one() {
     m=/usr/lib/apache2/modules

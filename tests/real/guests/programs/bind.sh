@@ -1,4 +1,3 @@
-# bind9 dnsutils
 one() {
     mkdir -p /tmp/bind && cd /tmp/bind
     printf '$TTL 60\n@ IN SOA one. root. 1 60 60 60 60\n@ IN NS one.\nwww IN A 10.9.8.7\n' >zone

@@ -1,4 +1,3 @@
-# caddy
 # A proxy in front of two machines.
 one() {
     export HOME=/tmp

@@ -1,4 +1,3 @@
-# pypi:celery pypi:packaging pypi:redis redis-server
 # Tasks over Redis on another machine.
 app() {
     cat >/tmp/tasks.py <<END

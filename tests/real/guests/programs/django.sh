@@ -1,4 +1,3 @@
-# gunicorn python3-django
 # With SQLite, in two processes.
 one() {
     cat >/tmp/app.py <<END

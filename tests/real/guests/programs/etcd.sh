@@ -1,4 +1,3 @@
-# etcd-server etcd-client
 # Three members.
 member() {
     exec etcd --name $1 --data-dir /tmp/data --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://$1:2379 \

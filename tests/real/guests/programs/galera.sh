@@ -1,4 +1,3 @@
-# mariadb-server galera-4 rsync
 # Two nodes, of which one joins the other.
 node() {
     own=$1 && shift

@@ -1,4 +1,3 @@
-# influxdb
 one() {
     export INFLUXDB_META_DIR=/tmp/meta INFLUXDB_DATA_DIR=/tmp/data INFLUXDB_DATA_WAL_DIR=/tmp/wal INFLUXDB_REPORTING_DISABLED=true HOME=/tmp
     exec influxd run -config /dev/null

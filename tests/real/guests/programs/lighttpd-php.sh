@@ -1,4 +1,3 @@
-# lighttpd php-fpm
 # PHP on another machine.
 one() {
     echo 'server.port = 80 server.document-root = "/tmp" server.modules = ("mod_fastcgi") fastcgi.server = (".php" => (("host" => "two", "port" => 9000, "check-local" => "disable")))' |

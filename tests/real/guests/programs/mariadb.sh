@@ -1,4 +1,3 @@
-# mariadb-server
 one() {
     [ -e /tmp/data/mysql ] || mariadb-install-db --user=root --datadir=/tmp/data --auth-root-authentication-method=normal >/dev/null
     printf 'create user if not exists a;\ngrant all on *.* to a;\ncreate database if not exists d;\n' >/tmp/init

@@ -1,4 +1,3 @@
-# mosquitto mosquitto-clients
 one() {
     printf 'listener 1883\nallow_anonymous true\nuser root\n' >/tmp/conf
     exec mosquitto -c /tmp/conf

@@ -1,4 +1,3 @@
-# nats-server
 # A cluster of three.
 member() {
     exec nats-server --cluster_name c --cluster nats://0.0.0.0:6222 --routes nats://one:6222,nats://two:6222,nats://three:6222

@@ -1,4 +1,3 @@
-# slapd ldap-utils
 one() {
     mkdir -p /tmp/db
     printf 'include /etc/ldap/schema/core.schema\nmodulepath /usr/lib/ldap\nmoduleload back_mdb\npidfile /tmp/pid\ndatabase mdb\nmaxsize 1000000\nsuffix "dc=a"\nrootdn "cn=root,dc=a"\nrootpw x\ndirectory /tmp/db\n' >/tmp/conf

@@ -1,4 +1,3 @@
-# pgbouncer postgresql
 # PostgreSQL on another machine.
 one() {
     printf '[databases]\n* = host=two user=postgres\n[pgbouncer]\nlisten_addr=*\nauth_type=any\nuser=postgres\n' >/tmp/ini

@@ -1,4 +1,3 @@
-# puma ruby-sinatra
 # With threads.
 one() {
     printf 'require "sinatra/base"\nclass App < Sinatra::Base\nset :host_authorization, {}\nget("/") { sleep 0.01; "hi #{rand}" }\nend\nrun App\n' >/tmp/config.ru

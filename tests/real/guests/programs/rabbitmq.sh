@@ -1,4 +1,3 @@
-# rabbitmq-server python3-pika
 one() {
     export HOME=/tmp RABBITMQ_NODENAME=rabbit@one RABBITMQ_MNESIA_BASE=/tmp/mnesia RABBITMQ_LOG_BASE=/tmp RABBITMQ_LOGS=-
     export RABBITMQ_CONFIG_FILE=/tmp/rabbitmq.conf

@@ -1,4 +1,3 @@
-# redis-server
 # Three masters with a third of the keys each.
 member() { exec redis-server --cluster-enabled yes --protected-mode no --bind 0.0.0.0 --dir /tmp --appendonly yes; }
 one() {

@@ -1,4 +1,3 @@
-# tomcat10
 one() {
     export CATALINA_BASE=/tmp/tomcat CATALINA_HOME=/usr/share/tomcat10
     mkdir -p /tmp/tomcat/logs /tmp/tomcat/temp /tmp/tomcat/webapps/ROOT /tmp/tomcat/work /tmp/tomcat/conf

@@ -1,4 +1,3 @@
-# zookeeper python3-kazoo
 # An ensemble of three.
 member() {
     mkdir -p /tmp/data && echo $1 >/tmp/data/myid

@@ -67,7 +67,7 @@ async fn api_responses_on_real_postgres_match_emulated_postgres() {
 /// ```
 #[tokio::test]
 #[ignore = "needs a real PostgreSQL"]
-async fn service_runs_for_a_minute_against_real_postgres() {
+async fn service_runs_for_a_minute_on_real_postgres() {
     let string = connection_string(database());
     let limits = [
         ("STATEMENT_TIMEOUT_MS", "1500"),

@@ -3,8 +3,5 @@
 
 mod config;
 mod dcs;
-#[path = "support/drill.rs"]
-mod drill;
 #[path = "support/etcd.rs"]
 mod etcd;
-mod real;

@@ -46,8 +46,8 @@ fn every_feature_is_resolved_reported_or_rejected_as_expected() {
 fn projects_match_docker_compose_config() {
     let mut failures = Vec::new();
     for case in cases() {
-        let mut command = Command::new("docker");
-        command.args(["compose", "config"]).current_dir(Path::new(&case.file).parent().unwrap());
+        let mut command = Command::new("docker-compose");
+        command.arg("config").current_dir(Path::new(&case.file).parent().unwrap());
         let output = command.env_clear().envs(compose::inherited_environment()).output().unwrap();
         if output.status.success() == case.expected("invalid").is_some() {
             let error = String::from_utf8_lossy(&output.stderr);

@@ -88,7 +88,7 @@ impl Etcd {
 
 #[test]
 #[ignore = "needs an empty etcd: SQUALL_ETCD=http://…"]
-fn store_responses_match_real_etcd() {
+fn store_responses_match_those_on_real_etcd() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(compare(&std::env::var("SQUALL_ETCD").unwrap()));
 }

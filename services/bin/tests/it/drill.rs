@@ -1,5 +1,4 @@
-//! A lifecycle test of two servers driven by [`ManagedPostgres`], shared by real and emulated
-//! PostgreSQL.
+//! A lifecycle test of two servers driven by [`ManagedPostgres`].
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,0 +1,39 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 210
+    container:
+      # The tag matches `rust-version` in Cargo.toml.
+      image: rust:1.95-bookworm
+      # Guests need namespaces, mounts and ptrace. The inner Docker daemon cannot store images on an overlay filesystem.
+      options: --privileged --init --volume /var/lib/docker
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Start Docker
+        run: |
+          apt-get update -q
+          apt-get install -y -q --no-install-recommends docker.io
+          setsid dockerd >/var/log/dockerd.log 2>&1 &
+      - run: cargo xtask check nightly --install
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: target/checks/*.log

@@ -1,0 +1,68 @@
+//! Runs the commands of checks in one environment, with a timeout and a log.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{env, io};
+
+use super::journal::Outcome;
+use crate::workspace::Workspace;
+
+pub(super) struct Shell<'a> {
+    workspace: &'a Workspace,
+    /// Holds logs, journals and the programs from conda-forge.
+    pub(super) directory: PathBuf,
+    path: OsString,
+    is_verbose: bool,
+}
+
+impl<'a> Shell<'a> {
+    pub(super) fn new(workspace: &'a Workspace, is_verbose: bool) -> io::Result<Self> {
+        let directory = workspace.target.join("checks");
+        fs::create_dir_all(&directory)?;
+        let mut path = directory.join("conda/bin:").into_os_string();
+        path.push(env::var_os("PATH").unwrap_or_default());
+        path.push(":/usr/sbin");
+        Ok(Self { workspace, directory, path, is_verbose })
+    }
+
+    /// Returns a command that runs a Bash script in the workspace root, and is terminated after
+    /// `timeout` or when this process exits.
+    ///
+    /// `timeout(1)` starts a process group and forwards SIGTERM to it. Ctrl-C does not reach that
+    /// group, hence the parent-death signal. `env` resets signals that `nohup` and `&` ignore.
+    pub(super) fn command(&self, script: &str, timeout: Duration) -> Command {
+        let mut command = self.workspace.command("setpriv");
+        command.args(["--pdeathsig=TERM", "env", "--default-signal", "timeout", "--kill-after=60"]);
+        command.arg(timeout.as_secs_f64().to_string());
+        command.args(["bash", "-euo", "pipefail", "-c", script]).stdin(Stdio::null());
+        // With `CI`, a test fails instead of skipping itself if a program is missing.
+        command.current_dir(&self.workspace.root).env("PATH", &self.path).env("CI", "true");
+        command
+    }
+
+    /// Runs a script and writes its output to `log`.
+    pub(super) fn run(&self, script: &str, timeout: Duration, log: &Path) -> io::Result<Outcome> {
+        // The output is not piped, because a daemon that inherits a pipe would keep it open.
+        let file = File::create(log)?;
+        let start = Instant::now();
+        let mut child =
+            self.command(script, timeout).stdout(file.try_clone()?).stderr(file).spawn()?;
+        if self.is_verbose {
+            let pid = format!("--pid={}", child.id());
+            let mut tail =
+                Command::new("tail").args(["--lines=+1", "-f", &pid]).arg(log).spawn()?;
+            child.wait()?;
+            tail.wait()?;
+        }
+        Ok(if child.wait()?.success() {
+            Outcome::Passed
+        } else if start.elapsed() >= timeout {
+            Outcome::TimedOut
+        } else {
+            Outcome::Failed
+        })
+    }
+}

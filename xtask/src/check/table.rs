@@ -1,0 +1,523 @@
+//! Every check of the project. A timeout is several times the duration on two cores.
+
+use std::time::Duration;
+
+use super::needs::Need::{self, Conda, Condition, Debian, Python};
+use super::needs::SQUALL;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Tier {
+    /// Runs on every push, from `.ci/run`.
+    Push,
+    /// Takes at most two hours on two cores, after the release build.
+    Nightly,
+    /// Runs before a release: QEMU, clusters, published images and long sweeps.
+    Release,
+}
+
+impl Tier {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Push => "push",
+            Self::Nightly => "nightly",
+            Self::Release => "release",
+        }
+    }
+}
+
+pub(super) struct Check {
+    pub(super) name: &'static str,
+    pub(super) summary: &'static str,
+    pub(super) tier: Tier,
+    pub(super) needs: &'static [&'static [Need]],
+    pub(super) timeout: Duration,
+    /// A script for `bash -euo pipefail`, run in the workspace root.
+    pub(super) command: &'static str,
+}
+
+impl Check {
+    pub(super) fn needs(&self) -> impl Iterator<Item = Need> {
+        self.needs.iter().copied().flatten().copied()
+    }
+}
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        name: "format",
+        summary: "The code is formatted",
+        tier: Tier::Push,
+        needs: &[],
+        timeout: Duration::from_mins(5),
+        command: "cargo fmt --all --check",
+    },
+    Check {
+        name: "test",
+        summary: "The README's test command, with every program that a test uses",
+        tier: Tier::Push,
+        needs: &[TEST_PROGRAMS],
+        timeout: Duration::from_mins(45),
+        // Some tests read the metadata of all dependencies, including those of other platforms.
+        command: "cargo fetch --locked; cargo test --workspace",
+    },
+    Check {
+        name: "lints",
+        summary: "Clippy on all targets and on the default features, and links in rustdoc",
+        tier: Tier::Nightly,
+        needs: &[],
+        timeout: Duration::from_mins(30),
+        command: r#"
+            cargo clippy --locked --workspace --all-targets -- -D warnings
+            cargo clippy --locked -- -D warnings
+            RUSTDOCFLAGS="--cfg tokio_unstable -D warnings" cargo doc --locked --workspace --no-deps"#,
+    },
+    Check {
+        name: "slow-tests",
+        summary: "The ignored tests, except those that need a running server or a download",
+        tier: Tier::Nightly,
+        needs: &[TEST_PROGRAMS, SLOW_TEST_PROGRAMS],
+        timeout: Duration::from_mins(60),
+        command: "tests/ignored.sh --skip on_real_postgres --skip on_real_etcd --skip porcupine:: --skip fixture_",
+    },
+    Check {
+        name: "schema",
+        summary: "Every scenario file is valid for a standard JSON Schema validator",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, YAML, Python("jsonschema", "python3-jsonschema")]],
+        timeout: Duration::from_mins(5),
+        command: r#""$SQUALL" schema | /usr/bin/python3 tests/schema.py"#,
+    },
+    Check {
+        name: "scenarios",
+        summary: "Every scenario and variant has its expected result, and the README tables show it",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL], PROMETHEUS],
+        timeout: Duration::from_mins(45),
+        command: r#""$SQUALL" matrix scenarios --base --columns requests; xtask/docs.sh --check"#,
+    },
+    Check {
+        name: "outages",
+        summary: "Every outage fails as declared, and passes with its fix",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL], OUTAGE_PROGRAMS],
+        timeout: Duration::from_mins(45),
+        command: r#""$SQUALL" matrix examples/outages --base --columns requests"#,
+    },
+    Check {
+        name: "sweeps",
+        summary: "The reference systems pass with new seeds each day",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, PYTHON], PROMETHEUS],
+        timeout: Duration::from_mins(30),
+        command: r#"
+            "$SQUALL" sweep scenarios/postgres-compose/kill-follower.yaml --seeds 0..200
+            xtask/sweep.py --minutes 5"#,
+    },
+    Check {
+        name: "false-alarms",
+        summary: "The scenarios that detect injected bugs pass without a bug",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL]],
+        timeout: Duration::from_mins(20),
+        command: r#""$SQUALL" matrix tests/injected-bugs --seeds 0..20 --columns requests"#,
+    },
+    Check {
+        name: "determinism",
+        summary: "A trace with guests depends only on the seed, not on the run, directory or user",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT, Debian("newuidmap", "uidmap"), MONGODB], SHOP_PROGRAMS],
+        timeout: Duration::from_mins(20),
+        command: r#"
+            sim/guest/tests/seeds/twice.sh 0..200
+            tests/same-place.sh
+            "$SQUALL" run sim/guest/tests/mongodb/replica-set.yaml --check-determinism"#,
+    },
+    Check {
+        name: "races",
+        summary: "Sweeps find a data race in five languages, and shrink it to one preemption",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, CC, GO, JDK, PYTHON]],
+        timeout: Duration::from_mins(20),
+        command: "sim/guest/tests/races/shrunk.sh",
+    },
+    Check {
+        name: "lost-writes",
+        summary: "Sweeps find lost writes in Redis, RabbitMQ and PostgreSQL",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, REDIS, SENTINEL, RABBITMQ, PIKA, POSTGRES, PSYCOPG]],
+        timeout: Duration::from_mins(45),
+        command: "tests/losses.py",
+    },
+    Check {
+        name: "power-loss",
+        summary: "PostgreSQL and etcd lose acknowledged writes only if they do not sync",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ETCD, POSTGRES, PSYCOPG]],
+        timeout: Duration::from_mins(20),
+        command: r#""$SQUALL" matrix tests/real/power-loss --base --columns requests"#,
+    },
+    Check {
+        name: "real-programs",
+        summary: "The reference systems pass with each emulator replaced by the real program",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, NGINX, HAPROXY, POSTGRES, ETCD, PATRONI], PROMETHEUS],
+        timeout: Duration::from_mins(30),
+        command: "tests/real/reference-systems.sh",
+    },
+    Check {
+        name: "nginx",
+        summary: "The emulator behaves as nginx does",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, NGINX, PYTHON]],
+        timeout: Duration::from_mins(15),
+        command: "xtask/directives/compare.py nginx; services/emulators/nginx/differential/compare.py",
+    },
+    Check {
+        name: "haproxy",
+        summary: "The emulator behaves as HAProxy does",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, HAPROXY, PYTHON]],
+        timeout: Duration::from_mins(15),
+        command: "
+            xtask/directives/compare.py haproxy
+            python3 services/emulators/haproxy/differential/compare.py
+            python3 services/emulators/haproxy/differential/http_mode.py",
+    },
+    Check {
+        name: "postgres",
+        summary: "The emulator behaves as PostgreSQL does, and services work with both",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT, POSTGRES]],
+        timeout: Duration::from_mins(30),
+        command: r#"
+            services/emulators/postgres/differential/psql.sh
+            pg_virtualenv -t -i --auth=trust sh -c 'SQUALL_PG=127.0.0.1:$PGPORT tests/ignored.sh on_real_postgres --test-threads=1'"#,
+    },
+    Check {
+        name: "etcd",
+        summary: "The emulator behaves as etcd does, and the invariants pass on etcd",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, CURL, ETCD, Debian("etcdctl", "etcd-client")]],
+        timeout: Duration::from_mins(30),
+        command: "
+            sh services/emulators/etcd/differential/run.sh
+            services/emulators/etcd/differential/store.sh
+            services/apps/etcd-workload/tests/real.sh",
+    },
+    Check {
+        name: "patroni",
+        summary: "The emulator behaves as Patroni does, and Patroni works with the etcd emulator",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT, PATRONI, POSTGRES, ETCD, CURL, PYTHON]],
+        timeout: Duration::from_mins(20),
+        command: r#"
+            cd services/emulators/patroni/differential
+            ./rest.sh "$SQUALL_SERVICE patroni" | diff rest.patroni.txt -
+            export ETCD="$SQUALL_SERVICE etcd"
+            ./rest.sh patroni | diff rest.patroni.txt -
+            QUESTIONS=kill.sh ./rest.sh patroni | grep 'pg1 leads'"#,
+    },
+    Check {
+        name: "pages",
+        summary: "The HTML reports and SplitDim's page work in Chromium",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, Debian("chromium", "chromium"), NODE, Debian("npm", "npm"), CURL]],
+        timeout: Duration::from_mins(10),
+        command: "sim/report/tests/page/run.sh; services/apps/splitdim/tests/page/run.sh",
+    },
+    Check {
+        name: "docker",
+        summary: "Every fault has its effect on Docker, and the main reference scenario passes there",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, ROOT], DOCKER],
+        timeout: Duration::from_mins(45),
+        command: r#"
+            "$SQUALL" run tests/real/docker.yaml --on docker
+            "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker"#,
+    },
+    Check {
+        name: "packages",
+        summary: "The crates, the release archive and the GitHub action can be installed",
+        tier: Tier::Nightly,
+        needs: &[&[SQUALL, CURL, YAML, Debian("dpkg-deb", "dpkg")]],
+        timeout: Duration::from_mins(15),
+        command: "
+            cargo package --locked --allow-dirty --workspace --no-verify \
+                --exclude '*-example' --exclude squall-tests --exclude squall-calibrate --exclude xtask
+            xtask/release.sh
+            /usr/bin/python3 tests/real/action.py",
+    },
+    Check {
+        name: "long-sweeps",
+        summary: "An hour of sweeps, and more seeds of the outages and of the injected bugs' scenarios",
+        tier: Tier::Release,
+        needs: &[&[SQUALL], PROMETHEUS, OUTAGE_PROGRAMS],
+        timeout: Duration::from_hours(5),
+        command: r#"
+            xtask/sweep.py --minutes 60
+            "$SQUALL" matrix examples/outages --base --seeds 2..6 --columns requests
+            "$SQUALL" matrix tests/injected-bugs --seeds 20..200 --columns requests"#,
+    },
+    Check {
+        name: "same-trace",
+        summary: "Every scenario has the same trace in debug and release builds",
+        tier: Tier::Release,
+        needs: &[&[SQUALL], PROMETHEUS],
+        timeout: Duration::from_hours(3),
+        command: "tests/same-trace.sh",
+    },
+    Check {
+        name: "tested-programs",
+        summary: "The book's tested programs recover from a kill and a partition, deterministically",
+        tier: Tier::Release,
+        needs: &[&[SQUALL], OUTAGE_PROGRAMS, TESTED_PROGRAMS],
+        timeout: Duration::from_hours(2),
+        command: "tests/real/guests.sh",
+    },
+    Check {
+        name: "published-bugs",
+        summary: "The shrunk scenarios of published bugs fail, and pass with the fixes",
+        tier: Tier::Release,
+        needs: &[&[SQUALL, YAML], DOCKER],
+        timeout: Duration::from_hours(2),
+        command: r#"
+            export SQUALL_PULL=missing
+            /usr/bin/python3 examples/bugs/run.py replay
+            "$SQUALL" run examples/jetstream/scenario.yaml --variant default
+            "$SQUALL" sweep examples/jetstream/scenario.yaml --seeds 1..11"#,
+    },
+    Check {
+        name: "porcupine",
+        summary: "The linearizability checker agrees with Porcupine on its test data",
+        tier: Tier::Release,
+        needs: &[&[Debian("git", "git")]],
+        timeout: Duration::from_mins(30),
+        command: r#"
+            export PORCUPINE_DIR=${PORCUPINE_DIR:-$PWD/target/porcupine}
+            [ -d "$PORCUPINE_DIR" ] || git clone --depth 1 https://github.com/anishathalye/porcupine "$PORCUPINE_DIR"
+            tests/ignored.sh porcupine::"#,
+    },
+    Check {
+        name: "outside-workspace",
+        summary: "The book's Rust tutorial, the fuzz targets and all documentation examples build",
+        tier: Tier::Release,
+        needs: &[&[Debian("git", "git"), Debian("c++", "g++"), PYTHON]],
+        timeout: Duration::from_hours(1),
+        command: "
+            tests/outside-crate.py
+            cargo check --manifest-path fuzz/Cargo.toml
+            cargo test --locked --workspace --doc",
+    },
+    Check {
+        name: "real-sockets",
+        summary: "Services and emulators serve real clients, and the store survives SIGKILL",
+        tier: Tier::Release,
+        needs: &[&[SQUALL, POSTGRES, NGINX, HAPROXY, CURL, Debian("wrk", "wrk")]],
+        timeout: Duration::from_mins(45),
+        command: "
+            tests/real/run.sh
+            cargo build --locked --release --features all --example transfers
+            scenarios/splitdim/real/kill-store.sh",
+    },
+    Check {
+        name: "docker-systems",
+        summary: "The other reference systems pass on Docker, and a redeploy matches the simulation",
+        tier: Tier::Release,
+        needs: &[&[SQUALL, ROOT, JDK, PYTHON, CURL], DOCKER],
+        timeout: Duration::from_hours(2),
+        command: r#"
+            for name in postgres-k8s/one-of-each-killed splitdim/store-killed-1s ha-counter/counter-killed \
+                weather-patroni/kill-leader; do
+                "$SQUALL" run "scenarios/$name.yaml" --on docker
+            done
+            scenarios/postgres-k8s/images/check.sh
+            xtask/startup/fit.py redeploy"#,
+    },
+    Check {
+        name: "apiserver",
+        summary: "The saved responses of the Kubernetes API server are current",
+        tier: Tier::Release,
+        needs: &[&[ETCD, OPENSSL, PYTHON, KUBECTL, Conda("kube-apiserver", "kubernetes-server=1.34")]],
+        timeout: Duration::from_mins(15),
+        command: "tests/real/apiserver.sh; git diff --exit-code sim/orchestrators/kubernetes/tests",
+    },
+    Check {
+        name: "cluster-sweep",
+        summary: "A sweep on a local cluster matches a local sweep, also after losing a pod or node",
+        tier: Tier::Release,
+        needs: &[&[
+            SQUALL,
+            ROOT,
+            BUSYBOX,
+            KUBECTL,
+            PYTHON,
+            Debian("containerd", "containerd"),
+            Debian("runc", "runc"),
+            Condition { what: "micromamba", probe: "command -v micromamba" },
+        ]],
+        timeout: Duration::from_hours(1),
+        command: "tests/real/cluster-sweep.py",
+    },
+    Check {
+        name: "kubernetes",
+        summary: "A reference scenario passes on kubectl's current cluster",
+        tier: Tier::Release,
+        needs: &[
+            &[SQUALL, KUBECTL, Condition { what: "a kubectl context", probe: "kubectl get nodes" }],
+            DOCKER,
+        ],
+        timeout: Duration::from_hours(1),
+        command: r#"
+            scenarios/postgres-k8s/images/build.sh
+            "$SQUALL" run scenarios/postgres-k8s/demo-failover.yaml --on kubernetes"#,
+    },
+    Check {
+        name: "arm64",
+        summary: "Trace hashes, guests and tests on arm64, under QEMU",
+        tier: Tier::Release,
+        needs: &[&[
+            SQUALL,
+            PYTHON,
+            Debian("aarch64-linux-gnu-gcc", "gcc-aarch64-linux-gnu"),
+            Debian("/usr/aarch64-linux-gnu/include/stdio.h", "libc6-dev-arm64-cross"),
+            Debian("fakeroot", "fakeroot"),
+            Debian("mke2fs", "e2fsprogs"),
+            Debian("qemu-aarch64", "qemu-user"),
+            Debian("qemu-system-aarch64", "qemu-system-arm"),
+            Debian("xz", "xz-utils"),
+        ]],
+        timeout: Duration::from_hours(12),
+        command: "xtask/arm64/main.sh",
+    },
+];
+
+const ROOT: Need = Condition { what: "root", probe: r#"[ "$(id -u)" = 0 ]"# };
+
+const BUSYBOX: Need = Debian("/bin/busybox", "busybox-static");
+const CC: Need = Debian("cc", "gcc");
+const COMPOSE: Need = Conda("docker-compose", "docker-compose>=5.3");
+const CURL: Need = Debian("curl", "curl");
+const ETCD: Need = Debian("etcd", "etcd-server");
+const FLASK: Need = Python("flask", "python3-flask");
+const GO: Need = Debian("go", "golang-go");
+const HAPROXY: Need = Debian("haproxy", "haproxy");
+const JDK: Need = Debian("javac", "default-jdk-headless");
+const KUBECTL: Need = Conda("kubectl", "kubernetes-client=1.34");
+const MONGODB: Need = Conda("mongod", "mongodb");
+const NGINX: Need = Debian("nginx", "nginx-light");
+const NODE: Need = Debian("node", "nodejs");
+const OPENSSL: Need = Debian("openssl", "openssl");
+const PATRONI: Need = Debian("patroni", "patroni");
+const PIKA: Need = Python("pika", "python3-pika");
+const POSTGRES: Need = Debian("/usr/lib/postgresql/15/bin/postgres", "postgresql-15");
+const PSYCOPG: Need = Python("psycopg2", "python3-psycopg2");
+const PYTHON: Need = Debian("/usr/bin/python3", "python3");
+const RABBITMQ: Need = Debian("rabbitmq-server", "rabbitmq-server");
+const REDIS: Need = Debian("redis-server", "redis-server");
+const SENTINEL: Need = Debian("redis-sentinel", "redis-sentinel");
+const YAML: Need = Python("yaml", "python3-yaml");
+
+const PROMETHEUS: &[Need] = &[
+    Debian("prometheus", "prometheus"),
+    Debian("prometheus-alertmanager", "prometheus-alertmanager"),
+    Debian("prometheus-postgres-exporter", "prometheus-postgres-exporter"),
+];
+
+const DOCKER: &[Need] = &[
+    Debian("dockerd", "docker.io"),
+    COMPOSE,
+    Debian("debugfs", "e2fsprogs"),
+    Debian("nft", "nftables"),
+    Debian("tc", "iproute2"),
+    Condition { what: "a running Docker daemon", probe: "docker info" },
+];
+
+/// The programs of `examples/guests`.
+const SHOP_PROGRAMS: &[Need] = &[NGINX, NODE, POSTGRES, PSYCOPG, REDIS];
+
+const TEST_PROGRAMS: &[Need] = &[
+    BUSYBOX,
+    CC,
+    CURL,
+    ETCD,
+    FLASK,
+    NGINX,
+    NODE,
+    OPENSSL,
+    POSTGRES,
+    REDIS,
+    Debian("/usr/include/stdio.h", "libc6-dev"),
+    Debian("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
+    Debian("docker-registry", "docker-registry"),
+    Debian("ip", "iproute2"),
+    Debian("killall", "psmisc"),
+    Debian("perl", "perl"),
+    Python("pytest", "python3-pytest"),
+];
+
+const SLOW_TEST_PROGRAMS: &[Need] = &[
+    COMPOSE,
+    GO,
+    HAPROXY,
+    JDK,
+    PATRONI,
+    Debian("/usr/share/nodejs/express", "node-express"),
+    Debian("objdump", "binutils"),
+    Python("fastapi", "python3-fastapi"),
+    Python("uvicorn", "python3-uvicorn"),
+    Conda("helm", "kubernetes-helm"),
+    Conda("k6", "k6"),
+    Conda("kustomize", "kustomize"),
+    Conda("traefik", "traefik"),
+];
+
+const OUTAGE_PROGRAMS: &[Need] = &[
+    ETCD,
+    FLASK,
+    PIKA,
+    POSTGRES,
+    PSYCOPG,
+    RABBITMQ,
+    REDIS,
+    SENTINEL,
+    Debian("celery", "celery"),
+    Debian("gunicorn", "gunicorn"),
+    Debian("mariadbd", "mariadb-server"),
+    Debian("pgbouncer", "pgbouncer"),
+    Python("aiohttp", "python3-aiohttp"),
+    Python("apscheduler", "python3-apscheduler"),
+    Python("asyncpg", "python3-asyncpg"),
+    Python("jwt", "python3-jwt"),
+    Python("pymysql", "python3-pymysql"),
+    Python("redis", "python3-redis"),
+    Python("sqlalchemy", "python3-sqlalchemy"),
+];
+
+/// The programs of `tests/real/guests/programs` that no outage uses.
+const TESTED_PROGRAMS: &[Need] = &[
+    CURL,
+    Debian("/usr/lib/galera", "galera-4"),
+    Debian("/usr/share/doc/ruby-sinatra", "ruby-sinatra"),
+    Debian("/usr/share/tomcat10", "tomcat10"),
+    Debian("/usr/share/zookeeper", "zookeeper"),
+    Debian("apache2", "apache2"),
+    Debian("caddy", "caddy"),
+    Debian("dig", "dnsutils"),
+    Debian("dnsmasq", "dnsmasq"),
+    Debian("etcdctl", "etcd-client"),
+    Debian("influxd", "influxdb"),
+    Debian("ldapsearch", "ldap-utils"),
+    Debian("lighttpd", "lighttpd"),
+    Debian("memcached", "memcached"),
+    Debian("mosquitto", "mosquitto"),
+    Debian("mosquitto_pub", "mosquitto-clients"),
+    Debian("named", "bind9"),
+    Debian("nats-server", "nats-server"),
+    Debian("php-fpm8.2", "php-fpm"),
+    Debian("puma", "puma"),
+    Debian("rsync", "rsync"),
+    Debian("slapd", "slapd"),
+    Debian("unbound", "unbound"),
+    Debian("varnishd", "varnish"),
+    Python("django", "python3-django"),
+    Python("kazoo", "python3-kazoo"),
+];
