@@ -43,8 +43,7 @@ impl Service {
     }
 
     async fn start_at(host: Host, endpoints: &str, mode: &str, env: &[(&str, &str)]) -> Self {
-        let any = "127.0.0.1:0".parse().unwrap();
-        let address = host.net.listen(any).unwrap().local_addr().unwrap();
+        let address = squall_testing::free_address();
         let mut launch = ProcessSpec {
             args: vec![format!("-server-addr={address}"), format!("-mode={mode}")],
             ..ProcessSpec::default()
@@ -362,8 +361,7 @@ async fn quorum_loss_fails_healthz_but_not_livez() {
 #[tokio::test]
 async fn service_starts_without_etcd_and_connects_later() {
     let host = Host::real();
-    let any = "127.0.0.1:0".parse().unwrap();
-    let address = host.net.listen(any).unwrap().local_addr().unwrap();
+    let address = squall_testing::free_address();
     let env = [("ETCD_TIMEOUT_MS", "200"), ("REQUEST_TIMEOUT_MS", "300")];
     let endpoints = format!("http://{address}");
     let service = Service::start_at(host.clone(), &endpoints, "coalesced", &env).await;

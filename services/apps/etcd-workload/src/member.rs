@@ -134,9 +134,8 @@ mod tests {
     /// `is_there` is false.
     async fn put(is_there: bool) -> CallFailure {
         let host = Host::real();
-        let listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = listener.local_addr().unwrap();
-        let _kept = is_there.then_some(listener);
+        let address = squall_testing::free_address();
+        let _listener = is_there.then(|| host.net.listen(address).unwrap());
         let endpoint =
             config::MemberEndpoint { name: "etcd0".to_owned(), uri: format!("http://{address}") };
         let timeout = Duration::from_millis(200);

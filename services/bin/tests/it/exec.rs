@@ -11,6 +11,7 @@ use axum::routing::get;
 use squall_host::Host;
 use squall_host::net::TcpListener;
 use squall_service::{exec, validate_command};
+use squall_testing::free_address;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 async fn http_server() -> SocketAddr {
@@ -49,12 +50,6 @@ async fn fixed_response_server(answer: &'static [u8]) -> SocketAddr {
     address
 }
 
-/// Returns an address with no listener.
-fn closed_port() -> SocketAddr {
-    let listener = Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    listener.local_addr().unwrap()
-}
-
 async fn shell(line: &str) -> i32 {
     let env = BTreeMap::from([("PORT".to_owned(), "1".to_owned())]);
     let command = ["sh", "-c", line].map(str::to_owned);
@@ -64,7 +59,7 @@ async fn shell(line: &str) -> i32 {
 #[tokio::test]
 async fn curl_and_wget_exit_statuses_match_the_real_tools() {
     let server = http_server().await;
-    let closed = closed_port();
+    let closed = free_address();
     let garbage = fixed_response_server(b"\x00\x01garbage\r\n\r\n").await;
     let cases = [
         (format!("curl -f http://{server}/health"), 0),
@@ -93,7 +88,7 @@ async fn curl_and_wget_exit_statuses_match_the_real_tools() {
 #[tokio::test]
 async fn nc_detects_open_and_closed_ports() {
     let server = http_server().await;
-    let closed = closed_port();
+    let closed = free_address();
     let (ip, open, shut) = (server.ip(), server.port(), closed.port());
     assert_eq!(shell(&format!("nc -z {ip} {open}")).await, 0);
     assert_eq!(shell(&format!("nc -zvw1 {ip} {shut}")).await, 1);
@@ -106,7 +101,7 @@ async fn pg_isready_distinguishes_accepting_rejecting_and_no_response() {
     let starting = fixed_response_server(b"E\0\0\0\x19SFATAL\0C57P03\0Mno\0\0").await;
     let silent = fixed_response_server(b"").await;
     for (server, status) in
-        [(accepting, 0), (refusing, 0), (starting, 1), (silent, 2), (closed_port(), 2)]
+        [(accepting, 0), (refusing, 0), (starting, 1), (silent, 2), (free_address(), 2)]
     {
         let line = format!("pg_isready -U postgres -d app -h {} -p {}", server.ip(), server.port());
         assert_eq!(shell(&line).await, status, "{line}");

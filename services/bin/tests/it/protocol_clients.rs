@@ -58,8 +58,7 @@ async fn health(
 #[tokio::test]
 async fn grpc_health_probe_exit_statuses_match_the_real_tool() {
     let server = grpc_server().await;
-    let closed =
-        Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap().local_addr().unwrap();
+    let closed = squall_testing::free_address();
     for (arguments, status) in [
         (format!("-addr={server} -service=users"), 0),
         (format!("--addr {server} --service users -v"), 0),

@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use squall_testing::free_address;
+
 /// A real TCP socket, with which the test connects to the service process.
 #[allow(clippy::disallowed_types)]
 type TcpStream = std::net::TcpStream;
@@ -48,11 +50,6 @@ fn pause() {
     std::thread::sleep(Duration::from_millis(20));
 }
 
-fn free_port() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("a bound socket")
-}
-
 fn get(address: SocketAddr) -> String {
     let begin = Instant::now();
     let mut stream = loop {
@@ -72,7 +69,7 @@ fn get(address: SocketAddr) -> String {
 
 #[test]
 fn service_serves_and_exits_cleanly_on_sigterm() {
-    let address = free_port();
+    let address = free_address();
     let text = format!(
         "events {{}}\nhttp {{\n  server {{\n    listen {address};\n    return 204;\n  }}\n}}\n"
     );
@@ -112,7 +109,7 @@ fn port_in_use_exits_with_1() {
 
 #[test]
 fn pg_isready_detects_server_start_and_stop() {
-    let address = free_port();
+    let address = free_address();
     let is_ready = || {
         Command::new(env!("CARGO_BIN_EXE_squall-service"))
             .args(["exec", "pg_isready", "-h", "127.0.0.1", "-p"])

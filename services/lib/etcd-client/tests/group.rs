@@ -105,9 +105,7 @@ async fn rejected_request_is_not_retried() {
 #[tokio::test]
 async fn down_member_is_skipped_and_used_after_recovery() {
     let host = Host::real();
-    // No parallel test binds this loopback address, so the port stays free.
-    let any = "127.0.0.2:0".parse().unwrap();
-    let closed = host.net.listen(any).unwrap().local_addr().unwrap();
+    let closed = squall_testing::free_address();
     let etcd = Scripted::new(|_| Fault::None);
     let (open, dies) = etcd.member(&host, 1).await;
     let client = client(&host, &[closed, open], long_limits());
@@ -123,8 +121,7 @@ async fn down_member_is_skipped_and_used_after_recovery() {
 #[tokio::test]
 async fn request_fails_as_not_applied_at_deadline_if_no_member_is_reachable() {
     let host = Host::real();
-    let any = "127.0.0.3:0".parse().unwrap();
-    let closed = host.net.listen(any).unwrap().local_addr().unwrap();
+    let closed = squall_testing::free_address();
     let client = client(&host, &[closed], long_limits());
     let soon = Deadline::after(Duration::from_millis(100));
     let put = client.put("key", "1", None, soon).await;

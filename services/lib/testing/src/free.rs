@@ -1,24 +1,29 @@
-//! Finds free ports for tests.
+//! Reserves loopback ports for tests.
 
-use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 
-use squall_host::{Host, Mutex};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::net::TcpSocket;
 
-/// Returns a loopback address whose port was free at the time of the call.
+/// Reserves a loopback TCP address until this process exits.
+///
+/// Connections to the address are refused until a server listens on it, and again after the server
+/// stops. The server, in this or another process, must set `SO_REUSEADDR`, as `Host`, tokio and the
+/// standard library do.
+///
+/// The reservation is a socket that is bound but does not listen. Linux does not assign its port to
+/// any process that binds port 0 or connects, but allows an explicit bind with `SO_REUSEADDR`.
 pub fn free_address() -> SocketAddr {
-    let any = (Ipv4Addr::LOCALHOST, 0).into();
-    loop {
-        let address = Host::real().net.listen(any).unwrap().local_addr().unwrap();
-        // The kernel may return a port again if the previous caller has not bound it yet.
-        if GIVEN.lock().insert(address.port()) {
-            return address;
-        }
-    }
+    // Each reservation holds a file descriptor, and the soft limit is often only 1,024.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    Box::leak(Box::new(socket)).local_addr().unwrap()
 }
 
-static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new()); // process-wide: all tests share the ports
-
+/// Returns the port of a [`free_address`].
 pub fn free_port() -> u16 {
     free_address().port()
 }

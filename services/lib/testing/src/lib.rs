@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `connection` | adapts any byte stream to a `TcpStream` |
 //! | `disk` | an in-memory disk with failures and power loss |
-//! | `free` | free addresses and ports |
+//! | `free` | reserves loopback ports |
 //! | `lines` | captures a program's output |
 //! | `programs` | checks for installed programs that a test needs |
 //! | `sockets` | records the socket options that a program sets |

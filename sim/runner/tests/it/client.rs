@@ -175,10 +175,7 @@ async fn timeout_and_refused_connection_are_recorded_as_different_failures() {
     assert_eq!(huge, HttpResult::Status(200));
     let missing = first(format!("get: 'http://{address}/nothing', think_time: 1s")).await;
     assert_eq!(missing, HttpResult::Status(404));
-    // A port that was just released refuses connections.
-    let listener = Host::real().net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let free = listener.local_addr().unwrap();
-    drop(listener);
+    let free = squall_testing::free_address();
     let refused = first(format!("get: 'http://{free}/', think_time: 1s")).await;
     assert_eq!(refused, HttpResult::Failure(Failure::Refused));
 }
@@ -359,8 +356,7 @@ async fn value_is_extracted_with_a_regex() {
 
 #[tokio::test]
 async fn failed_request_is_retried_and_each_attempt_recorded() {
-    let closed = Host::real().net.listen("127.0.0.1:0".parse().unwrap());
-    let address = closed.unwrap().local_addr().unwrap();
+    let address = squall_testing::free_address();
     let samples =
         run_client(&format!("get: 'http://{address}/', think_time: 1s, retries: 2")).await;
     let refused = HttpResult::Failure(Failure::Refused);

@@ -51,9 +51,7 @@ pub(crate) struct Service {
 /// Starts a store in `/data` and waits until it listens or exits.
 pub(crate) async fn start(disk: &TestDisk, env: &[(&str, &str)]) -> Service {
     let (host, lines) = host(disk);
-    let any = "127.0.0.1:0".parse().unwrap();
-    // Pick a free port by binding and releasing it.
-    let address = host.net.listen(any).unwrap().local_addr().unwrap();
+    let address = squall_testing::free_address();
     let listen = address.to_string();
     let mut all = vec![("LISTEN", &*listen), ("KVSTORE_DATA", "/data/")];
     all.extend(env);

@@ -171,9 +171,7 @@ async fn readiness_fails_but_requests_are_served_during_shutdown_delay() {
 #[tokio::test]
 async fn serves_on_real_sockets() {
     let host = Host::real();
-    let any = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let listen = any.local_addr().unwrap();
-    drop(any);
+    let listen = squall_testing::free_address();
     let launch = ProcessSpec {
         env: [("LISTEN".to_owned(), listen.to_string())].into(),
         ..ProcessSpec::default()

@@ -218,9 +218,7 @@ async fn queue_and_pool_stay_bounded_when_database_hangs() {
 async fn standby(of: SocketAddr) -> pg::Server {
     let disk = pg::disk::MemoryDisk::default();
     let (host, log) = pg::test_host(&disk);
-    let free = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = free.local_addr().unwrap();
-    drop(free);
+    let address = squall_testing::free_address();
     let (port, of) = (format!("port={}", address.port()), of.port().to_string());
     let args =
         ["-c", "listen_addresses=127.0.0.1", "-c", &port, "-c", "wal_retrieve_retry_interval=50ms"];

@@ -8,10 +8,10 @@ use squall_etcd::command::ReplicatedAction;
 use squall_etcd::config::ClusterState;
 use squall_etcd::consensus::ConsensusError;
 use squall_etcd::error::EtcdError;
-use squall_testing::next_random;
+use squall_testing::{free_port, next_random};
 
 use crate::support::{
-    free_port, get, leader, names, new_cluster, new_member, peek, put, put_action, start, until,
+    get, leader, names, new_cluster, new_member, peek, put, put_action, start, until,
 };
 
 /// Delay between retries.

@@ -26,7 +26,7 @@ impl Drop for Web {
 
 impl Web {
     async fn start(name: &'static str) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind(squall_testing::free_address()).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let seen = Arc::new(Mutex::new(Vec::new()));
         let notes = seen.clone();
@@ -141,9 +141,7 @@ async fn requests_are_balanced_and_server_connections_reused() {
 
 #[tokio::test]
 async fn failures_produce_haproxy_statuses_and_termination_codes() {
-    let mut gone = Web::start("gone").await;
-    let port = std::mem::replace(&mut gone.port, 0);
-    drop(gone);
+    let port = squall_testing::free_port();
     let web = Web::start("a").await;
     let proxy = Proxy::start(&format!(
         "defaults\n mode http\n log global\n option httplog\n timeout client 5s\n \

@@ -274,13 +274,19 @@ proptest! {
 #[ignore = "needs Debian's patroni and PostgreSQL 15"]
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)] // Runs Patroni as a subprocess.
 fn real_patroni_accepts_the_example_file() {
-    let _etcd = std::net::TcpListener::bind("127.0.0.1:12379").unwrap();
+    let etcd = squall_testing::free_address();
+    let _listener = std::net::TcpListener::bind(etcd).unwrap();
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     std::fs::create_dir(&data).unwrap();
     // The validator rejects a listen address that is not local.
     let text = EXAMPLE
-        .replace("listen: 10.0.10.5,127.0.0.1:5433", "listen: 127.0.0.1:15433")
+        .replace(
+            "listen: 10.0.10.5,127.0.0.1:5433",
+            &format!("listen: {}", squall_testing::free_address()),
+        )
+        .replace("0.0.0.0:18008", &squall_testing::free_address().to_string())
+        .replace("127.0.0.1:12379", &etcd.to_string())
         .replace("/tmp/squall-patroni-example/data", data.to_str().unwrap());
     let file = directory.path().join("patroni.yml");
     std::fs::write(&file, &text).unwrap();

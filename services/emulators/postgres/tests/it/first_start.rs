@@ -15,9 +15,7 @@ async fn server_accepts_only_unix_socket_connections_while_init_scripts_run() {
         [("/docker-entrypoint-initdb.d/1.sql", "CREATE TABLE t (a int); SELECT pg_sleep(0.3)")];
     for is_first in [true, false] {
         let (host, log) = test_host(&disk);
-        let free = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-        let address = free.local_addr().unwrap();
-        drop(free);
+        let address = squall_testing::free_address();
         let port = format!("port={}", address.port());
         let config = load(&["-c", "listen_addresses=127.0.0.1", "-c", &port], &[], &script);
         let (stop, shutdown) = Shutdown::new();

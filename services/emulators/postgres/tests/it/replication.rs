@@ -36,9 +36,7 @@ async fn primary(settings: &[&str]) -> Server {
 /// Starts a replica through the replica image's entrypoint, on a free port.
 async fn replica(disk: &MemoryDisk, of: SocketAddr, settings: &[&str]) -> Server {
     let (host, log) = support::test_host(disk);
-    let free = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = free.local_addr().unwrap();
-    drop(free);
+    let address = squall_testing::free_address();
     let port = format!("port={}", address.port());
     let mut args = vec!["-c", "listen_addresses=127.0.0.1", "-c", &port];
     args.extend(["-c", "wal_retrieve_retry_interval=50ms"]);

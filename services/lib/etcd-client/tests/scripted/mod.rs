@@ -106,10 +106,8 @@ impl Scripted {
 
     /// Starts a member on a free port. Aborting the handle closes all its connections.
     pub(crate) async fn member(&self, host: &Host, at: usize) -> (SocketAddr, AbortHandle) {
-        let any = "127.0.0.1:0".parse().unwrap();
-        let listener = host.net.listen(any).unwrap();
-        let address = listener.local_addr().unwrap();
-        (address, self.serve(listener, at))
+        let address = squall_testing::free_address();
+        (address, self.serve(host.net.listen(address).unwrap(), at))
     }
 
     /// Starts a member on `listener`.

@@ -65,8 +65,7 @@ impl Service {
     pub(crate) async fn start(leader: SocketAddr, env: &[(&str, &str)]) -> Self {
         let (real, log) = (Host::real(), OutputLines::default());
         let host = Host::new("weather", real.net, real.disk, StandardOutput::new(log.clone()));
-        let any = "127.0.0.1:0".parse().unwrap();
-        let address = host.net.listen(any).unwrap().local_addr().unwrap();
+        let address = squall_testing::free_address();
         let mut launch = ProcessSpec::default();
         let (string, url) = (connection_string(leader), format!("http://{address}"));
         let own = [

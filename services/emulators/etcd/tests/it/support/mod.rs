@@ -12,7 +12,7 @@ use squall_etcd::error::EtcdError;
 use squall_host::disk::Disk;
 use squall_host::output::StandardOutput;
 use squall_host::{Host, ProcessSpec, Shutdown, Trigger};
-use squall_testing::{OutputLines, TestDisk};
+use squall_testing::{OutputLines, TestDisk, free_port};
 use tokio::task::JoinHandle;
 
 /// A test member that can be restarted: its configuration, disk and log output.
@@ -29,18 +29,9 @@ pub(crate) struct Running {
     pub(crate) trigger: Trigger,
 }
 
-/// Returns ports that are currently free.
-fn ports(count: usize) -> Vec<u16> {
-    let net = Host::real().net;
-    let listen = |_| net.listen((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-    let listeners: Vec<_> = (0..count).map(listen).collect();
-    let port = |l: &squall_host::net::TcpListener| l.local_addr().unwrap().port();
-    listeners.iter().map(port).collect()
-}
-
 /// Creates the `count` members of a new cluster, without starting them.
 pub(crate) fn new_cluster(count: usize) -> Vec<TestMember> {
-    let ports = ports(count);
+    let ports: Vec<u16> = (0..count).map(|_| free_port()).collect();
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let initial: BTreeMap<String, Vec<String>> =
         ports.iter().enumerate().map(|(n, port)| (format!("m{n}"), vec![url(*port)])).collect();
@@ -70,10 +61,6 @@ pub(crate) fn new_member(
         ..Config::read(&ProcessSpec::default()).unwrap()
     };
     TestMember { config, disk: TestDisk::default(), lines: OutputLines::default(), running: None }
-}
-
-pub(crate) fn free_port() -> u16 {
-    ports(1)[0]
 }
 
 impl TestMember {

@@ -220,8 +220,8 @@ impl Server {
     }
 
     async fn start(kind: Kind, name: &'static str) -> Self {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
+        let address = squall_testing::free_address();
+        let listener = tokio::net::TcpListener::bind(address).await.unwrap();
         let healthy = Arc::new(AtomicBool::new(true));
         let health = healthy.clone();
         let serving = tokio::spawn(async move {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use squall_host::launch::MountedFile;
 use squall_host::output::StandardOutput;
 use squall_host::{Diagnostics, Files, Host, ProcessSpec, Program, Shutdown, Trigger};
-use squall_testing::{OutputLines, SocketOptions, free_port};
+use squall_testing::{OutputLines, SocketOptions, free_address, free_port};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -175,7 +175,7 @@ impl Drop for Upstream {
 
 impl Upstream {
     pub(crate) async fn start(does: Behavior) -> Self {
-        Self::start_on("127.0.0.1:0".parse().unwrap(), does).await
+        Self::start_on(free_address(), does).await
     }
 
     pub(crate) async fn start_on(address: SocketAddr, does: Behavior) -> Self {

@@ -81,8 +81,8 @@ pub(crate) fn test_host(disk: &MemoryDisk) -> (Host, OutputLines) {
 pub(crate) async fn start_on(disk: &MemoryDisk, args: &[&str], files: &[(&str, &str)]) -> Server {
     let config = load(args, &[], files);
     let (host, log) = test_host(disk);
-    let listener = host.net.listen("127.0.0.1:0".parse().unwrap()).unwrap();
-    let address = listener.local_addr().unwrap();
+    let address = squall_testing::free_address();
+    let listener = host.net.listen(address).unwrap();
     let (stop, shutdown) = Shutdown::new();
     let ended = tokio::spawn(postmaster::run_on(config, host.clone(), vec![listener], shutdown));
     let server = Server { address, host, disk: disk.clone(), log, stop, ended };
