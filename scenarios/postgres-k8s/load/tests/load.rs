@@ -19,7 +19,7 @@ fn directory(name: &str) -> PathBuf {
 }
 
 fn command(directory: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_squall-load"));
+    let mut command = squall_testing::command(env!("CARGO_BIN_EXE_squall-load"));
     command.args(args).current_dir(directory);
     command
 }
@@ -207,7 +207,7 @@ fn load_tool_prints_its_summary_when_interrupted() {
     reader.read_line(&mut first).unwrap();
     assert!(first.starts_with("[01] "), "{first}");
     let id = child.id().to_string();
-    Command::new("kill").args(["-INT", &id]).status().unwrap();
+    squall_testing::command("kill").args(["-INT", &id]).status().unwrap();
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     let message = err(&output);

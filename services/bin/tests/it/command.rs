@@ -1,9 +1,12 @@
 //! Tests the command-line interface of `squall-service`.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn run_binary(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_squall-service")).args(args).output().expect("the binary runs")
+    squall_testing::command(env!("CARGO_BIN_EXE_squall-service"))
+        .args(args)
+        .output()
+        .expect("the binary runs")
 }
 
 #[test]

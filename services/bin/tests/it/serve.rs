@@ -3,18 +3,15 @@
 use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Child, Output, Stdio};
 
-use squall_testing::free_address;
+use squall_testing::{command, free_address, wait_for};
 
 /// A real TCP socket, with which the test connects to the service process.
 #[allow(clippy::disallowed_types)]
 type TcpStream = std::net::TcpStream;
 #[allow(clippy::disallowed_types)]
 type TcpListener = std::net::TcpListener;
-
-const WAIT: Duration = Duration::from_secs(20);
 
 fn config(name: &str, text: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -23,7 +20,7 @@ fn config(name: &str, text: &str) -> PathBuf {
 }
 
 fn nginx(path: &PathBuf) -> Child {
-    Command::new(env!("CARGO_BIN_EXE_squall-service"))
+    command(env!("CARGO_BIN_EXE_squall-service"))
         .arg("nginx")
         .arg("-c")
         .arg(path)
@@ -33,33 +30,12 @@ fn nginx(path: &PathBuf) -> Child {
         .expect("the binary runs")
 }
 
-fn end(mut child: Child) -> Output {
-    let begin = Instant::now();
-    while child.try_wait().expect("the child process exists").is_none() {
-        if begin.elapsed() > WAIT {
-            child.kill().expect("the child process exists");
-        }
-        pause();
-    }
+fn end(child: Child) -> Output {
     child.wait_with_output().expect("the child process exists")
 }
 
-/// Sleeps briefly in real time, since this test does not run in a simulation.
-#[allow(clippy::disallowed_methods)]
-fn pause() {
-    std::thread::sleep(Duration::from_millis(20));
-}
-
 fn get(address: SocketAddr) -> String {
-    let begin = Instant::now();
-    let mut stream = loop {
-        match TcpStream::connect(address) {
-            Ok(stream) => break stream,
-            Err(error) if begin.elapsed() > WAIT => panic!("{address}: {error}"),
-            Err(_) => pause(),
-        }
-    };
-    stream.set_read_timeout(Some(WAIT)).expect("not zero");
+    let mut stream = wait_for("the server to listen", || TcpStream::connect(address).ok());
     let request = "GET / HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n";
     stream.write_all(request.as_bytes()).expect("the request is sent");
     let mut answer = String::new();
@@ -76,7 +52,7 @@ fn service_serves_and_exits_cleanly_on_sigterm() {
     let child = nginx(&config("serve.conf", &text));
     let answer = get(address);
     assert!(answer.starts_with("HTTP/1.1 204"), "{answer}");
-    let signalled = Command::new("kill")
+    let signalled = command("kill")
         .args(["-TERM", &child.id().to_string()])
         .status()
         .expect("kill(1) is everywhere");
@@ -111,7 +87,7 @@ fn port_in_use_exits_with_1() {
 fn pg_isready_detects_server_start_and_stop() {
     let address = free_address();
     let is_ready = || {
-        Command::new(env!("CARGO_BIN_EXE_squall-service"))
+        command(env!("CARGO_BIN_EXE_squall-service"))
             .args(["exec", "pg_isready", "-h", "127.0.0.1", "-p"])
             .arg(address.port().to_string())
             .status()
@@ -121,7 +97,7 @@ fn pg_isready_detects_server_start_and_stop() {
     assert_eq!(is_ready(), Some(2));
     let data = concat!(env!("CARGO_TARGET_TMPDIR"), "/pg-data");
     let _ = std::fs::remove_dir_all(data); // left over from an earlier run
-    let mut server = Command::new(env!("CARGO_BIN_EXE_squall-service"))
+    let mut server = command(env!("CARGO_BIN_EXE_squall-service"))
         .args(["postgres", "-c", "listen_addresses=127.0.0.1", "-c"])
         .arg(format!("port={}", address.port()))
         .env("POSTGRES_PASSWORD", "secret")
@@ -129,11 +105,7 @@ fn pg_isready_detects_server_start_and_stop() {
         .stderr(Stdio::null())
         .spawn()
         .expect("the binary runs");
-    let begin = Instant::now();
-    while is_ready() != Some(0) {
-        assert!(begin.elapsed() < WAIT, "never ready");
-        pause();
-    }
+    wait_for("the server to be ready", || (is_ready() == Some(0)).then_some(()));
     server.kill().expect("the child process exists");
     server.wait().expect("the child process exists");
     assert_eq!(is_ready(), Some(2));

@@ -6,6 +6,7 @@
 //! | `disk` | an in-memory disk with failures and power loss |
 //! | `free` | reserves loopback ports |
 //! | `lines` | captures a program's output |
+//! | `process` | runs isolated child processes with a deadline |
 //! | `programs` | checks for installed programs that a test needs |
 //! | `sockets` | records the socket options that a program sets |
 //! | [`conformance`] | a conformance suite for disk drivers |
@@ -18,12 +19,15 @@ mod connection;
 mod disk;
 mod free;
 mod lines;
+mod process;
 mod programs;
 mod sockets;
+mod sys;
 
 pub use connection::connection;
 pub use disk::{TestDisk, next_random};
 pub use free::{free_address, free_port};
 pub use lines::OutputLines;
+pub use process::{command, wait_for};
 pub use programs::{has_package, has_program, skip};
 pub use sockets::SocketOptions;

@@ -56,6 +56,7 @@ impl Project {
     fn squall(&self, args: &str) -> Output {
         let mut squall = command(&self.root, &args.split(' ').collect::<Vec<_>>());
         squall.env("HOME", &self.home).env("TOKEN", SECRET).env("DOCKER_PASSWORD", SECRET);
+        squall.env_remove("XDG_CACHE_HOME");
         let engine = self.home.join("docker");
         squall.envs(engine.exists().then_some(("SQUALL_ENGINES", &engine))).output().unwrap()
     }

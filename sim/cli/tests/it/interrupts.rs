@@ -3,10 +3,10 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, geteuid, kill_process};
+use squall_testing::wait_for;
 
 use crate::common::{err, had_real_programs};
 
@@ -27,15 +27,6 @@ fn processes(text: &str) -> Vec<String> {
     let entries = fs::read_dir("/proc").unwrap().flatten();
     let lines = entries.filter_map(|entry| fs::read_to_string(entry.path().join("cmdline")).ok());
     lines.filter(|line| line.contains(text)).collect()
-}
-
-#[allow(clippy::disallowed_methods)]
-fn wait_until(what: &str, is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !is_done() {
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 /// Returns the names of the guests' directories that `uid` owns in the shared `/dev/shm`.
@@ -63,10 +54,10 @@ fn interrupted_commands_leave_nothing_behind() {
         |duration| fs::write(&file, SCENARIO.replace("MARK", &mark).replace("DURATION", duration));
     fs::write(project.join("compose.yaml"), COMPOSE).unwrap();
     let squall = |args: &str| {
-        let mut command = Command::new("/proc/self/fd/0");
+        let mut command = squall_testing::command("/proc/self/fd/0");
         command.stdin(fs::File::open(env!("CARGO_BIN_EXE_squall")).unwrap());
         command.args(args.split(' ')).arg(&file).current_dir(&project).uid(uid);
-        command.env("TMPDIR", &temporary).env("HOME", "/nonexistent").env("SQUALL_ENGINES", "");
+        command.env("TMPDIR", &temporary).env("SQUALL_ENGINES", "");
         command.env("SQUALL_IMAGES", directory.path().join("images")).env("SQUALL_PULL", "never");
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -85,12 +76,12 @@ fn interrupted_commands_leave_nothing_behind() {
         ("shrink", Signal::KILL),
     ] {
         let child = squall(args).spawn().unwrap();
-        wait_until("the guest", || !processes(&format!("\0{mark}")).is_empty());
+        wait_for("the guest", || processes(&format!("\0{mark}")).pop());
         kill_process(Pid::from_child(&child), signal).unwrap();
         let output = child.wait_with_output().unwrap();
         assert_eq!(err(&output).contains("| started"), args.contains("--logs"), "{}", err(&output));
-        wait_until("all processes to exit", || {
-            processes(directory.path().to_str().unwrap()).is_empty()
+        wait_for("all processes to exit", || {
+            processes(directory.path().to_str().unwrap()).is_empty().then_some(())
         });
         assert_eq!(shared_files(uid), before, "{args}");
         assert_eq!(fs::read_dir(&temporary).unwrap().count(), 0, "{args}");

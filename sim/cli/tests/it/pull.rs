@@ -51,9 +51,7 @@ impl Project {
     /// Returns a command with the default pull policy. Other addresses than loopback are unreachable.
     fn command(&self, args: &str) -> Command {
         let mut command = command(&self.0, &Vec::from_iter(args.split(' ')));
-        for name in ["SQUALL_PULL", "NO_PROXY", "no_proxy", "SSL_CERT_DIR"] {
-            command.env_remove(name);
-        }
+        command.env_remove("SQUALL_PULL");
         command.env("ALL_PROXY", "http://127.0.0.1:1").env("SSL_CERT_FILE", "ca.pem");
         command.env("SQUALL_IMAGES", self.0.join("store")).env("DOCKER_CONFIG", &self.0);
         command.env("PATH", format!("{}:/usr/bin:/bin", self.0.display()));
@@ -274,7 +272,8 @@ fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
     let args = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key.pem \
         -out cert.pem -subj /CN=test -addext subjectAltName=DNS:registry.test \
         -addext basicConstraints=CA:FALSE";
-    let output = Command::new("openssl").args(args.split(' ')).current_dir(&project.0).output();
+    let output =
+        squall_testing::command("openssl").args(args.split(' ')).current_dir(&project.0).output();
     assert!(output.unwrap().status.success());
     let registry = Registry::start(&project.0, "tls: {certificate: cert.pem, key: key.pem}", "");
     publish_data(&registry);
@@ -283,7 +282,7 @@ fn https_registry_is_reached_through_a_proxy_and_its_certificate_is_verified() {
     for (certificates, expected) in [("ca.pem", "add its CA certificate"), ("cert.pem", "pulled ")]
     {
         let mut command = project.command("run s.yaml");
-        command.env_remove("ALL_PROXY").env_remove("all_proxy").env("SSL_CERT_FILE", certificates);
+        command.env_remove("ALL_PROXY").env("SSL_CERT_FILE", certificates);
         command.env("HTTPS_PROXY", format!("http://{}", proxy.address));
         assert_has(&text(&command.output().unwrap()), &[expected]);
     }

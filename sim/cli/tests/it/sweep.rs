@@ -3,11 +3,11 @@
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
-use std::time::{Duration, Instant};
-
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use squall_testing::wait_for;
 
 use crate::common::{self, NGINX, command, err, out, squall};
 
@@ -422,30 +422,13 @@ fn is_alive(pid: &str) -> bool {
     fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
 }
 
-fn wait_for<T>(what: &str, mut ready: impl FnMut() -> Option<T>) -> T {
-    let since = Instant::now();
-    loop {
-        if let Some(value) = ready() {
-            return value;
-        }
-        assert!(since.elapsed() < Duration::from_secs(120), "no {what}");
-        #[allow(clippy::disallowed_methods)] // waits for real processes
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
-fn send(signal: &str, pid: u32) {
-    let status = Command::new("kill").args([signal, &pid.to_string()]).status().unwrap();
-    assert!(status.success());
-}
-
 #[test]
 fn interrupted_sweep_prints_results_and_kills_children() {
-    for signal in ["-INT", "-TERM", "-HUP"] {
+    for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
         let directory = directory("interrupted");
         let (mut sweep, runs) = endless(&directory);
         assert_eq!(runs.len(), 3);
-        send(signal, sweep.id());
+        kill_process(Pid::from_child(&sweep), signal).unwrap();
         let status = sweep.wait().unwrap();
         let mut text = String::new();
         sweep.stdout.take().unwrap().read_to_string(&mut text).unwrap();
@@ -466,9 +449,9 @@ fn interrupted_sweep_prints_results_and_kills_children() {
 fn killed_sweep_leaves_no_children() {
     let (mut sweep, runs) = endless(&directory("killed"));
     assert_eq!(runs.len(), 3);
-    send("-KILL", sweep.id());
+    sweep.kill().unwrap();
     assert_eq!(sweep.wait().unwrap().code(), None);
-    wait_for("end of the runs", || (!runs.iter().any(|pid| is_alive(pid))).then_some(()));
+    wait_for("the runs to exit", || (!runs.iter().any(|pid| is_alive(pid))).then_some(()));
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn project(name: &str, services: &str, scenario: Option<&str>) -> PathBuf {
 /// Asserts the exit status and a part of the output. Returns false without guests.
 #[track_caller]
 fn check(project: &Path, args: &[&str], status: i32, part: &str) -> bool {
-    let output = command(project, args).env("SQUALL_ENGINES", "").output().unwrap();
+    let output = command(project, args).output().unwrap();
     let text = unwrapped(&(out(&output) + &err(&output)));
     let has_run = had_real_programs(&output);
     assert!(!has_run || (output.status.code() == Some(status) && text.contains(part)), "{text}");

@@ -1,8 +1,6 @@
 //! Tests the output of a failing test under `cargo test`, and that its replay command reproduces
 //! the run. Failing tests run in a child process, then again with the printed command.
 
-use std::process::Command;
-
 use squall::fault::kill;
 use squall::record::Event;
 use squall::{Host, Shutdown, Test, secs};
@@ -55,11 +53,9 @@ fn fixture_that_fails_under_generated_faults() {
 
 /// Runs a failing test of this file as Cargo would, and returns its output.
 fn failing(test: &str, env: &[(&str, &str)]) -> String {
-    let output = Command::new(std::env::current_exe().unwrap())
+    let output = squall_testing::command(std::env::current_exe().unwrap())
         .args(["--ignored", "--exact", test])
-        .env_remove("SQUALL_SEED")
-        .env_remove("SQUALL_SEEDS")
-        .env("RUST_BACKTRACE", "0")
+        .env("CARGO_PKG_NAME", env!("CARGO_PKG_NAME"))
         .envs(env.iter().copied())
         .output()
         .unwrap();

@@ -272,7 +272,7 @@ proptest! {
 /// `cargo test -p squall-patroni --test it config -- --ignored`
 #[test]
 #[ignore = "needs Debian's patroni and PostgreSQL 15"]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods)] // Runs Patroni as a subprocess.
+#[allow(clippy::disallowed_types)] // The real Patroni connects to this listener.
 fn real_patroni_accepts_the_example_file() {
     let etcd = squall_testing::free_address();
     let _listener = std::net::TcpListener::bind(etcd).unwrap();
@@ -292,11 +292,8 @@ fn real_patroni_accepts_the_example_file() {
     std::fs::write(&file, &text).unwrap();
     read(&text, &[]).unwrap();
     let validate = |file: &std::path::Path| {
-        let done = std::process::Command::new("patroni")
-            .arg("--validate-config")
-            .arg(file)
-            .output()
-            .unwrap();
+        let done =
+            squall_testing::command("patroni").arg("--validate-config").arg(file).output().unwrap();
         let output = String::from_utf8_lossy(&done.stdout).into_owned()
             + &String::from_utf8_lossy(&done.stderr);
         (done.status.code(), output)

@@ -19,12 +19,11 @@ pub(crate) fn directory(name: &str) -> PathBuf {
 
 /// Returns a `squall` command that runs in `directory`, isolated from the environment.
 pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_squall"));
+    let mut command = squall_testing::command(env!("CARGO_BIN_EXE_squall"));
     command
         .args(args)
         .current_dir(directory)
-        .env_remove("JOB_COMPLETION_INDEX")
-        .env_remove("CLICOLOR_FORCE")
+        .env("XDG_CACHE_HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/user-cache"))
         // Contact no registry, and do not use the local machine's container images.
         .env("SQUALL_PULL", "never")
         .env("SQUALL_ENGINES", "");

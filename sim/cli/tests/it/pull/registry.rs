@@ -4,9 +4,8 @@
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Child;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use serde_json::{Value, json};
@@ -36,20 +35,16 @@ impl Registry {
         );
         fs::write(directory.join("registry.yml"), config).unwrap();
         let log = fs::File::create(directory.join("registry.log")).unwrap();
-        let mut command = Command::new(PROGRAM);
+        let mut command = squall_testing::command(PROGRAM);
         command.args(["serve", "registry.yml"]).current_dir(directory);
         let process = command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
         let storage = directory.join("storage/docker/registry/v2");
-        let mut registry = Self { process, storage, address: String::new() };
-        let end = Instant::now() + Duration::from_secs(60);
-        while registry.address.is_empty() {
-            thread::sleep(Duration::from_millis(10));
-            let log = fs::read_to_string(directory.join("registry.log")).unwrap();
-            assert!(Instant::now() < end, "{log}");
-            let rest = log.split_once("listening on ").unwrap_or_default().1;
-            rest.split_once(['"', ',']).unwrap_or_default().0.clone_into(&mut registry.address);
-        }
-        registry
+        let log = directory.join("registry.log");
+        let address = squall_testing::wait_for(&format!("an address in {}", log.display()), || {
+            let text = fs::read_to_string(&log).unwrap();
+            Some(text.split_once("listening on ")?.1.split_once(['"', ','])?.0.to_owned())
+        });
+        Self { process, storage, address }
     }
 
     /// Publishes an image as `web:1`, in an index whose first entry is for another platform.
