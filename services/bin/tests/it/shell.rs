@@ -271,7 +271,9 @@ async fn program_receives_sigterm_unless_its_parent_is_a_shell() {
         let (trigger, shutdown) = Shutdown::new();
         let running = loaded.start(Host::real(), shutdown);
         trigger.request();
-        let ended = tokio::time::timeout(Duration::from_secs(1), running).await;
+        // An expected exit may be slow on a loaded machine.
+        let limit = Duration::from_secs(if hears { 120 } else { 1 });
+        let ended = tokio::time::timeout(limit, running).await;
         assert_eq!(ended.is_ok(), hears, "{command:?}");
     }
 }

@@ -96,7 +96,7 @@ mod tests {
     use std::os::unix::process::CommandExt;
     use std::process::Command;
     use std::thread::{sleep, spawn};
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     use super::*;
 
@@ -129,16 +129,16 @@ mod tests {
         let mut program = Command::new("true");
         let before = move || {
             rustix::io::write(&forks, b"!")?;
-            sleep(2 * MOMENT);
+            sleep(MOMENT);
+            rustix::io::write(&forks, b"!")?;
             Ok(())
         };
         // SAFETY: `write` and `nanosleep` are allowed after `fork`.
         unsafe { program.pre_exec(before) };
         let starting = spawn(move || program.status());
         rustix::io::read(&forked, &mut [0]).unwrap();
-        let since = Instant::now();
         drop(crate::fork_lock::block_forks());
-        assert!(since.elapsed() > MOMENT);
+        assert_eq!(rustix::io::ioctl_fionread(&forked), Ok(1), "the hook has finished");
         assert!(starting.join().unwrap().unwrap().success());
     }
 }
