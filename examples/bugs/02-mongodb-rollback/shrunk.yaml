@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/02-mongodb-rollback/scenario.yaml --explore --seed 8
+# Written by: squall shrink examples/bugs/02-mongodb-rollback/scenario.yaml --explore
 # Failed check: set
-# Before: 4 steps, 2 phases, 20s, 4 containers
-# After 6 runs: 3 steps, 2 phases, 20s, 4 containers
 # Replay: squall run examples/bugs/02-mongodb-rollback/shrunk.yaml
-# Trace when this was written: 2ee058a240c1ed0d
 
 scenario: mongodb-rollback-shrunk
-description: "Shrunk from mongodb-rollback at seed 8: set fails."
+description: "Shrunk from mongodb-rollback: set fails."
 seed: 8
 expected: {failures: set}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/03-galera-stale-read/scenario.yaml --explore --seed 3
+# Written by: squall shrink examples/bugs/03-galera-stale-read/scenario.yaml --explore
 # Failed check: list-append
-# Before: 4 steps, 2 phases, 4s, 4 containers
-# After 6 runs: 1 step, 1 phase, 1s, 4 containers
 # Replay: squall run examples/bugs/03-galera-stale-read/shrunk.yaml
-# Trace when this was written: f81081d58e6eab9d
 
 scenario: galera-stale-read-shrunk
-description: "Shrunk from galera-stale-read at seed 3: list-append fails."
+description: "Shrunk from galera-stale-read: list-append fails."
 seed: 3
 expected: {failures: list-append}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/04-nats-power-loss/scenario.yaml --explore --seed 0
+# Written by: squall shrink examples/bugs/04-nats-power-loss/scenario.yaml --explore
 # Failed check: set
-# Before: 6 steps, 2 phases, 18s, 4 containers
-# After 22 runs: 3 steps, 2 phases, 17s, 4 containers
 # Replay: squall run examples/bugs/04-nats-power-loss/shrunk.yaml
-# Trace when this was written: ea8701ae53726c9b
 
 scenario: nats-power-loss-shrunk
-description: "Shrunk from nats-power-loss at seed 0: set fails."
+description: "Shrunk from nats-power-loss: set fails."
 seed: 0
 expected: {failures: set}
 

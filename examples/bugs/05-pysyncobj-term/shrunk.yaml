@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/05-pysyncobj-term/scenario.yaml --explore --seed 3
+# Written by: squall shrink examples/bugs/05-pysyncobj-term/scenario.yaml --explore
 # Failed check: set
-# Before: 16 steps, 2 phases, 28s, 4 containers
-# After 22 runs: 3 steps, 2 phases, 15s, 4 containers
 # Replay: squall run examples/bugs/05-pysyncobj-term/shrunk.yaml
-# Trace when this was written: 06731c08de54250c
 
 scenario: pysyncobj-term-shrunk
-description: "Shrunk from pysyncobj-term at seed 3: set fails."
+description: "Shrunk from pysyncobj-term: set fails."
 seed: 3
 expected: {failures: set}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/06-etcd-lease/scenario.yaml --explore --seed 0
+# Written by: squall shrink examples/bugs/06-etcd-lease/scenario.yaml --explore
 # Failed check: lock
-# Before: 3 steps, 2 phases, 28s, 4 containers
-# After 10 runs: 2 steps, 2 phases, 20s, 4 containers
 # Replay: squall run examples/bugs/06-etcd-lease/shrunk.yaml
-# Trace when this was written: dcae0f51d30e2e68
 
 scenario: etcd-lease-shrunk
-description: "Shrunk from etcd-lease at seed 0: lock fails."
+description: "Shrunk from etcd-lease: lock fails."
 seed: 0
 expected: {failures: lock}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/07-etcd-single-member/scenario.yaml --explore --seed 2
+# Written by: squall shrink examples/bugs/07-etcd-single-member/scenario.yaml --explore
 # Failed check: set
-# Before: 11 steps, 2 phases, 12s, 2 containers
-# After 22 runs: 2 steps, 2 phases, 9s, 2 containers
 # Replay: squall run examples/bugs/07-etcd-single-member/shrunk.yaml
-# Trace when this was written: d5b21afefdc37536
 
 scenario: etcd-single-member-shrunk
-description: "Shrunk from etcd-single-member at seed 2: set fails."
+description: "Shrunk from etcd-single-member: set fails."
 seed: 2
 expected: {failures: set}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/08-nats-bit-flip/scenario.yaml --explore --seed 7
+# Written by: squall shrink examples/bugs/08-nats-bit-flip/scenario.yaml --explore
 # Failed check: set
-# Before: 12 steps, 2 phases, 18s, 4 containers
-# After 25 runs: 5 steps, 2 phases, 18s, 4 containers
 # Replay: squall run examples/bugs/08-nats-bit-flip/shrunk.yaml
-# Trace when this was written: 7ff5d474cc9f1f4c
 
 scenario: nats-bit-flip-shrunk
-description: "Shrunk from nats-bit-flip at seed 7: set fails."
+description: "Shrunk from nats-bit-flip: set fails."
 seed: 7
 expected: {failures: set}
 

@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/09-etcd-watch/scenario.yaml --explore --seed 5
+# Written by: squall shrink examples/bugs/09-etcd-watch/scenario.yaml --explore
 # Failed check: set
-# Before: 9 steps, 2 phases, 28s, 4 containers
-# After 14 runs: 3 steps, 2 phases, 28s, 4 containers
 # Replay: squall run examples/bugs/09-etcd-watch/shrunk.yaml
-# Trace when this was written: bca023b8ea45d71e
 
 scenario: etcd-watch-shrunk
-description: "Shrunk from etcd-watch at seed 5: set fails."
+description: "Shrunk from etcd-watch: set fails."
 seed: 5
 expected: {failures: set}
 

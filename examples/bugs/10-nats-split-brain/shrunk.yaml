@@ -1,12 +1,9 @@
-# Written by: squall shrink examples/bugs/10-nats-split-brain/scenario.yaml --explore --seed 9
+# Written by: squall shrink examples/bugs/10-nats-split-brain/scenario.yaml --explore
 # Failed check: set
-# Before: 10 steps, 2 phases, 28s, 4 containers
-# After 40 runs: 5 steps, 2 phases, 13.75s, 4 containers
 # Replay: squall run examples/bugs/10-nats-split-brain/shrunk.yaml
-# Trace when this was written: 63eab3e1e183e87e
 
 scenario: nats-split-brain-shrunk
-description: "Shrunk from nats-split-brain at seed 9: set fails."
+description: "Shrunk from nats-split-brain: set fails."
 seed: 9
 expected: {failures: set}
 
