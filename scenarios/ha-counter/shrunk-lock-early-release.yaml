@@ -1,7 +1,5 @@
-# Written by: squall shrink scenarios/ha-counter/steady.yaml --variant lock-early-release --seed 0
+# Written by: squall shrink scenarios/ha-counter/steady.yaml --variant lock-early-release
 # Failed check: counter/linearizable
-# Before: 0 steps, 2 phases, 18s, 7 containers, at most 1243 requests
-# After 76 runs: 0 steps, 1 phase, 2.9s, 6 containers, at most 54 requests
 # Replay: squall run scenarios/ha-counter/shrunk-lock-early-release.yaml
 
 scenario: shrunk-lock-early-release

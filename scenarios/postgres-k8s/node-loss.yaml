@@ -8,7 +8,7 @@ allow_failure:
   checks: ['success in "one node is down"']
   reason: >
     The surviving backend's readiness check queries a replica. If that replica loses power during the query, the check
-    times out. The backend caches the result for 1 s, so the next probe also fails. For about 6 s, DNS then returns only
+    times out. The backend caches the result for 1 s, so the next probe also fails. For several seconds, DNS then returns only
     the dead backend.
 
 system:

@@ -1,12 +1,10 @@
-# Written by: squall shrink scenarios/splitdim/explore.yaml --variant kvstore --explore --seed 7
+# Written by: squall shrink scenarios/splitdim/explore.yaml --variant kvstore --explore
 # Failed check: bank/balances-sum-to-zero
-# Before: 12 steps, 3 phases, 60s, 4 containers, at most 1450 requests
-# After 159 runs: 1 step, 2 phases, 1.05s, 4 containers, at most 8 requests
 # Replay: squall run scenarios/splitdim/shrunk-kvstore.yaml
 
 scenario: shrunk-kvstore
 description: >
-  The store's connections are reset once, with six transfers in flight. Some puts are applied, but their responses are
+  The store's connections are reset once, with several transfers in flight. Some puts are applied, but their responses are
   lost. The `kvstore` mode retries them and applies them twice. Every transfer returns 200, and the balances are wrong.
 
 seed: 7

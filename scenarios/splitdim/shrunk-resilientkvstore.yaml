@@ -1,7 +1,5 @@
-# Written by: squall shrink scenarios/splitdim/explore.yaml --variant resilientkvstore --explore --seed 11
+# Written by: squall shrink scenarios/splitdim/explore.yaml --variant resilientkvstore --explore
 # Failed check: bank/balances-sum-to-zero
-# Before: 2 steps, 3 phases, 60s, 4 containers, at most 1450 requests
-# After 140 runs: 1 step, 2 phases, 31.048s, 4 containers, at most 5 requests
 # Replay: squall run scenarios/splitdim/shrunk-resilientkvstore.yaml
 
 scenario: shrunk-resilientkvstore

@@ -75,7 +75,7 @@ variants:
   reinitialised:
     # In the original exercise pg_rewind failed. Here, file removal fails on the old
     # leader's disk during the rewind. The member is then reinitialized and promoted, which
-    # succeeds only if the reinitialization did. With this seed, pg1 is the first leader.
+    # succeeds only if the reinitialization did. The steps require a seed with which pg1 is the first leader.
     phases:
       - phase: startup
         for: 30s

@@ -1,7 +1,7 @@
 scenario: explore
 description: >
   Random faults target the databases and etcd, up to two at a time. After all faults are healed, the cluster must accept
-  writes again. Use --explore to generate the faults from the seed. A few seeds in a thousand trigger the Patroni bug in
+  writes again. Use --explore to generate the faults from the seed. Rarely, they trigger the Patroni bug in
   same-timeline.yaml; the variants `asynchronous` and `synchronous` avoid it. `whole` adds the proxy and the API under
   load.
 

@@ -1,6 +1,6 @@
 scenario: kubernetes
 description: >
-  On Kubernetes, both databases are scaled to zero for 40 s under 100 requests per second. The API pods keep running. In
+  On Kubernetes, both databases are scaled to zero for 45 s under 100 requests per second. The API pods keep running. In
   the `crash` variant they restart repeatedly, as in the original exercise (133 restarts in 36 days).
 
 system:

@@ -3,7 +3,7 @@ description: >
   Reproduces Patroni issue 1251. The leader loses power for 1 s, restarts before its key expires, and starts a new
   timeline that its partitioned replica never receives. The leader is then killed, and the replica starts a timeline
   with the same ID. The old leader rejoins with diverged rows, undetected. Found by `squall sweep
-  scenarios/weather-patroni/explore.yaml --explore` in a few of 1,000 seeds.
+  scenarios/weather-patroni/explore.yaml --explore`.
 
 system:
   compose: docker-compose.yml

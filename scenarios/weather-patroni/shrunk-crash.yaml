@@ -1,11 +1,9 @@
-# Written by: squall shrink scenarios/weather-patroni/both-down.yaml --variant crash --seed 1
+# Written by: squall shrink scenarios/weather-patroni/both-down.yaml --variant crash
 # Failed check: never-restarts
-# Before: 2 steps, 5 phases, 165s, 11 containers, at most 12002 requests
-# After 13 runs: 1 step, 1 phase, 90s, 11 containers, at most 8101 requests
 # Replay: squall run scenarios/weather-patroni/shrunk-crash.yaml
 
 scenario: shrunk-crash
-description: "Shrunk from both-down (crash) at seed 1: never-restarts fails."
+description: "Shrunk from both-down (crash): never-restarts fails."
 seed: 1
 expected: {failures: [never-restarts]}
 
