@@ -27,9 +27,9 @@
 //! # Simplified
 //!
 //! - TCP uses Reno with 256 KiB buffers, not CUBIC. Long transfers over slow links differ most.
-//! - Memory is unlimited, so there are no OOM kills.
+//! - Emulators and Rust services have no memory limit. Only guests are OOM-killed.
 //! - CPU time is the configured cost per poll, not the time that your code really takes.
-//! - A successful sync is always durable, and the page cache never evicts pages.
+//! - Disks have no volatile write cache, and the page cache never evicts pages.
 //! - The wall clock starts in the first second of 2025 for every seed, so a job that runs once a
 //!   minute always runs at the same point in a scenario. Change the start time of a fault to make
 //!   them overlap.

@@ -71,10 +71,10 @@
 //! - `FIONREAD` on a guest's UDP socket returns the total size of all queued datagrams, not that of
 //!   the next one.
 //! - A guest's outgoing connection uses an ephemeral port, even after `bind`.
-//! - A guest can set every Linux socket option, but only keepalive, timeouts, address reuse,
-//!   broadcast and `SO_LINGER` of 0 take effect. The others read back the local kernel's defaults,
-//!   so a program that inspects them may behave differently on another machine. `TCP_INFO` reports
-//!   the connection state, and otherwise the values of a new socket.
+//! - Most socket options of a guest read back as set but have no effect. Keepalive, timeouts, address
+//!   reuse, broadcast and `SO_LINGER` of 0 do take effect. Most unset options have the local kernel's
+//!   defaults, so a program that inspects them may behave differently on another machine. `TCP_INFO`
+//!   reports the connection state, and otherwise the values of a new socket.
 //! - A guest's loopback data and connections arrive a few microseconds later, so an immediate
 //!   non-blocking check finds nothing.
 //! - A guest's accept queue holds up to eight connections more than its `listen` backlog.

@@ -13,7 +13,7 @@
 //!
 //! # Simplified
 //!
-//! - A container starts in 0.5 to 0.9 s, regardless of concurrent starts.
+//! - A container's process starts after 0.45 to 0.87 s, regardless of concurrent starts.
 //! - The Docker daemon never fails. Its API is read-only and has no logs, statistics, images or volumes.
 //! - A container has one IPv4 address, on all its networks.
 //! - When the owner of a shared network namespace stops, the other processes in it are killed.
