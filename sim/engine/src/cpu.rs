@@ -133,7 +133,7 @@ impl Noise {
     const DEVIATION: f64 = 5.793_129_986_198_24;
 
     /// Returns the factor for the next poll's duration: 1 on average, usually slightly less, and
-    /// rarely several times more. docs/src/cpu.md compares the distribution with a real CPU.
+    /// rarely several times more.
     fn next(&mut self) -> f64 {
         let drawn = 1.0 / (1.0 + Self::EDGE - self.random.unit());
         1.0 + self.spread * (drawn - Self::MEAN) / Self::DEVIATION

@@ -59,7 +59,7 @@ const SHARED: disk::DiskSpeed = disk::DiskSpeed {
     ..DISK
 };
 /// Standard deviation of a task poll's CPU time, as a fraction of the mean. Measured on 10 µs of
-/// work; see docs/src/cpu.md.
+/// work.
 const POLL_TIME_SPREAD: f64 = 0.3;
 /// Exit status of a command that could not run because its container is not running.
 const NOT_RUNNING: i32 = 137;
