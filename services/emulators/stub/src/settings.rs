@@ -29,8 +29,8 @@ pub struct StubSettings {
     pub request: RequestSettings,
     /// Number of immediate retries after any database error. Default: 0.
     pub retries: u32,
-    /// Timeout for database statements and calls to other services. Default: none, as in most
-    /// libraries.
+    /// Timeout for database statements and calls to other services. Default: none for statements
+    /// and `http://` calls, and 10s for other calls.
     pub timeout: Option<Time>,
     /// Startup behaviour.
     pub start: StartSettings,

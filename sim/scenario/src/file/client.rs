@@ -193,8 +193,8 @@ pub(super) struct RawClient {
     json: Option<YamlNode>,
     /// Request body, sent as a URL-encoded form. Alternative to `body`.
     form: Option<RawTexts>,
-    /// Checks on the response, as in a step of `flow`. Default: the status is 2xx, and the request
-    /// is not redirected to another resource.
+    /// Checks on the response, as in a step of `flow`. Default: the status is 2xx or 304, and the
+    /// request is not redirected to another resource.
     expect: Option<RawResponseCheck>,
     /// Records each request and its retries as one operation, as in a step of `flow`. Default:
     /// none.

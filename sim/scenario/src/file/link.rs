@@ -37,25 +37,27 @@ pub fn network() -> Link {
 #[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct RawLink {
-    /// One-way packet latency. Default: 200us.
+    /// One-way packet latency. Default in `network`: 200us.
     latency: Option<Time>,
-    /// Random variation of the latency. Default: 0.
+    /// Random variation of the latency. Default in `network`: 0.
     jitter: Option<Time>,
-    /// Distribution of the jitter. Default: `above`.
+    /// Distribution of the jitter. Default in `network`: `above`.
     distribution: Option<JitterDistribution>,
-    /// Correlation between the jitter of consecutive packets. Default: 0%.
+    /// Correlation between the jitter of consecutive packets. Default in `network`: 0%.
     correlation: Option<Share>,
-    /// Packet loss: a percentage, or a mapping for correlated or bursty loss. Default: 0%.
+    /// Packet loss: a percentage, or a mapping for correlated or bursty loss. Default in `network`:
+    /// 0%.
     loss: Option<Either<Share, RawLoss>>,
-    /// Percentage of packets that are duplicated. Default: 0%.
+    /// Percentage of packets that are duplicated. Default in `network`: 0%.
     duplicate: Option<Either<Share, RawProbability>>,
-    /// Percentage of packets that are corrupted, and so dropped by the receiver. Default: 0%.
+    /// Percentage of packets that are corrupted, and so dropped by the receiver. Default in
+    /// `network`: 0%.
     corrupt: Option<Either<Share, RawProbability>>,
-    /// Percentage of packets that are reordered. Default: 0%.
+    /// Percentage of packets that are reordered. Default in `network`: 0%.
     reorder: Option<Either<Share, RawReorder>>,
-    /// Bandwidth limit, such as `10mbit`. Default: unlimited.
+    /// Bandwidth limit, such as `10mbit`. Default in `network`: unlimited.
     rate: Option<Either<Bandwidth, RawRate>>,
-    /// Maximum IP packet size, in bytes. Default: 1500.
+    /// Maximum IP packet size, in bytes. Default in `network`: 1500.
     mtu: Option<BoundedInteger<68, 65_535>>,
 }
 

@@ -45,8 +45,8 @@ pub(super) struct RawScenario {
     /// loss.
     #[serde(default, skip_serializing_if = "usual")]
     network: Located<RawLink>,
-    /// Overrides of `network` for specific links. If several entries match a link, the last one
-    /// wins. Default: none.
+    /// Overrides of `network` for specific links. Omitted keys have their value from `network`. If
+    /// several entries match a link, the last one wins. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     links: Vec<Located<MergedFields<RawLinkEnds, RawLink>>>,
     /// CPU model of each container. Default: 2 cores and 10us per task poll.
@@ -60,8 +60,8 @@ pub(super) struct RawScenario {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clients: Vec<client::RawClient>,
     /// A command whose exit status is a property. Without `phases`, the scenario has one phase that
-    /// ends with it and in which `--explore` may inject any fault. With `phases`, it starts with the
-    /// first one. Default: none.
+    /// ends with it and in which `--explore` injects the default kinds of faults, two at a time at
+    /// most. With `phases`, it starts with the first one. Default: none.
     workload: Option<RawWorkload>,
     /// A test template: commands that the seed schedules by their type. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -73,7 +73,7 @@ pub(super) struct RawScenario {
     /// container or pod when the step runs. Default: none.
     roles: Option<role::RawRoles>,
     /// The phases of the scenario, in order. Default: 10s without faults, 60s in which `--explore`
-    /// may inject any fault, and 30s of recovery.
+    /// injects the default kinds of faults, two at a time at most, and 30s of recovery.
     phases: Option<Located<Vec<phase::RawPhase>>>,
     /// Invariants that are checked over the whole run. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

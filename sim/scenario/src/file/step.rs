@@ -231,7 +231,7 @@ pub(super) enum RawAction {
     Exec(ExecStep),
     /// Delete the target's pods, like `kubectl delete pod`.
     DeletePod(RawNames),
-    /// Replace a workload's pods one by one, like `kubectl rollout restart`.
+    /// Replace a workload's pods, like `kubectl rollout restart`.
     RolloutRestart(RawNames),
     /// Change the image of workloads, like `kubectl set image`: `{WORKLOAD: IMAGE}`.
     SetImage(OrderedMap<Located<String>, String>),

@@ -86,9 +86,11 @@ scalar!(
 pub(in crate::file) struct RawExtractor {
     /// Name of the response header that contains the value.
     header: Option<String>,
-    /// Name of a Prometheus metric in the body. The value is its sum over all labels.
+    /// Name of a Prometheus metric in the body. The value is its sum over all labels. Valid only in
+    /// `value`.
     metric: Option<String>,
     /// Name of a proxy whose log line for the connection contains the value. Requires `matches`.
+    /// Valid only in `database`.
     log: Option<String>,
     /// Regular expression whose first capture group is the value. Matched against the body, or
     /// against the proxy's log if `log` is set.

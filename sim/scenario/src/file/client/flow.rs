@@ -109,8 +109,8 @@ pub(super) struct RawRequest {
     /// Values to extract from the response for later steps: `{json: $.id, as: order}`. Default:
     /// none.
     pub(super) capture: Option<NonEmptyList<RawCapture>>,
-    /// Checks on the response. Default: the status is 2xx, and the request is not redirected to
-    /// another resource.
+    /// Checks on the response. Default: the status is 2xx or 304, and the request is not redirected
+    /// to another resource.
     pub(super) expect: Option<RawResponseCheck>,
     /// Records the request and its retries as one operation for the history checkers. Default:
     /// none.

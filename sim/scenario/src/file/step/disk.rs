@@ -42,7 +42,8 @@ pub(in crate::file) struct DiskSelector {
     target: RawNames,
 }
 
-/// The effect of a disk fault.
+// The effect of a disk fault. A doc comment would replace the description of the `disk` step in the
+// key reference.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub(in crate::file) enum Effect {

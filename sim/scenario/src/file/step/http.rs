@@ -58,11 +58,11 @@ pub(in crate::file) struct RawHttpFault {
 #[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 struct Parts {
-    /// Request path.
+    /// Request path. Ignored in `patch`.
     path: Option<String>,
-    /// Request method.
+    /// Request method. Ignored in `patch`.
     method: Option<String>,
-    /// Response status.
+    /// Response status. Ignored in `patch`.
     status: Option<Status>,
     /// Message body.
     body: Option<String>,

@@ -32,7 +32,8 @@ impl Links {
     }
 }
 
-/// Selects links. Set `target`, or `from` and/or `to`, or `between` with `and`.
+// Selects links: `target`, or `from` and/or `to`, or `between` with `and`. A doc comment would
+// replace the description of each step that uses this type in the key reference.
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub(in crate::file) struct RawLinkEnds {
