@@ -58,6 +58,7 @@ fn is_subcrate(import: &Member, member: &Member) -> bool {
 #[test]
 fn services_do_not_depend_on_simulator_or_other_services() {
     let allowed = [
+        "squall-diagnostic",
         "squall-host",
         "squall-http1",
         "squall-resilient",

@@ -40,7 +40,6 @@ pub mod command;
 #[cfg(feature = "http")]
 pub mod connect;
 pub mod cpu;
-pub mod diagnostic;
 pub mod disk;
 pub mod dns;
 pub mod duration;
@@ -68,6 +67,7 @@ pub use environment::Environment;
 pub use launch::{Files, ProcessSpec, Program, ProgramInfo};
 pub use lock::Mutex;
 pub use shutdown::{Shutdown, Trigger};
+pub use squall_diagnostic as diagnostic;
 
 /// A process's handle to the host that it runs on. Cheap to clone; clones share the host.
 #[derive(Clone)]

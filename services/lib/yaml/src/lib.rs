@@ -6,7 +6,7 @@
 //! a string is expected.
 //!
 //! ```
-//! # use serde::{Deserialize, Serialize}; use squall_yaml::*; use squall_host::Diagnostics;
+//! # use serde::{Deserialize, Serialize}; use squall_yaml::*; use squall_diagnostic::Diagnostics;
 //! #[derive(Deserialize, Serialize, schemars::JsonSchema)]
 //! struct Scenario { clients: Vec<Client>, #[serde(default)] steps: Vec<MergedFields<When, Act>> }
 //! #[derive(Deserialize, Serialize, schemars::JsonSchema)]
@@ -75,7 +75,7 @@ pub use schema::schema;
 pub use shapes::{
     Either, Located, MergedFields, OrderedMap, SingleOrMany, UnsupportedKey, WithoutEffect,
 };
-pub use squall_host::diagnostic::nearest;
+pub use squall_diagnostic::nearest;
 pub use tree::{YamlKey, YamlNode, YamlValue};
 pub use write::{UnwritableValue, changes, tree, write};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, StrInput, Tag};
-use squall_host::{Diagnostic, Origin};
+use squall_diagnostic::{Diagnostic, Origin};
 
 use crate::plain::{YamlDialect, plain};
 use crate::tree::{YamlKey, YamlNode, YamlValue};

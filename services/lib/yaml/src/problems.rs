@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use squall_host::diagnostic::nearest;
-use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_diagnostic::nearest;
+use squall_diagnostic::{Diagnostic, Diagnostics, Origin};
 
 use crate::parse::parse;
 use crate::read::{ReadNotes, read_all};

@@ -21,7 +21,7 @@ use serde::Deserializer;
 use serde::de::value::{SeqDeserializer, StrDeserializer};
 use serde::de::{DeserializeOwned, DeserializeSeed, IntoDeserializer, Visitor};
 use serde::forward_to_deserialize_any;
-use squall_host::Diagnostic;
+use squall_diagnostic::Diagnostic;
 
 use crate::nearest;
 use crate::plain::{YamlDialect, plain};

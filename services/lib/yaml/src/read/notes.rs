@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use squall_host::{Diagnostic, Origin};
+use squall_diagnostic::{Diagnostic, Origin};
 
 use super::NodeReader;
 use super::error::{ErrorReason, YamlReadError};

@@ -2,6 +2,9 @@
 //!
 //! All configuration parsers return these types, so errors have a uniform format and a location.
 
+// `squall-host` re-exports this crate as public API.
+#![warn(missing_docs)]
+
 use std::fmt;
 use std::sync::Arc;
 
