@@ -152,6 +152,7 @@ pub fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
         longest_outage_ms: None,
         ineffective_faults: Vec::new(),
         off_since: Default::default(),
+        moved: Default::default(),
         expectations: vec![],
     }
 }

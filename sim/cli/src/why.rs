@@ -6,9 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use squall_record::{
-    PhaseView, PlatformKind, RequestRecord, RequestTrace, RunRecord, Summary, Verdict,
-};
+use squall_record::{PlatformKind, RequestRecord, RequestTrace, RunRecord, Summary, Verdict};
 use squall_report::operation::is_reported;
 use squall_report::request_trace;
 use squall_scenario::ProgramRegistry;
@@ -142,17 +140,17 @@ fn in_failed_phase(record: &RunRecord) -> Option<usize> {
     let mut phases = record.summary.phases.iter();
     let phase =
         phases.find(|phase| phase.expectations.iter().any(|one| one.passed == Some(false)))?;
-    let view = PhaseView::new(phase, &record.requests, &[], &[]);
-    let failed = first_failed(view.requests);
-    failed.or_else(|| slowest(view.requests)).map(|place| view.first + place)
+    let counted = record.phase_requests(phase);
+    let requests = || counted.iter().map(|(_, request)| *request);
+    first_failed(requests()).or_else(|| slowest(requests())).map(|place| counted[place].0)
 }
 
-fn first_failed(requests: &[RequestRecord]) -> Option<usize> {
-    requests.iter().position(|one| !one.is_ok() && !is_reported(one))
+fn first_failed<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
+    requests.into_iter().position(|one| !one.is_ok() && !is_reported(one))
 }
 
-fn slowest(requests: &[RequestRecord]) -> Option<usize> {
-    let sent = requests.iter().enumerate().filter(|(_, one)| !is_reported(one));
+fn slowest<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
+    let sent = requests.into_iter().enumerate().filter(|(_, one)| !is_reported(one));
     sent.max_by_key(|(_, one)| one.latency_us).map(|(index, _)| index)
 }
 

@@ -61,8 +61,8 @@ pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
 pub use summary::{
-    Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, Phase, PlatformKind,
-    Startup, Summary, Verdict,
+    Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,
+    PlatformKind, Startup, Summary, Verdict,
 };
 pub use timed_event::TimedEvent;
 pub use view::PhaseView;

@@ -1,8 +1,9 @@
 //! The result of a run. `squall run --format json` prints a [`Summary`], so its field names are a
 //! public interface.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -169,6 +170,32 @@ pub struct Phase {
     /// off.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub off_since: BTreeMap<String, String>,
+    /// How the requests that this phase counts differ from those sent during it.
+    #[serde(default, skip_serializing_if = "MovedRequests::is_empty")]
+    pub moved: MovedRequests,
+}
+
+/// Requests that count in the phase of a fault that occurred while they were in flight, instead of
+/// the phase in which they were sent. The values are indices into the record's `requests`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedRequests {
+    /// Sent in an earlier phase and counted in this one.
+    pub from_earlier: BTreeSet<usize>,
+    /// Sent in this phase and counted in a later one.
+    pub to_later: BTreeSet<usize>,
+}
+
+impl MovedRequests {
+    pub fn is_empty(&self) -> bool {
+        self.from_earlier.is_empty() && self.to_later.is_empty()
+    }
+
+    /// Returns the indices of the requests that a phase counts, in send order, given those of the
+    /// requests sent during it.
+    pub fn counted(&self, sent: Range<usize>) -> Vec<usize> {
+        let own = sent.filter(|index| !self.to_later.contains(index));
+        self.from_earlier.iter().copied().chain(own).collect()
+    }
 }
 
 /// A fault that affected no traffic, so the run did not test whether the system tolerates it.
@@ -297,6 +324,7 @@ mod tests {
                 longest_outage_ms: None,
                 ineffective_faults: vec![],
                 off_since: BTreeMap::new(),
+                moved: Default::default(),
                 expectations: vec![],
             }],
             invariants: vec![],

@@ -5,7 +5,8 @@ use crate::{Line, Phase, RequestRecord, RunRecord, TimedEvent};
 #[derive(Clone, Copy, Debug)]
 pub struct PhaseView<'a> {
     pub phase: &'a Phase,
-    /// The requests sent during the phase.
+    /// The requests sent during the phase. For those that it counts, see
+    /// [`RunRecord::phase_requests`].
     pub requests: &'a [RequestRecord],
     /// Index of the phase's first request among all requests of the run.
     pub first: usize,
@@ -40,6 +41,13 @@ impl RunRecord {
             .phases
             .iter()
             .map(|phase| PhaseView::new(phase, &self.requests, &self.events, &self.log.lines))
+    }
+
+    /// Returns the requests that a phase counts, with their indices, in send order.
+    pub fn phase_requests(&self, phase: &Phase) -> Vec<(usize, &RequestRecord)> {
+        let view = PhaseView::new(phase, &self.requests, &[], &[]);
+        let indices = phase.moved.counted(view.first..view.first + view.requests.len());
+        indices.into_iter().filter_map(|index| Some((index, self.requests.get(index)?))).collect()
     }
 }
 

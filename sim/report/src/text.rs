@@ -127,6 +127,9 @@ impl<W: Write> TextReport<W> {
         }
         let width = out.width();
         summary::write_requests(out, record, width)?;
+        for one in &summary.phases {
+            phase::write_moved(out, &one.moved.from_earlier, &format!("\"{}\"", one.name))?;
+        }
         summary::write_faults(out, record, is_verbose)?;
         summary::write_checks(out, record, is_verbose)?;
         summary::write_notes(out, summary, is_verbose)?;

@@ -1,7 +1,6 @@
 //! Collects example response bodies: the first distinct ones for each status.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use squall_record::HttpResult;
 
@@ -42,11 +41,14 @@ impl ResponseExamples {
         self.by_request[request] = place;
     }
 
-    /// Returns example bodies of these requests by status, in the order of sending.
-    pub(crate) fn for_requests(&self, requests: Range<usize>) -> BTreeMap<String, Vec<String>> {
+    /// Returns example bodies of these requests by status.
+    pub(crate) fn for_requests(
+        &self,
+        requests: impl IntoIterator<Item = usize>,
+    ) -> BTreeMap<String, Vec<String>> {
         let mut shown: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        let places = self.by_request.iter().take(requests.end);
-        for place in places.skip(requests.start).filter(|place| **place > 0) {
+        let places = requests.into_iter().filter_map(|index| self.by_request.get(index));
+        for place in places.filter(|place| **place > 0) {
             let Some((status, text)) = self.texts.get(usize::from(*place) - 1) else {
                 continue;
             };

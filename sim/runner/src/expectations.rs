@@ -3,7 +3,6 @@
 mod sequence;
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::time::Duration;
 
 use squall_check::requests::is_answered;
@@ -29,19 +28,20 @@ impl PodWorkloads {
     }
 }
 
-/// Checks a phase that lasted from `from` to `to`. Its requests are the range `sent` of `all`.
+/// Checks a phase that lasted from `from` to `to`. `counted` are the indices in `all` of its
+/// requests, in send order.
 pub fn check_phase(
     phase: &ScenarioPhase,
     from: Duration,
     to: Duration,
     all: &[RequestRecord],
-    sent: Range<usize>,
+    counted: impl IntoIterator<Item = usize>,
     workloads: &PodWorkloads,
 ) -> record::Phase {
-    let first = sent.start;
-    let samples = &all[sent];
+    let indices = &Vec::from_iter(counted);
+    let samples = &Vec::from_iter(indices.iter().map(|index| &all[*index]));
     let mut checked = metrics(phase, from, to, samples);
-    let seen = PhaseData { metrics: &checked, samples, first, workloads, from };
+    let seen = PhaseData { metrics: &checked, samples, indices, workloads, from };
     let expectations = phase.expect.iter().map(|one| seen.check(one));
     checked.expectations = expectations.collect();
     checked
@@ -56,7 +56,7 @@ fn metrics(
     phase: &ScenarioPhase,
     from: Duration,
     to: Duration,
-    samples: &[RequestRecord],
+    samples: &[&RequestRecord],
 ) -> record::Phase {
     let mut by_outcome: BTreeMap<HttpResult, u64> = BTreeMap::new();
     let (mut by_backend, mut by_database) = (BTreeMap::new(), BTreeMap::new());
@@ -103,15 +103,16 @@ fn metrics(
         expectations: Vec::new(),
         ineffective_faults: Vec::new(),
         off_since: BTreeMap::new(),
+        moved: Default::default(),
     }
 }
 
 /// The data against which a phase's expectations are checked.
 struct PhaseData<'a> {
     metrics: &'a record::Phase,
-    samples: &'a [RequestRecord],
-    /// The index of the phase's first request among all requests of the run.
-    first: usize,
+    samples: &'a [&'a RequestRecord],
+    /// The index of each of `samples` among all requests of the run.
+    indices: &'a [usize],
     workloads: &'a PodWorkloads,
     from: Duration,
 }
@@ -218,7 +219,7 @@ impl PhaseData<'_> {
         let sent_us = sample.sent_us.saturating_sub(micros(self.from));
         let mut text = format!(
             "request {} at {:.3} s: {} after {:.3} s",
-            self.first + at,
+            self.indices[at],
             sent_us as f64 / 1e6,
             sample.outcome,
             sample.latency_us as f64 / 1e6
@@ -318,9 +319,9 @@ fn latency(mut latencies_us: Vec<u64>) -> Option<Latency> {
 
 /// Returns the longest interval without a successful response. Responses that arrive after the end
 /// of the phase also bound the last interval.
-fn outage_us(from: Duration, to: Duration, samples: &[RequestRecord]) -> u64 {
+fn outage_us(from: Duration, to: Duration, samples: &[&RequestRecord]) -> u64 {
     let mut answers: Vec<u64> =
-        samples.iter().filter(|s| s.is_ok()).map(RequestRecord::ended_us).collect();
+        samples.iter().filter(|s| s.is_ok()).map(|s| s.ended_us()).collect();
     answers.sort_unstable();
     let (mut longest, mut last) = (0, micros(from));
     for answer in answers {

@@ -181,10 +181,9 @@ impl Recorder {
         read(&mut inner.samples, range)
     }
 
-    /// Returns example bodies, by status, of the requests sent between two scenario times.
-    pub fn response_examples(&self, from: Duration, to: Duration) -> BTreeMap<String, Vec<String>> {
-        let inner = self.inner.lock();
-        inner.examples.for_requests(self.range(&inner.samples, from, to))
+    /// Returns example bodies, by status, of the requests with these indices.
+    pub fn response_examples(&self, requests: &[usize]) -> BTreeMap<String, Vec<String>> {
+        self.inner.lock().examples.for_requests(requests.iter().copied())
     }
 
     /// Returns the index range of the requests sent between two scenario times.

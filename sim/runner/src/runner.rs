@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `run` | runs the parts of the scenario in order |
 //! | `phases` | checks each phase, concurrently with the run |
+//! | `attribution` | decides in which phase each request counts |
 //! | `faults`, `active_faults`, `choose` | executes steps |
 //! | `commands` | runs workloads and other commands in containers |
 //! | `declared` | evaluates the properties of the scenario |
@@ -15,6 +16,7 @@
 //! Out of scope: how operations are performed (see [`Platform`] and [`SystemUnderTest`]).
 
 mod active_faults;
+mod attribution;
 mod choose;
 mod commands;
 mod declared;

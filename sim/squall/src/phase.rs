@@ -1,4 +1,4 @@
-//! A phase of a test, with expectations for the requests sent during it.
+//! A phase of a test, with expectations for its requests.
 //!
 //! Conditions use the syntax of scenario files: `100%`, `>= 99%`, `< 1s`, `40%..60%`.
 

@@ -37,20 +37,16 @@ pub(super) fn notable(record: &RunRecord) -> Vec<NotableRequest> {
             }
         }
     }
-    let mut first = 0;
-    for view in record.views() {
-        let name = &view.phase.name;
-        first +=
-            record.requests[first..].partition_point(|s| s.sent_us < view.phase.from_ms * 1000);
+    for phase in &record.summary.phases {
+        let (name, requests) = (&phase.name, record.phase_requests(phase));
         let mut kinds = BTreeSet::new();
-        for (at, sample) in view.requests.iter().enumerate() {
+        for (index, sample) in &requests {
             if !sample.is_ok() && kinds.insert(sample.outcome) {
-                add(first + at, format!("first {} in “{name}”", sample.outcome));
+                add(*index, format!("first {} in “{name}”", sample.outcome));
             }
         }
-        let places = (0..view.requests.len()).rev();
-        if let Some(at) = places.max_by_key(|at| view.requests[*at].latency_us) {
-            add(first + at, format!("slowest in “{name}”"));
+        if let Some((index, _)) = requests.iter().rev().max_by_key(|(_, one)| one.latency_us) {
+            add(*index, format!("slowest in “{name}”"));
         }
     }
     for place in record.request_traces.keys() {

@@ -1,5 +1,6 @@
 //! The per-phase sections of the verbose report: events, metrics, sample requests and expectations.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use squall_record::{Cause, Latency, Name, PhaseView, Summary};
@@ -32,6 +33,8 @@ pub(super) fn write(
     for (client, since) in &phase.off_since {
         writeln!(out, "  {client}: off since \"{since}\"; `load: on` in a phase restarts it")?;
     }
+    write_moved(out, &phase.moved.from_earlier, "this phase")?;
+    write_moved(out, &phase.moved.to_later, "a later phase")?;
     if phase.requests == 0 {
         // The absence of requests matters only if something is expected of them.
         if !phase.expectations.is_empty() {
@@ -99,6 +102,20 @@ pub(super) fn write_overview(
         table.add(worst.map_or(PLAIN, |holds| mark(holds).0), cells);
     }
     table.write(out)
+}
+
+/// Writes a line about requests that count in `phase` and were sent before it, if there are any.
+pub(super) fn write_moved(
+    out: &mut impl Write,
+    indices: &BTreeSet<usize>,
+    phase: &str,
+) -> io::Result<()> {
+    let requests = match (indices.first(), indices.len()) {
+        (None, _) => return Ok(()),
+        (Some(first), 1) => format!("request {first}"),
+        (Some(first), count) => format!("request {first} and {} more", count - 1),
+    };
+    writeln!(out, "  {requests}: in flight when a fault began; counted in {phase}")
 }
 
 fn write_events(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {

@@ -50,6 +50,7 @@ pub(crate) fn record() -> RunRecord {
             longest_outage_ms: None,
             ineffective_faults: Vec::new(),
             off_since: BTreeMap::new(),
+            moved: Default::default(),
             expectations: vec![
                 Expectation {
                     what: "success".to_owned(),
@@ -81,6 +82,7 @@ pub(crate) fn record() -> RunRecord {
             longest_outage_ms: None,
             ineffective_faults: Vec::new(),
             off_since: BTreeMap::new(),
+            moved: Default::default(),
             expectations: vec![Expectation {
                 what: "success".to_owned(),
                 expected: "100%".to_owned(),
@@ -180,6 +182,16 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     let (_, checks) = text.split_once("CHECKS\n").unwrap();
     let marks: Vec<_> = checks.lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(marks[..4], ["FAIL", "FAIL", "INCONCLUSIVE", "PASS"], "{text}");
+}
+
+#[test]
+fn request_that_counts_in_a_later_phase_is_reported() {
+    let mut record = record();
+    record.summary.phases[0].moved.to_later.insert(6);
+    record.summary.phases[1].moved.from_earlier.insert(6);
+    let text = one_screen(&record);
+    let line = "request 6: in flight when a fault began; counted in \"silence\"";
+    assert!(text.contains(line), "{text}");
 }
 
 #[test]

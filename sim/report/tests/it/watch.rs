@@ -25,6 +25,7 @@ fn phase(name: &str, from_s: u64, to_s: u64) -> Phase {
         longest_outage_ms: None,
         ineffective_faults: Vec::new(),
         off_since: BTreeMap::new(),
+        moved: Default::default(),
         expectations: vec![],
     }
 }

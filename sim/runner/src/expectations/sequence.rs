@@ -24,7 +24,7 @@ pub(super) struct Mismatch {
 /// Matches all requests, in send order, against the items of a `sequence` expectation.
 pub(super) fn match_sequence(
     runs: &[RequestRun],
-    samples: &[RequestRecord],
+    samples: &[&RequestRecord],
     workloads: &PodWorkloads,
 ) -> Result<(), Mismatch> {
     let all = samples.len();
@@ -36,7 +36,7 @@ pub(super) fn match_sequence(
         // The number of consecutive matching requests from each position.
         let mut fitting = vec![0; all + 1];
         for at in (0..all).rev() {
-            if matches_item(run, &samples[at], workloads) {
+            if matches_item(run, samples[at], workloads) {
                 fitting[at] = fitting[at + 1] + 1;
             }
         }
@@ -114,7 +114,7 @@ mod tests {
 
     fn reads(runs: &[RequestRun], statuses: &[u16]) -> Result<(), Mismatch> {
         let samples: Vec<RequestRecord> = statuses.iter().map(|status| sample(*status)).collect();
-        match_sequence(runs, &samples, &PodWorkloads::default())
+        match_sequence(runs, &Vec::from_iter(&samples), &PodWorkloads::default())
     }
 
     #[test]

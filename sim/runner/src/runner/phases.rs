@@ -10,6 +10,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{sleep, sleep_until};
 
 use super::Runner;
+use super::attribution::Attribution;
 use super::fault_coverage::FaultCoverage;
 use super::run::PhaseBounds;
 use crate::expectations::{self, PodWorkloads};
@@ -43,6 +44,7 @@ impl Runner {
         let offset = self.platform.now().saturating_sub(began.elapsed());
         let timeout = self.request_deadline();
         let mut checked = Vec::new();
+        let mut attribution = Attribution::default();
         while let Some(bounds) = known.recv().await {
             let PhaseBounds { from, to, .. } = bounds;
             let end = began + to;
@@ -56,20 +58,31 @@ impl Runner {
                 sleep(proxy_log::SLACK).await;
                 self.read_databases(&sources, &bounds, offset, recorder, &workloads);
             }
-            let mut answers = recorder.response_examples(from, to);
+            let is_last = bounds.phase + 1 == self.scenario.phases.len();
+            let end_us = (!is_last).then_some(micros(offset + to));
+            let (mut counted, moved) = recorder.with_range(from, to, |samples, sent| {
+                let moved = self.journal.with_faults(|faults| {
+                    attribution.next_phase(samples, sent.clone(), end_us, faults)
+                });
+                (moved.counted(sent), moved)
+            });
+            let mut answers = recorder.response_examples(&counted);
             squall_scenario::mask_body_credentials(answers.values_mut().flatten());
-            let phase = recorder.with_range(from, to, |samples, range| {
+            let phase = recorder.with_range(from, to, |samples, _| {
+                let samples = &*samples;
                 let phase = &self.scenario.phases[bounds.phase];
                 let (from, to) = (offset + from, offset + to);
-                let check = |samples: &[_], range| {
-                    expectations::check_phase(phase, from, to, samples, range, &workloads)
+                let check = |indices: &[usize]| {
+                    let indices = indices.iter().copied();
+                    expectations::check_phase(phase, from, to, samples, indices, &workloads)
                 };
-                let mut phase = check(samples, range.clone());
-                let is_ignored = |one: &_| crate::client::is_ignored(&self.scenario.clients, one);
-                if samples[range.clone()].iter().any(is_ignored) {
-                    let mut counted = samples[range].to_vec();
-                    counted.retain(|one| !is_ignored(one));
-                    phase.expectations = check(&counted, 0..counted.len()).expectations;
+                let mut phase = check(&counted);
+                let is_ignored = |index: &usize| {
+                    crate::client::is_ignored(&self.scenario.clients, &samples[*index])
+                };
+                if counted.iter().any(is_ignored) {
+                    counted.retain(|index| !is_ignored(index));
+                    phase.expectations = check(&counted).expectations;
                 }
                 let (unnoticed, is_all) =
                     trials.lock().ineffective_faults(from, to, &*self.platform);
@@ -80,6 +93,7 @@ impl Runner {
                 phase.off_since = off_since(&self.scenario, bounds.phase);
                 phase.expectations.splice(0..0, bounds.rollout);
                 phase.answers = answers;
+                phase.moved = moved;
                 self.journal.with(|events, log| {
                     self.progress.phase_ended(PhaseView::new(&phase, samples, events, &log.lines));
                 });

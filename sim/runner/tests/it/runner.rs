@@ -129,6 +129,91 @@ invariants: [every-request-answered, {{recovers: {{within: 1s}}}}, balanced-afte
     );
 }
 
+/// Runs two phases, each with the given keys. For any seed, request 3 is sent 2 ms before the end
+/// of the first phase, and request 1 at least a second before it. `request` gets a response with
+/// `status` after `latency_ms`, and all others succeed after 10 ms.
+async fn run_across_boundary(
+    [first, second]: [&str; 2],
+    request: usize,
+    latency_ms: u64,
+    status: u16,
+) -> RunRecord {
+    let fake = Arc::new(Fake::new());
+    let response = (Duration::from_millis(latency_ms), status);
+    fake.state.lock().unwrap().responses.insert(request + 1, response);
+    let text = format!(
+        "
+scenario: boundary
+system: {{compose: c.yml}}
+clients: [{{name: load, get: 'http://localhost:8080/data', rate: 1/s, timeout: 5s}}]
+phases:
+  - {{phase: first, for: 3002ms, {first}}}
+  - {{phase: second, for: 5s, {second}}}
+"
+    );
+    let (record, _) = run_scenario(&fake, &text).await;
+    let mut counted = Vec::new();
+    for phase in &record.summary.phases {
+        let requests = record.phase_requests(phase);
+        assert_eq!(requests.len() as u64, phase.requests);
+        counted.extend(requests.iter().map(|(index, _)| *index));
+    }
+    counted.sort_unstable();
+    assert_eq!(counted, Vec::from_iter(0..record.requests.len()), "each request counts once");
+    record
+}
+
+const STRICT: &str = "expect: {success: 100%, max_latency: < 50ms}";
+const KILL: &str = "steps: [{kill: a}]";
+
+/// Returns the names of the phases that have a failed expectation.
+fn failed_phases(record: &RunRecord) -> Vec<&str> {
+    let phases = record.summary.phases.iter();
+    let failed =
+        phases.filter(|phase| phase.expectations.iter().any(|it| it.passed == Some(false)));
+    failed.map(|phase| phase.name.as_str()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_in_flight_at_a_fault_counts_in_the_phase_of_the_fault() {
+    let strict_kill = format!("{KILL}, {STRICT}");
+    for (latency_ms, status) in [(5, 503), (300, 200)] {
+        let record = run_across_boundary([STRICT, &strict_kill], 3, latency_ms, status).await;
+        assert_eq!(failed_phases(&record), ["second"], "{:#?}", record.summary);
+    }
+
+    let record = run_across_boundary([STRICT, KILL], 3, 5, 503).await;
+    assert_eq!(record.summary.verdict, Verdict::Passed, "{:#?}", record.summary);
+    let second = &record.summary.phases[1];
+    assert_eq!(second.failed, 1);
+    assert!(second.answers.contains_key("503"), "{second:#?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_that_failed_or_was_late_before_the_fault_counts_in_its_own_phase() {
+    let delayed_kill = "steps: [{at: 1s, kill: a}]";
+    for (second, request, latency_ms) in
+        [(KILL, 1, 4000), (delayed_kill, 3, 5), (delayed_kill, 3, 2000)]
+    {
+        let record = run_across_boundary([STRICT, second], request, latency_ms, 503).await;
+        assert_eq!(failed_phases(&record), ["first"], "{:#?}", record.summary);
+        assert_eq!(record.summary.phases[1].failed, 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_of_a_fault_phase_does_not_count_against_the_recovery_phase() {
+    let first = format!("steps: [{{at: 1s, kill: a}}], {STRICT}");
+    for steps in ["{start: a}", "{start: a}, {restart: b}"] {
+        let second = format!("steps: [{steps}], {STRICT}");
+        // A slow success, and a timeout.
+        for latency_ms in [300, 60_000] {
+            let record = run_across_boundary([&first, &second], 3, latency_ms, 200).await;
+            assert_eq!(failed_phases(&record), ["first"], "{:#?}", record.summary);
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn link_faults_are_applied_and_healed() {
     let fake = Arc::new(Fake::new());

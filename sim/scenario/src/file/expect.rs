@@ -1,4 +1,4 @@
-//! `expect`: assertions on the requests sent during a phase.
+//! `expect`: assertions on the requests of a phase.
 
 mod percentile;
 mod sequence;
@@ -93,7 +93,7 @@ type Shares = OrderedMap<Located<String>, ShareIs>;
 
 macro_rules! keys {
     ($($(#[doc = $doc:literal])+ $key:ident: $form:ty, $read:expr;)+) => {
-        /// Assertions on the requests sent during a phase. Only the keys that are present are
+        /// Assertions on the requests of a phase. Only the keys that are present are
         /// checked. Backend and database names may contain `*`.
         #[derive(JsonSchema)]
         #[schemars(rename = "Expect")]

@@ -26,7 +26,7 @@ pub struct ScenarioPhase {
     pub steps: Vec<ScenarioStep>,
     /// Budget for the faults that `--explore` generates in addition to the steps.
     pub explore: Option<ExploreBudget>,
-    /// Assertions on the requests sent during the phase.
+    /// Assertions on the requests of the phase.
     pub expect: Vec<PhaseExpectation>,
 }
 
@@ -63,7 +63,7 @@ pub(super) struct RawPhase {
     /// Faults and other actions, each at a time relative to the start of the phase. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     steps: Vec<Located<step::RawStep>>,
-    /// Assertions on the requests sent during the phase. Default: none.
+    /// Assertions on the requests of the phase. Default: none.
     #[serde(default, skip_serializing_if = "usual")]
     expect: RawExpect,
 }

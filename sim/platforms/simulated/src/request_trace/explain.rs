@@ -83,8 +83,9 @@ fn rejection_reason(record: &RunRecord, request: usize) -> Option<String> {
     {
         return Some(reason.clone());
     }
-    let phase =
-        record.summary.phases.iter().rfind(|phase| phase.from_ms * 1000 <= sample.sent_us)?;
+    let phase = record.summary.phases.iter().rfind(|phase| {
+        phase.moved.from_earlier.contains(&request) || phase.from_ms * 1000 <= sample.sent_us
+    })?;
     match phase.answers.get(&sample.outcome.to_string())?.as_slice() {
         [reason] => Some(reason.clone()),
         reasons => Some(format!("reasons in this phase include {}", reasons.join("; "))),

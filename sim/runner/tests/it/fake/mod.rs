@@ -45,6 +45,9 @@ pub(crate) struct State {
     pub(crate) log: Option<Arc<Journal>>,
     pub(crate) dead: BTreeMap<String, bool>,
     pub(crate) turn: usize,
+    /// The latency and status of the response on the Nth connection, counted from 1. Default: 10 ms
+    /// and 200.
+    pub(crate) responses: BTreeMap<usize, (Duration, u16)>,
     pub(crate) clients: u32,
     pub(crate) links: Vec<(u32, u32, Link)>,
     /// The faults set on each host, in `Debug` format.
@@ -272,6 +275,10 @@ impl NetDriver for Handle {
     }
     fn connect(&self, _: SocketAddr) -> BoxFuture<'static, io::Result<TcpStream>> {
         let server = self.0.next();
+        let (latency, status) = {
+            let state = self.0.state.lock().unwrap();
+            state.responses.get(&state.turn).copied().unwrap_or((Duration::from_millis(10), 200))
+        };
         let fake = self.0.clone();
         Box::pin(async move {
             let name = server.ok_or(io::ErrorKind::ConnectionRefused)?;
@@ -279,9 +286,9 @@ impl NetDriver for Handle {
             tokio::spawn(async move {
                 let mut request = [0; 1024];
                 let _ = there.read(&mut request).await;
-                tokio::time::sleep(Duration::from_millis(10)).await;
+                tokio::time::sleep(latency).await;
                 let body = format!("{{\"backend_id\":\"{name}\",\"postgres_ip\":\"10.0.0.1\"}}");
-                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", body.len());
+                let head = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n", body.len());
                 let _ = there.write_all(format!("{head}{body}").as_bytes()).await;
                 // The proxy's connection closes well after the response.
                 tokio::time::sleep(Duration::from_millis(45)).await;
