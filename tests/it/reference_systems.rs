@@ -71,8 +71,6 @@ fn docs_list_all_outage_examples() {
         let name = directory.unwrap().file_name().into_string().unwrap();
         if name != "README.md" {
             assert!(page.contains(&format!("[{name}]")), "{name} is missing");
-            let picture = root().join(format!("docs/src/outages/{name}.png"));
-            assert!(picture.exists(), "{name} has no picture: docs/gallery.sh {name}");
         }
     }
 }

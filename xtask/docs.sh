@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# Regenerates the generated parts of the documentation, or builds the book.
+#
+#     cargo xtask docs                rewrites generated pages, diagrams, `console` blocks and `squall matrix` tables
+#     cargo xtask docs --check        verifies the `squall matrix` tables; the tests in `docs` modules verify the rest
+#     cargo xtask docs --book         builds the book in docs/book/build, with a screenshot of each outage's report
+#     cargo xtask docs --screenshot   rewrites docs/src/report.png, the README's screenshot
+#
+# A `console` block keeps its `...` if only numbers and hashes have changed. Otherwise it gets the whole output: shorten
+# it again, and replace whatever depends on real time or the build with `...`.
+#
+# The pytest tutorial needs pytest. `--book` needs mdbook, Chromium and the programs that the outages run.
+# `--screenshot` needs Chromium and npm.
+#
+# Environment: SQUALL (default: a release build), CHROMIUM (default: chromium)
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+export SQUALL=${SQUALL:-$PWD/target/release/squall} SQUALL_PULL=never SQUALL_ENGINES=
+
+# tables [--check]: runs `squall matrix --update` on each Markdown file that has a table.
+tables() {
+    local pages page status=0
+    pages=$(git grep --files-with-matches '^<!-- table:' -- '*.md')
+    for page in $pages; do
+        echo "$page"
+        "$SQUALL" matrix --update "$page" "$@" || status=1
+    done
+    return $status
+}
+
+# screenshot NAME: runs an outage and captures the top of its HTML report.
+screenshot() {
+    local name=$1 status=0 sandbox=()
+    echo "$name"
+    "$SQUALL" run "examples/outages/$name/scenario.yaml" --html "$work/$name.html" >"$work/log" 2>&1 || status=$?
+    # Exit status 1 means that the outage was reproduced. Any other status is an error.
+    [ $status = 1 ] || { cat "$work/log"; echo "$name exited with status $status instead of 1"; exit 1; } >&2
+    [ "$(id -u)" != 0 ] || sandbox=(--no-sandbox) # Chromium's sandbox does not work as root.
+    timeout 60 "${CHROMIUM:-chromium}" --headless "${sandbox[@]}" --disable-gpu --disable-background-networking \
+        --no-first-run --user-data-dir="$work/profile" --hide-scrollbars --force-device-scale-factor=0.6 \
+        --window-size=1100,960 --screenshot="$work/src/outages/$name.png" "file://$work/$name.html" 2>"$work/log" \
+        || { cat "$work/log" >&2; exit 1; }
+}
+
+# Builds a copy of the book, so that the pages in the repository refer to no missing images.
+book() {
+    local directory name
+    mdbook --version
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    cp -r docs/{book.toml,examples,src} "$work"
+    mkdir "$work/src/outages"
+    for directory in examples/outages/*/; do
+        name=$(basename "$directory")
+        screenshot "$name"
+        sed -i "/^| \[$name\]/s# |\$#<br><img src=\"outages/$name.png\" width=\"330\" alt=\"The top of the HTML report\"> |#" \
+            "$work/src/outages.md"
+    done
+    mdbook build "$work" --dest-dir "$PWD/docs/book/build"
+}
+
+case "$*" in
+'')
+    SQUALL_UPDATE_DOCS=1 cargo test --workspace docs:: -- --include-ignored
+    tables
+    ;;
+--check) tables --check ;;
+--book) book ;;
+--screenshot) sim/report/tests/page/run.sh --picture ;;
+*)
+    echo "error: invalid arguments \`$*\`: see \`cargo xtask docs --help\`" >&2
+    exit 2
+    ;;
+esac
