@@ -3,7 +3,10 @@ description: The payment service pauses for longer than the shop's timeout, so a
 expected: {verdict: failed}
 system:
   compose: ../docker-compose.yml
-  real: [shop, payments, tests]
+  programs:
+    shop: {run: {command: [python3, shop.py], workdir: ..}}
+    payments: {run: {command: [python3, payments.py], workdir: ..}}
+    tests: {run: {command: [sleep, infinity], workdir: ..}}
 phases:
   - phase: the payment service pauses
     workload: {service: tests, command: python3 -m pytest -q --tb=line}
