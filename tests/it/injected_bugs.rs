@@ -147,13 +147,10 @@ fn names_in(path: &PathBuf) -> Vec<String> {
         .collect()
 }
 
-#[test]
-fn documented_injected_bugs_match_the_catalog() {
-    let docs =
-        std::fs::read_to_string(Path::new(&root()).join("docs/src/injected-bugs.md")).unwrap();
-    let rows: Vec<&str> = docs.lines().filter(|l| l.starts_with("| `")).collect();
+/// Returns the rows of the book's table.
+pub(crate) fn table_rows() -> Vec<String> {
     let row = |InjectedBug { name, description, scenario, caught_by }: &InjectedBug| {
         format!("| `{name}` | {description} | {scenario} | {} |", caught_by.unwrap_or("nothing"))
     };
-    assert_eq!(rows, BUGS.iter().map(row).collect::<Vec<_>>());
+    BUGS.iter().map(row).collect()
 }

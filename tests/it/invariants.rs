@@ -1,4 +1,4 @@
-//! Checks that the registered invariants parse, serialize, and match the table in the book.
+//! Checks that the registered invariants parse and serialize.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use squall_check::prelude::*;
 use squall_host::Diagnostics;
 use squall_scenario::Scenario;
 use squall_scenario::file::{schema, write::write};
-use squall_tests::{invariants, root, texts};
+use squall_tests::{invariants, texts};
 
 /// A scenario whose invariants start on line 8.
 const HEAD: &str = "\
@@ -54,17 +54,14 @@ fn parameter((key, schema): (&String, &Value)) -> String {
     }
 }
 
-#[test]
-fn docs_list_every_invariant() {
+/// Returns the rows of the book's table of invariants.
+pub(crate) fn table_rows() -> Vec<String> {
     let rows = all().into_iter().map(|(name, what, own)| {
         let parameters = own["properties"].as_object().into_iter().flatten();
         let parameters: Vec<String> = parameters.map(parameter).collect();
-        format!("| `{name}` | {what} | {} |\n", parameters.join(", "))
+        format!("| `{name}` | {what} | {} |", parameters.join(", "))
     });
-    let table: String = rows.collect();
-    assert!(table.lines().count() >= 30);
-    let book = fs::read_to_string(root().join("docs/src/scenarios.md")).unwrap();
-    assert!(book.contains(&table), "write this in docs/src/scenarios.md:\n{table}");
+    rows.collect()
 }
 
 #[test]

@@ -8,6 +8,7 @@
 //! | `lines` | captures a program's output |
 //! | `process` | runs isolated child processes with a deadline |
 //! | `programs` | checks for installed programs that a test needs |
+//! | `snapshot` | compares or rewrites generated documentation |
 //! | `sockets` | records the socket options that a program sets |
 //! | [`conformance`] | a conformance suite for disk drivers |
 //!
@@ -21,6 +22,7 @@ mod free;
 mod lines;
 mod process;
 mod programs;
+mod snapshot;
 mod sockets;
 mod sys;
 
@@ -30,4 +32,5 @@ pub use free::{free_address, free_port};
 pub use lines::OutputLines;
 pub use process::{command, wait_for};
 pub use programs::{has_package, has_program, skip};
+pub use snapshot::assert_snapshot;
 pub use sockets::SocketOptions;

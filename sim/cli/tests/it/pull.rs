@@ -10,7 +10,7 @@ use std::process::{Command, Output, Stdio};
 
 use squall_testing::has_package;
 
-use crate::common::{command, directory, err, had_real_programs, out, unwrapped};
+use crate::common::{command, directory, err, had_real_programs, offline_engine, out, unwrapped};
 use crate::images::BUSYBOX;
 use registry::{Action, FORWARD, Proxy, Published, Registry};
 
@@ -299,22 +299,10 @@ fn failed_pull_is_an_error_instead_of_a_stub() {
     assert_has(&project.run("replay run.json"), &["reproduced: passed"]);
 }
 
-/// A container engine without images, which logs each pull and then reports a network error.
-fn offline_engine(project: &Project) -> PathBuf {
-    let script = r#"#!/bin/sh
-case "$1" in
-    version) ;;
-    pull) echo "$*" >>"$0.log"; echo 'dial tcp: no route to host' >&2; exit 1 ;;
-    *) echo 'No such image' >&2; exit 1 ;;
-esac"#;
-    project.write("docker", script);
-    project.0.join("docker")
-}
-
 /// Runs a command with [`offline_engine`] and returns the arguments of its pulls.
 fn pulls(project: &Project, args: &str) -> String {
     project.write("docker.log", "");
-    let output = project.command(args).env("SQUALL_ENGINES", offline_engine(project)).output();
+    let output = project.command(args).env("SQUALL_ENGINES", offline_engine(&project.0)).output();
     assert!(!text(&output.unwrap()).contains("Usage:"), "{args}");
     fs::read_to_string(project.0.join("docker.log")).unwrap()
 }

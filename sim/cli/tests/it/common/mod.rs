@@ -1,5 +1,6 @@
 //! Test helpers for running the `squall` binary in a fresh directory.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
@@ -28,6 +29,21 @@ pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
         .env("SQUALL_PULL", "never")
         .env("SQUALL_ENGINES", "");
     command
+}
+
+/// Creates the program `docker` in `directory`: a container engine without images, which logs each
+/// pull to `docker.log` and then reports a network error.
+pub(crate) fn offline_engine(directory: &Path) -> PathBuf {
+    let script = r#"#!/bin/sh
+case "$1" in
+    version) ;;
+    pull) echo "$*" >>"$0.log"; echo 'dial tcp: no route to host' >&2; exit 1 ;;
+    *) echo 'No such image' >&2; exit 1 ;;
+esac"#;
+    let path = directory.join("docker");
+    std::fs::write(&path, script).unwrap();
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    path
 }
 
 pub(crate) fn squall(directory: &Path, args: &[&str]) -> Output {

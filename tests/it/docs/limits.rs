@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use squall_testing::assert_snapshot;
 use squall_tests::root;
 
 const PAGE: &str = "docs/src/limits.md";
@@ -60,11 +61,7 @@ fn limitations_page_matches_crate_docs() {
     for (directory, title) in PARTS {
         page.push_str(&format!("\n## {title}\n\n{}\n", simplified(directory)));
     }
-    if fs::read_to_string(root().join(PAGE)).unwrap_or_default() != page {
-        let new = std::env::temp_dir().join("limits.md");
-        fs::write(&new, page).unwrap();
-        panic!("{PAGE} is out of date: cp {} {PAGE}", new.display());
-    }
+    assert_snapshot(&root().join(PAGE), &page);
 }
 
 #[test]

@@ -1,9 +1,8 @@
-//! Generates the README's animated terminal SVG from real command output, and checks that it is up
-//! to date.
+//! Generates the README's animated terminal SVG from real command output.
 
-use std::fs;
-use std::path::Path;
+use squall_testing::assert_snapshot;
 
+use super::root;
 use crate::common::{command, out};
 
 const COLUMNS: usize = 120;
@@ -44,10 +43,10 @@ fn wrapped(text: &str) -> String {
     wrapped
 }
 
-/// Returns the lines that do not depend on real time or the build.
-fn stable_lines(drawing: &str) -> Vec<&str> {
+/// Removes the lines that depend on real time or the build.
+fn stable_lines(output: &str) -> String {
     let changes = |line: &&str| line.contains("of virtual time") || line.contains("  recorded:");
-    drawing.lines().filter(|line| !changes(line)).collect()
+    output.split_inclusive('\n').filter(|line| !changes(line)).collect()
 }
 
 /// Returns the CSS with the scroll animation. `rows` holds the line count after each command and
@@ -76,14 +75,13 @@ fn style(rows: &[usize]) -> String {
 
 #[test]
 fn readme_terminal_svg_is_up_to_date() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let (mut text, mut rows) = (String::new(), Vec::new());
     for args in TYPED {
         text.push_str(&format!("$ squall {}\n", args.join(" ")));
         rows.push(text.lines().count());
-        let mut squall = command(&root.join("examples/tutorial"), args);
+        let mut squall = command(&root().join("examples/tutorial"), args);
         let output = squall.env("CLICOLOR_FORCE", "1").output().unwrap();
-        text.push_str(&wrapped(&out(&output)));
+        text.push_str(&wrapped(&stable_lines(&out(&output))));
         text.push('\n');
         rows.push(text.lines().count());
     }
@@ -95,10 +93,5 @@ fn readme_terminal_svg_is_up_to_date() {
     let drawing = format!(
         "<svg width=\"{width}\" height=\"{height}px\" xmlns=\"http://www.w3.org/2000/svg\">\n  <style>{style}</style>{body}"
     );
-    let made = Path::new(env!("CARGO_TARGET_TMPDIR")).join("terminal.svg");
-    fs::write(&made, &drawing).unwrap();
-    let shown = root.join("docs/src/terminal.svg");
-    let is_same = fs::read_to_string(&shown)
-        .is_ok_and(|shown| stable_lines(&shown) == stable_lines(&drawing));
-    assert!(is_same, "cp {} {}", made.display(), shown.display());
+    assert_snapshot(&root().join("docs/src/terminal.svg"), &drawing);
 }

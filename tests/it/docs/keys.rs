@@ -1,10 +1,10 @@
 //! Generates the book's scenario key reference from the JSON schema.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use serde_json::Value;
 use squall_scenario::file::schema;
+use squall_testing::assert_snapshot;
 
 const HEAD: &str = "\
 # Scenario key reference
@@ -71,9 +71,5 @@ fn documented_scenario_keys_match_the_schema() {
     let (seen, text) = (BTreeSet::new(), HEAD.to_owned());
     let mut rows = Rows { schema: schema.clone(), seen, text };
     rows.add(&schema, "");
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/src/keys.md");
-    let made = Path::new(env!("CARGO_TARGET_TMPDIR")).join("keys.md");
-    std::fs::write(&made, &rows.text).unwrap();
-    let is_same = std::fs::read_to_string(&book).is_ok_and(|book| book == rows.text);
-    assert!(is_same, "cp {} {}", made.display(), book.display());
+    assert_snapshot(&squall_tests::root().join("docs/src/keys.md"), &rows.text);
 }

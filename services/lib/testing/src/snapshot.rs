@@ -1,0 +1,36 @@
+//! Snapshot assertions for generated documentation.
+//!
+//! A test that uses them belongs in a module named `docs`, where `cargo xtask docs` finds it.
+
+use std::fs;
+use std::path::Path;
+
+/// If this environment variable is set, files are rewritten instead of compared.
+const UPDATE: &str = "SQUALL_UPDATE_DOCS";
+
+/// Asserts that the file at `path` contains exactly `generated`. If `SQUALL_UPDATE_DOCS` is set,
+/// writes the file instead.
+#[track_caller]
+pub fn assert_snapshot(path: &Path, generated: &str) {
+    let current = fs::read_to_string(path).unwrap_or_default();
+    let Some((line, old, new)) = first_difference(&current, generated) else { return };
+    assert!(
+        std::env::var_os(UPDATE).is_some(),
+        "{}:{line} is out of date: run `cargo xtask docs`\n- {}\n+ {}",
+        path.display(),
+        old.trim_end_matches('\n'),
+        new.trim_end_matches('\n'),
+    );
+    fs::write(path, generated).unwrap();
+}
+
+/// Returns the number of the first line that differs, and both versions of that line.
+fn first_difference<'a>(old: &'a str, new: &'a str) -> Option<(usize, &'a str, &'a str)> {
+    const END: &str = "(end of file)";
+    let (mut old, mut new) = (old.split_inclusive('\n'), new.split_inclusive('\n'));
+    (1..)
+        .map(|line| (line, old.next(), new.next()))
+        .take_while(|(_, old, new)| old.is_some() || new.is_some())
+        .find(|(_, old, new)| old != new)
+        .map(|(line, old, new)| (line, old.unwrap_or(END), new.unwrap_or(END)))
+}

@@ -1,0 +1,139 @@
+//! Runs the `console` blocks of the Markdown files, and compares their output.
+//!
+//! A block has the line `$ COMMAND`, followed by a [sample](super::sample) of the standard output.
+//! A tutorial runs in an empty directory, and each of its other blocks is a file whose name is in a
+//! comment on the first line. The commands of all other pages run in the repository's root.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use squall_testing::{assert_snapshot, has_package, has_program};
+
+use super::{root, sample};
+use crate::common::{err, offline_engine, out};
+
+const TUTORIAL: &str = "docs/src/tutorial.md";
+const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
+
+#[test]
+fn console_blocks_show_the_output_of_their_commands() {
+    if !has_program("git") {
+        return;
+    }
+    let listed = shell(&root()).arg("git ls-files -z '*.md'").output().unwrap();
+    let pages = out(&listed);
+    assert!(pages.contains(TUTORIAL), "{}", err(&listed));
+    let is_other = |page: &&str| ![TUTORIAL, PYTEST_TUTORIAL].contains(page);
+    for page in pages.split_terminator('\0').filter(is_other) {
+        check_page(page, |language, block| match language {
+            "console" => run_block(page, block, &mut shell(&root())),
+            _ => block.to_owned(),
+        });
+    }
+}
+
+#[test]
+fn tutorial_shows_the_output_of_its_commands() {
+    check_tutorial(TUTORIAL, "examples/tutorial", &["docker-compose.yml", "nginx.conf"]);
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn pytest_tutorial_shows_the_output_of_its_commands() {
+    if has_package("python3-pytest", "/usr/bin/pytest-3") {
+        check_tutorial(PYTEST_TUTORIAL, "examples/payments", &["payments.py", "scenario.yaml"]);
+    }
+}
+
+/// Executes a tutorial on a machine that has Docker but cannot reach a registry. The first version
+/// of each file must equal the file in `example`, and `required` files must be among them.
+fn check_tutorial(page: &str, example: &str, required: &[&str]) {
+    let scratch = tempfile::tempdir().unwrap();
+    let engine = offline_engine(scratch.path());
+    let project = scratch.path().join(Path::new(page).file_stem().unwrap());
+    let mut written = BTreeSet::new();
+    check_page(page, |language, block| {
+        if language == "console" {
+            let mut shell = shell(&project);
+            shell.env_remove("SQUALL_PULL").env("SQUALL_ENGINES", &engine);
+            shell.env("SQUALL_IMAGES", scratch.path().join("images"));
+            return run_block(page, block, &mut shell);
+        }
+        let (name, text) = split_first_line(page, block, "# ");
+        if written.insert(name.to_owned())
+            && let Ok(original) = fs::read_to_string(root().join(example).join(name))
+        {
+            assert_eq!(text, original, "{page} differs from {example}/{name}");
+        }
+        fs::create_dir_all(project.join(name).parent().unwrap()).unwrap();
+        fs::write(project.join(name), text).unwrap();
+        block.to_owned()
+    });
+    assert!(required.iter().all(|name| written.contains(*name)), "{written:?}");
+}
+
+/// Asserts that a page is unchanged if each fenced block is replaced with the result of `generate`,
+/// whose arguments are the block's language and text.
+fn check_page(page: &str, mut generate: impl FnMut(&str, &str) -> String) {
+    let path = root().join(page);
+    let text = fs::read_to_string(&path).unwrap();
+    let mut generated = String::new();
+    // The fence, the language and the text so far of the current block.
+    let mut open: Option<(&str, &str, String)> = None;
+    for line in text.split_inclusive('\n') {
+        match &mut open {
+            Some((fence, language, block)) if line.trim() == *fence => {
+                generated.push_str(&generate(language, block));
+                generated.push_str(line);
+                open = None;
+            }
+            Some((_, _, block)) => block.push_str(line),
+            None => {
+                generated.push_str(line);
+                let line = line.trim();
+                let language = line.trim_start_matches('`');
+                let fence = &line[..line.len() - language.len()];
+                open = (fence.len() >= 3).then(|| (fence, language.trim(), String::new()));
+            }
+        }
+    }
+    assert!(open.is_none(), "{page} has an unterminated code block");
+    assert_snapshot(&path, &generated);
+}
+
+/// Runs the command of a `console` block, and returns the block with the current output.
+fn run_block(page: &str, block: &str, shell: &mut Command) -> String {
+    let (command, shown) = split_first_line(page, block, "$ ");
+    let output = shell.arg(command).output().unwrap();
+    // A run that fails its checks has a nonzero status too, but it prints a report.
+    let has_run = output.status.success() || !output.stdout.is_empty();
+    assert!(has_run, "{page}: `{command}` failed:\n{}", err(&output));
+    let printed: String = out(&output).lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
+    let updated = sample::update(shown, &printed).unwrap_or_else(|line| {
+        let problem = line.map_or_else(
+            || "prints more lines than the block shows".to_owned(),
+            |line| format!("does not print the line `{line}`"),
+        );
+        eprintln!("{page}: `{command}` {problem}:\n{printed}{}", err(&output));
+        printed.clone()
+    });
+    format!("$ {command}\n{updated}")
+}
+
+/// Returns a block's first line without `prefix`, and its other lines.
+fn split_first_line<'a>(page: &str, block: &'a str, prefix: &str) -> (&'a str, &'a str) {
+    let split = block.strip_prefix(prefix).and_then(|block| block.split_once('\n'));
+    split.unwrap_or_else(|| panic!("{page}: this block must start with `{prefix}`:\n{block}"))
+}
+
+/// Returns `sh -c` with `squall` in its `PATH`, and without access to container images.
+fn shell(directory: &Path) -> Command {
+    let squall = Path::new(env!("CARGO_BIN_EXE_squall")).parent().unwrap().display();
+    let mut shell = Command::new("sh");
+    shell.arg("-c").current_dir(directory).env_remove("CLICOLOR_FORCE");
+    shell.env("PATH", format!("{squall}:{}", std::env::var("PATH").unwrap()));
+    shell.env("SQUALL_PULL", "never").env("SQUALL_ENGINES", "");
+    shell
+}

@@ -1,0 +1,32 @@
+//! Generates the rows of tables in pages that are otherwise written by hand.
+
+use std::fs;
+
+use squall_testing::assert_snapshot;
+use squall_tests::root;
+
+/// Asserts that the table whose header starts with `header` has exactly these rows.
+fn assert_table(page: &str, header: &str, rows: &[String]) {
+    let path = root().join(page);
+    let text = fs::read_to_string(&path).unwrap();
+    let mut lines: Vec<&str> = text.lines().collect();
+    let header_line = lines.iter().position(|line| line.starts_with(header));
+    // The rows follow the header and the delimiter row.
+    let start = header_line.unwrap_or_else(|| panic!("{page} has no table `{header}`")) + 2;
+    let count = lines[start..].iter().take_while(|line| line.starts_with('|')).count();
+    lines.splice(start..start + count, rows.iter().map(String::as_str));
+    assert_snapshot(&path, &(lines.join("\n") + "\n"));
+}
+
+#[test]
+fn invariant_table_matches_the_registry() {
+    let rows = crate::invariants::table_rows();
+    assert!(rows.len() >= 30);
+    assert_table("docs/src/scenarios.md", "| name | condition | parameters |", &rows);
+}
+
+#[cfg(debug_assertions)] // Release builds contain no injected bugs.
+#[test]
+fn injected_bug_table_matches_the_catalog() {
+    assert_table("docs/src/injected-bugs.md", "| Bug |", &crate::injected_bugs::table_rows());
+}
