@@ -20,9 +20,15 @@ pub(crate) fn directory(name: &str) -> PathBuf {
 
 /// Returns a `squall` command that runs in `directory`, isolated from the environment.
 pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
-    let mut command = squall_testing::command(env!("CARGO_BIN_EXE_squall"));
+    let mut command = isolated(env!("CARGO_BIN_EXE_squall"), directory);
+    command.args(args);
     command
-        .args(args)
+}
+
+/// Returns a command that runs in `directory`, with the environment in which tests run `squall`.
+pub(crate) fn isolated(program: &str, directory: &Path) -> Command {
+    let mut command = squall_testing::command(program);
+    command
         .current_dir(directory)
         .env("XDG_CACHE_HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/user-cache"))
         // Contact no registry, and do not use the local machine's container images.

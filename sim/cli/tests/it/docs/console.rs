@@ -12,7 +12,7 @@ use std::process::Command;
 use squall_testing::{assert_snapshot, has_package, has_program};
 
 use super::{root, sample};
-use crate::common::{err, offline_engine, out};
+use crate::common::{err, isolated, offline_engine, out};
 
 const TUTORIAL: &str = "docs/src/tutorial.md";
 const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
@@ -22,7 +22,7 @@ fn console_blocks_show_the_output_of_their_commands() {
     if !has_program("git") {
         return;
     }
-    let listed = shell(&root()).arg("git ls-files -z '*.md'").output().unwrap();
+    let listed = shell(&root()).arg("git -c safe.directory='*' ls-files -z '*.md'").output().unwrap();
     let pages = out(&listed);
     assert!(pages.contains(TUTORIAL), "{}", err(&listed));
     let is_other = |page: &&str| ![TUTORIAL, PYTEST_TUTORIAL].contains(page);
@@ -131,9 +131,8 @@ fn split_first_line<'a>(page: &str, block: &'a str, prefix: &str) -> (&'a str, &
 /// Returns `sh -c` with `squall` in its `PATH`, and without access to container images.
 fn shell(directory: &Path) -> Command {
     let squall = Path::new(env!("CARGO_BIN_EXE_squall")).parent().unwrap().display();
-    let mut shell = Command::new("sh");
-    shell.arg("-c").current_dir(directory).env_remove("CLICOLOR_FORCE");
+    let mut shell = isolated("sh", directory);
+    shell.arg("-c");
     shell.env("PATH", format!("{squall}:{}", std::env::var("PATH").unwrap()));
-    shell.env("SQUALL_PULL", "never").env("SQUALL_ENGINES", "");
     shell
 }
