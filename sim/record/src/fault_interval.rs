@@ -47,42 +47,34 @@ impl<'a> FaultInterval<'a> {
 impl RunRecord {
     /// Returns the interval of every fault, restart and signal, ordered by start time.
     pub fn fault_intervals(&self) -> Vec<FaultInterval<'_>> {
-        fault_intervals(&self.events, &self.changes)
-    }
-}
-
-/// Like [`RunRecord::fault_intervals`], for a run that may still be in progress.
-pub fn fault_intervals<'a>(
-    events: &'a [TimedEvent],
-    changes: &[StateChange],
-) -> Vec<FaultInterval<'a>> {
-    let pods = PodHistories::new(changes);
-    let mut all: Vec<FaultInterval<'a>> = Vec::new();
-    for (index, event) in events.iter().enumerate() {
-        let has_same_id = |one: &&mut FaultInterval<'_>| one.event.begins == event.begins;
-        if event.begins.is_some()
-            && let Some(interval) = all.iter_mut().rfind(has_same_id)
-        {
-            interval.other_targets.push(event);
-            continue;
-        }
-        let ends_outage = |one: &FaultInterval<'_>| {
-            one.event.host == event.host && one.restored_us == Some(event.at_us)
-        };
-        let begins_interval = match event.event {
-            Event::RestartRequested | Event::Recreated => {
-                !event.ends.is_empty() || !all.iter().any(ends_outage)
+        let pods = PodHistories::new(&self.changes);
+        let mut all: Vec<FaultInterval<'_>> = Vec::new();
+        for (index, event) in self.events.iter().enumerate() {
+            let has_same_id = |one: &&mut FaultInterval<'_>| one.event.begins == event.begins;
+            if event.begins.is_some()
+                && let Some(interval) = all.iter_mut().rfind(has_same_id)
+            {
+                interval.other_targets.push(event);
+                continue;
             }
-            Event::Signalled(_) => true,
-            _ => event.is_fault() || event.begins.is_some(),
-        };
-        if begins_interval {
-            let (restored_us, to_us) = find_end(event, &events[index + 1..], &pods);
-            let (from_us, other_targets) = (event.at_us, Vec::new());
-            all.push(FaultInterval { event, other_targets, from_us, restored_us, to_us });
+            let ends_outage = |one: &FaultInterval<'_>| {
+                one.event.host == event.host && one.restored_us == Some(event.at_us)
+            };
+            let begins_interval = match event.event {
+                Event::RestartRequested | Event::Recreated => {
+                    !event.ends.is_empty() || !all.iter().any(ends_outage)
+                }
+                Event::Signalled(_) => true,
+                _ => event.is_fault() || event.begins.is_some(),
+            };
+            if begins_interval {
+                let (restored_us, to_us) = find_end(event, &self.events[index + 1..], &pods);
+                let (from_us, other_targets) = (event.at_us, Vec::new());
+                all.push(FaultInterval { event, other_targets, from_us, restored_us, to_us });
+            }
         }
+        all
     }
-    all
 }
 
 /// Returns the `restored_us` and `to_us` of the interval that `fault` begins.

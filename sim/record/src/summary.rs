@@ -175,7 +175,7 @@ pub struct Phase {
     pub moved: MovedRequests,
 }
 
-/// Requests that count in the phase of a fault that occurred while they were in flight, instead of
+/// Requests that count in the phase of a step that occurred while they were in flight, instead of
 /// the phase in which they were sent. The values are indices into the record's `requests`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedRequests {
@@ -193,7 +193,8 @@ impl MovedRequests {
     /// Returns the indices of the requests that a phase counts, in send order, given those of the
     /// requests sent during it.
     pub fn counted(&self, sent: Range<usize>) -> Vec<usize> {
-        let own = sent.filter(|index| !self.to_later.contains(index));
+        let own = sent
+            .filter(|index| !self.to_later.contains(index) && !self.from_earlier.contains(index));
         self.from_earlier.iter().copied().chain(own).collect()
     }
 }

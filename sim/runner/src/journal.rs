@@ -10,10 +10,7 @@ use std::sync::MutexGuard;
 use std::time::Duration;
 
 use squall_host::Mutex;
-use squall_record::fault_interval::fault_intervals;
-use squall_record::{
-    Event, FaultInterval, Line, Log, Name, Startup, State, StateChange, TimedEvent,
-};
+use squall_record::{Event, Line, Log, Name, Startup, State, StateChange, TimedEvent};
 
 use crate::expectations::PodWorkloads;
 pub(crate) use messages::Reports;
@@ -134,13 +131,6 @@ impl Journal {
     pub fn with<T>(&self, read: impl FnOnce(&[TimedEvent], &Log) -> T) -> T {
         let inner = self.0.lock();
         read(&inner.events, &inner.log)
-    }
-
-    /// Calls `read` with the intervals of the faults so far, ordered by start time.
-    pub(crate) fn with_faults<T>(&self, read: impl FnOnce(&[FaultInterval<'_>]) -> T) -> T {
-        let inner = self.0.lock();
-        let faults = fault_intervals(&inner.events, &inner.changes);
-        read(&faults)
     }
 
     /// Returns a host's last log lines, and the error with which its process exited.

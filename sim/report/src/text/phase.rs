@@ -104,7 +104,7 @@ pub(super) fn write_overview(
     table.write(out)
 }
 
-/// Writes a line about requests that count in `phase` and were sent before it, if there are any.
+/// Writes a line about requests that count in `phase` instead of the one that sent them, if there are any.
 pub(super) fn write_moved(
     out: &mut impl Write,
     indices: &BTreeSet<usize>,
@@ -115,7 +115,7 @@ pub(super) fn write_moved(
         (Some(first), 1) => format!("request {first}"),
         (Some(first), count) => format!("request {first} and {} more", count - 1),
     };
-    writeln!(out, "  {requests}: in flight when a fault began; counted in {phase}")
+    writeln!(out, "  {requests}: in flight during a step; counted in {phase}")
 }
 
 fn write_events(out: &mut impl Write, view: &PhaseView<'_>) -> io::Result<()> {

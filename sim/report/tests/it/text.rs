@@ -190,7 +190,7 @@ fn request_that_counts_in_a_later_phase_is_reported() {
     record.summary.phases[0].moved.to_later.insert(6);
     record.summary.phases[1].moved.from_earlier.insert(6);
     let text = one_screen(&record);
-    let line = "request 6: in flight when a fault began; counted in \"silence\"";
+    let line = "request 6: in flight during a step; counted in \"silence\"";
     assert!(text.contains(line), "{text}");
 }
 

@@ -13,6 +13,7 @@ use super::Runner;
 use super::attribution::Attribution;
 use super::fault_coverage::FaultCoverage;
 use super::run::PhaseBounds;
+use crate::client::is_ignored;
 use crate::expectations::{self, PodWorkloads};
 use crate::journal::micros;
 use crate::proxy_log;
@@ -60,30 +61,39 @@ impl Runner {
             }
             let is_last = bounds.phase + 1 == self.scenario.phases.len();
             let end_us = (!is_last).then_some(micros(offset + to));
-            let (mut counted, moved) = recorder.with_range(from, to, |samples, sent| {
-                let moved = self.journal.with_faults(|faults| {
-                    attribution.next_phase(samples, sent.clone(), end_us, faults)
+            let declared = &self.scenario.phases[bounds.phase];
+            let check = |samples: &[_], counted: &mut dyn Iterator<Item = usize>| {
+                expectations::check_phase(
+                    declared,
+                    offset + from,
+                    offset + to,
+                    samples,
+                    counted,
+                    &workloads,
+                )
+            };
+            // Requests that their client ignores appear in the metrics, but not in the expectations.
+            let evaluate = |samples: &[_], counted: &[usize]| {
+                let is_checked =
+                    |index: &usize| !is_ignored(&self.scenario.clients, &samples[*index]);
+                check(samples, &mut counted.iter().copied().filter(is_checked)).expectations
+            };
+            let (counted, moved) = recorder.with_range(from, to, |samples, sent| {
+                let failed = |counted: &[usize]| {
+                    let results = evaluate(samples, counted).into_iter().enumerate();
+                    results.filter(|(_, one)| one.passed == Some(false)).map(|(at, _)| at).collect()
+                };
+                let moved = self.journal.with(|events, _| {
+                    attribution.next_phase(samples, sent.clone(), end_us, events, failed)
                 });
                 (moved.counted(sent), moved)
             });
             let mut answers = recorder.response_examples(&counted);
             squall_scenario::mask_body_credentials(answers.values_mut().flatten());
             let phase = recorder.with_range(from, to, |samples, _| {
-                let samples = &*samples;
-                let phase = &self.scenario.phases[bounds.phase];
                 let (from, to) = (offset + from, offset + to);
-                let check = |indices: &[usize]| {
-                    let indices = indices.iter().copied();
-                    expectations::check_phase(phase, from, to, samples, indices, &workloads)
-                };
-                let mut phase = check(&counted);
-                let is_ignored = |index: &usize| {
-                    crate::client::is_ignored(&self.scenario.clients, &samples[*index])
-                };
-                if counted.iter().any(is_ignored) {
-                    counted.retain(|index| !is_ignored(index));
-                    phase.expectations = check(&counted).expectations;
-                }
+                let mut phase = check(samples, &mut counted.iter().copied());
+                phase.expectations = evaluate(samples, &counted);
                 let (unnoticed, is_all) =
                     trials.lock().ineffective_faults(from, to, &*self.platform);
                 if let Some(why) = unnoticed.first().filter(|_| is_all) {

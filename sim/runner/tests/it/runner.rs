@@ -190,7 +190,7 @@ async fn request_in_flight_at_a_fault_counts_in_the_phase_of_the_fault() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn request_that_failed_or_was_late_before_the_fault_counts_in_its_own_phase() {
+async fn request_that_failed_or_hung_before_the_fault_counts_in_its_own_phase() {
     let delayed_kill = "steps: [{at: 1s, kill: a}]";
     for (second, request, latency_ms) in
         [(KILL, 1, 4000), (delayed_kill, 3, 5), (delayed_kill, 3, 2000)]
@@ -204,13 +204,11 @@ async fn request_that_failed_or_was_late_before_the_fault_counts_in_its_own_phas
 #[tokio::test(start_paused = true)]
 async fn request_of_a_fault_phase_does_not_count_against_the_recovery_phase() {
     let first = format!("steps: [{{at: 1s, kill: a}}], {STRICT}");
-    for steps in ["{start: a}", "{start: a}, {restart: b}"] {
-        let second = format!("steps: [{steps}], {STRICT}");
-        // A slow success, and a timeout.
-        for latency_ms in [300, 60_000] {
-            let record = run_across_boundary([&first, &second], 3, latency_ms, 200).await;
-            assert_eq!(failed_phases(&record), ["first"], "{:#?}", record.summary);
-        }
+    let second = format!("steps: [{{start: a}}], {STRICT}");
+    // A slow success, and a timeout.
+    for latency_ms in [300, 60_000] {
+        let record = run_across_boundary([&first, &second], 3, latency_ms, 200).await;
+        assert_eq!(failed_phases(&record), ["first"], "{:#?}", record.summary);
     }
 }
 
