@@ -40,17 +40,6 @@ pub fn texts(extensions: &[&str]) -> Vec<PathBuf> {
     found
 }
 
-/// Returns every scenario file under `scenarios/`, sorted.
-pub fn scenarios() -> Vec<PathBuf> {
-    let directory = root().join("scenarios");
-    let is_scenario = |text: String| squall_scenario::file::is_scenario(&text);
-    let mut found = texts(&["yaml"]);
-    found.retain(|path| {
-        path.starts_with(&directory) && std::fs::read_to_string(path).is_ok_and(is_scenario)
-    });
-    found
-}
-
 /// Returns the generic invariants and those of the reference systems.
 pub fn invariants() -> InvariantRegistry {
     let mut registry = InvariantRegistry::default();
