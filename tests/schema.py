@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Validates every scenario file in the repository against `squall schema` with a standard JSON Schema validator.
 
-Usage: target/debug/squall schema | tests/schema.py     (needs `pip install jsonschema pyyaml`)
+Usage: target/debug/squall schema | tests/schema.py     (needs the Python packages jsonschema and PyYAML)
 """
 
 import json

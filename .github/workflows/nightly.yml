@@ -37,3 +37,12 @@ jobs:
         with:
           name: logs
           path: target/checks/*.log
+
+  # Advisories are published independently of commits.
+  deny:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: EmbarkStudios/cargo-deny-action@v2

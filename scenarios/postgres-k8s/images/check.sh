@@ -4,8 +4,8 @@
 #
 #   images/check.sh
 #
-# Requires docker, docker-compose, curl, and `cargo build --release --bin squall-service --features all` in the
-# repository root. Without kubectl, the manifest checks are skipped.
+# Requires docker, docker-compose, curl, kubectl, and `cargo build --release --bin squall-service --features all` in the
+# repository root.
 #
 # Exit status: 0 passed, 1 failed, 2 inconclusive (missing prerequisite).
 set -uo pipefail
@@ -15,7 +15,7 @@ root=$(cd "$here/../../.." && pwd)
 manifests=$here/../k8s
 wait_max_s=90
 
-for tool in docker docker-compose curl; do
+for tool in docker docker-compose curl kubectl; do
     command -v "$tool" >/dev/null || { echo "INCONCLUSIVE: $tool is missing" >&2; exit 2; }
 done
 if [ ! -x "$root/target/release/squall-service" ]; then
@@ -48,23 +48,19 @@ within() {
 
 # --- manifests -----------------------------------------------------------------------------------
 
-if command -v kubectl >/dev/null; then
-    # Skip kustomization.yaml, which is not a Kubernetes resource.
-    for file in "$manifests"/*/[!k]*.yaml; do
-        # Any verb with --local makes kubectl parse the file. A resource without
-        # containers is then rejected, but only after it has parsed successfully.
-        said=$(kubectl set image --local -f "$file" '*=image' -o name 2>&1 \
-            | grep -v -e 'does not have a pod template' -e '^$' -e '^deployment' -e '^statefulset' \
-                      -e '^error: poddisruptionbudget.policy/[a-z-]*$')
-        check "kubectl reads ${file#"$manifests/"}" '' "$said"
-    done
-    for directory in "$manifests" "$manifests/as-published"; do
-        check "kubectl builds the kustomization of $(basename "$directory")" 0 \
-            "$(kubectl kustomize "$directory" >/dev/null 2>&1; echo $?)"
-    done
-else
-    echo "skipped: kubectl is missing, so the manifests were not checked"
-fi
+# Skip kustomization.yaml, which is not a Kubernetes resource.
+for file in "$manifests"/*/[!k]*.yaml; do
+    # Any verb with --local makes kubectl parse the file. A resource without
+    # containers is then rejected, but only after it has parsed successfully.
+    said=$(kubectl set image --local -f "$file" '*=image' -o name 2>&1 \
+        | grep -v -e 'does not have a pod template' -e '^$' -e '^deployment' -e '^statefulset' \
+                  -e '^error: poddisruptionbudget.policy/[a-z-]*$')
+    check "kubectl reads ${file#"$manifests/"}" '' "$said"
+done
+for directory in "$manifests" "$manifests/as-published"; do
+    check "kubectl builds the kustomization of $(basename "$directory")" 0 \
+        "$(kubectl kustomize "$directory" >/dev/null 2>&1; echo $?)"
+done
 
 # --- containers ----------------------------------------------------------------------------------
 

@@ -38,6 +38,8 @@ impl<'a> Shell<'a> {
         command.args(["--pdeathsig=TERM", "env", "--default-signal", "timeout", "--kill-after=60"]);
         command.arg(timeout.as_secs_f64().to_string());
         command.args(["bash", "-euo", "pipefail", "-c", script]).stdin(Stdio::null());
+        // Simulations run the installed programs, whichever images this machine has.
+        command.env("SQUALL_ENGINES", "").env("SQUALL_PULL", "never");
         // With `CI`, a test fails instead of skipping itself if a program is missing.
         command.current_dir(&self.workspace.root).env("PATH", &self.path).env("CI", "true");
         command

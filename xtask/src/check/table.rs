@@ -55,7 +55,7 @@ pub(super) const CHECKS: &[Check] = &[
         summary: "The README's test command, with every program that a test uses",
         tier: Tier::Push,
         needs: &[TEST_PROGRAMS],
-        timeout: Duration::from_mins(45),
+        timeout: Duration::from_mins(40),
         // Some tests read the metadata of all dependencies, including those of other platforms.
         command: "cargo fetch --locked; cargo test --workspace",
     },
@@ -74,7 +74,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "slow-tests",
         summary: "The ignored tests, except those that need a running server or a download",
         tier: Tier::Nightly,
-        needs: &[TEST_PROGRAMS, SLOW_TEST_PROGRAMS],
+        needs: &[TEST_PROGRAMS, SLOW_TEST_PROGRAMS, PATRONI, PROMETHEUS],
         timeout: Duration::from_mins(60),
         command: "tests/ignored.sh --skip on_real_postgres --skip on_real_etcd --skip porcupine:: --skip fixture_",
     },
@@ -159,7 +159,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "real-programs",
         summary: "The reference systems pass with each emulator replaced by the real program",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, NGINX, HAPROXY, POSTGRES, ETCD, PATRONI], PROMETHEUS],
+        needs: &[&[SQUALL, NGINX, HAPROXY, POSTGRES, ETCD], PATRONI, PROMETHEUS],
         timeout: Duration::from_mins(30),
         command: "tests/real/reference-systems.sh",
     },
@@ -207,7 +207,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "patroni",
         summary: "The emulator behaves as Patroni does, and Patroni works with the etcd emulator",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, ROOT, PATRONI, POSTGRES, ETCD, CURL, PYTHON]],
+        needs: &[&[SQUALL, ROOT, POSTGRES, ETCD, CURL], PATRONI],
         timeout: Duration::from_mins(20),
         command: r#"
             cd services/emulators/patroni/differential
@@ -231,6 +231,7 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[SQUALL, ROOT], DOCKER],
         timeout: Duration::from_mins(45),
         command: r#"
+            unset SQUALL_ENGINES SQUALL_PULL
             "$SQUALL" run tests/real/docker.yaml --on docker
             "$SQUALL" run scenarios/postgres-compose/kill-follower.yaml --on docker"#,
     },
@@ -248,12 +249,13 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "long-sweeps",
-        summary: "An hour of sweeps, and more seeds of the outages and of the injected bugs' scenarios",
+        summary: "An hour of sweeps, and more seeds of the nightly checks",
         tier: Tier::Release,
         needs: &[&[SQUALL], PROMETHEUS, OUTAGE_PROGRAMS],
         timeout: Duration::from_hours(5),
         command: r#"
             xtask/sweep.py --minutes 60
+            sim/guest/tests/seeds/twice.sh 200..1000
             "$SQUALL" matrix examples/outages --base --seeds 2..6 --columns requests
             "$SQUALL" matrix tests/injected-bugs --seeds 20..200 --columns requests"#,
     },
@@ -280,10 +282,9 @@ pub(super) const CHECKS: &[Check] = &[
         needs: &[&[SQUALL, YAML], DOCKER],
         timeout: Duration::from_hours(2),
         command: r#"
-            export SQUALL_PULL=missing
+            unset SQUALL_ENGINES SQUALL_PULL
             /usr/bin/python3 examples/bugs/run.py replay
-            "$SQUALL" run examples/jetstream/scenario.yaml --variant default
-            "$SQUALL" sweep examples/jetstream/scenario.yaml --seeds 1..11"#,
+            "$SQUALL" matrix examples/jetstream --base --columns requests"#,
     },
     Check {
         name: "porcupine",
@@ -322,9 +323,10 @@ pub(super) const CHECKS: &[Check] = &[
         name: "docker-systems",
         summary: "The other reference systems pass on Docker, and a redeploy matches the simulation",
         tier: Tier::Release,
-        needs: &[&[SQUALL, ROOT, JDK, PYTHON, CURL], DOCKER],
+        needs: &[&[SQUALL, ROOT, JDK, KUBECTL, PYTHON, CURL], DOCKER],
         timeout: Duration::from_hours(2),
         command: r#"
+            unset SQUALL_ENGINES SQUALL_PULL
             for name in postgres-k8s/one-of-each-killed splitdim/store-killed-1s ha-counter/counter-killed \
                 weather-patroni/kill-leader; do
                 "$SQUALL" run "scenarios/$name.yaml" --on docker
@@ -348,7 +350,9 @@ pub(super) const CHECKS: &[Check] = &[
             SQUALL,
             ROOT,
             BUSYBOX,
+            IP,
             KUBECTL,
+            OPENSSL,
             PYTHON,
             Debian("containerd", "containerd"),
             Debian("runc", "runc"),
@@ -367,6 +371,7 @@ pub(super) const CHECKS: &[Check] = &[
         ],
         timeout: Duration::from_hours(1),
         command: r#"
+            unset SQUALL_ENGINES SQUALL_PULL
             scenarios/postgres-k8s/images/build.sh
             "$SQUALL" run scenarios/postgres-k8s/demo-failover.yaml --on kubernetes"#,
     },
@@ -400,13 +405,13 @@ const ETCD: Need = Debian("etcd", "etcd-server");
 const FLASK: Need = Python("flask", "python3-flask");
 const GO: Need = Debian("go", "golang-go");
 const HAPROXY: Need = Debian("haproxy", "haproxy");
+const IP: Need = Debian("ip", "iproute2");
 const JDK: Need = Debian("javac", "default-jdk-headless");
 const KUBECTL: Need = Conda("kubectl", "kubernetes-client=1.34");
 const MONGODB: Need = Conda("mongod", "mongodb");
 const NGINX: Need = Debian("nginx", "nginx-light");
 const NODE: Need = Debian("node", "nodejs");
 const OPENSSL: Need = Debian("openssl", "openssl");
-const PATRONI: Need = Debian("patroni", "patroni");
 const PIKA: Need = Python("pika", "python3-pika");
 const POSTGRES: Need = Debian("/usr/lib/postgresql/15/bin/postgres", "postgresql-15");
 const PSYCOPG: Need = Python("psycopg2", "python3-psycopg2");
@@ -415,6 +420,8 @@ const RABBITMQ: Need = Debian("rabbitmq-server", "rabbitmq-server");
 const REDIS: Need = Debian("redis-server", "redis-server");
 const SENTINEL: Need = Debian("redis-sentinel", "redis-sentinel");
 const YAML: Need = Python("yaml", "python3-yaml");
+
+const PATRONI: &[Need] = &[Debian("patroni", "patroni"), Python("etcd", "python3-etcd")];
 
 const PROMETHEUS: &[Need] = &[
     Debian("prometheus", "prometheus"),
@@ -440,6 +447,7 @@ const TEST_PROGRAMS: &[Need] = &[
     CURL,
     ETCD,
     FLASK,
+    IP,
     NGINX,
     NODE,
     OPENSSL,
@@ -448,7 +456,6 @@ const TEST_PROGRAMS: &[Need] = &[
     Debian("/usr/include/stdio.h", "libc6-dev"),
     Debian("/usr/lib/nginx/modules/ngx_stream_module.so", "libnginx-mod-stream"),
     Debian("docker-registry", "docker-registry"),
-    Debian("ip", "iproute2"),
     Debian("killall", "psmisc"),
     Debian("perl", "perl"),
     Python("pytest", "python3-pytest"),
@@ -459,7 +466,6 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
     GO,
     HAPROXY,
     JDK,
-    PATRONI,
     Debian("/usr/share/nodejs/express", "node-express"),
     Debian("objdump", "binutils"),
     Python("fastapi", "python3-fastapi"),
@@ -482,6 +488,7 @@ const OUTAGE_PROGRAMS: &[Need] = &[
     Debian("celery", "celery"),
     Debian("gunicorn", "gunicorn"),
     Debian("mariadbd", "mariadb-server"),
+    Debian("memcached", "memcached"),
     Debian("pgbouncer", "pgbouncer"),
     Python("aiohttp", "python3-aiohttp"),
     Python("apscheduler", "python3-apscheduler"),
@@ -507,11 +514,11 @@ const TESTED_PROGRAMS: &[Need] = &[
     Debian("influxd", "influxdb"),
     Debian("ldapsearch", "ldap-utils"),
     Debian("lighttpd", "lighttpd"),
-    Debian("memcached", "memcached"),
     Debian("mosquitto", "mosquitto"),
     Debian("mosquitto_pub", "mosquitto-clients"),
     Debian("named", "bind9"),
     Debian("nats-server", "nats-server"),
+    Debian("nc", "netcat-openbsd"),
     Debian("php-fpm8.2", "php-fpm"),
     Debian("puma", "puma"),
     Debian("rsync", "rsync"),
