@@ -22,7 +22,8 @@ fn console_blocks_show_the_output_of_their_commands() {
     if !has_program("git") {
         return;
     }
-    let listed = shell(&root()).arg("git -c safe.directory='*' ls-files -z '*.md'").output().unwrap();
+    let listed =
+        shell(&root()).arg("git -c safe.directory='*' ls-files -z '*.md'").output().unwrap();
     let pages = out(&listed);
     assert!(pages.contains(TUTORIAL), "{}", err(&listed));
     let is_other = |page: &&str| ![TUTORIAL, PYTEST_TUTORIAL].contains(page);
