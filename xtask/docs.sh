@@ -6,8 +6,8 @@
 #     cargo xtask docs --book         builds the book in docs/book/build, with a screenshot of each outage's report
 #     cargo xtask docs --screenshot   rewrites docs/src/report.png, the README's screenshot
 #
-# A `console` block keeps its `...` if only numbers and hashes have changed. Otherwise it gets the whole output: shorten
-# it again, and replace whatever depends on real time or the build with `...`.
+# Only the numbers and hashes of a `console` block are rewritten. If its words differ, the test fails and prints the
+# output: edit the block by hand, and replace whatever depends on real time or the build with `...`.
 #
 # The pytest tutorial needs pytest. `--book` needs mdbook, Chromium and the programs that the outages run.
 # `--screenshot` needs Chromium and npm.
@@ -21,7 +21,7 @@ export SQUALL=${SQUALL:-$PWD/target/release/squall} SQUALL_PULL=never SQUALL_ENG
 # tables [--check]: runs `squall matrix --update` on each Markdown file that has a table.
 tables() {
     local pages page status=0
-    pages=$(git grep --files-with-matches '^<!-- table:' -- '*.md')
+    pages=$(git grep --files-with-matches -e '^<!-- table:' -e '/table -->' -- '*.md')
     for page in $pages; do
         echo "$page"
         "$SQUALL" matrix --update "$page" "$@" || status=1
@@ -56,13 +56,14 @@ book() {
         screenshot "$name"
         sed -i "/^| \[$name\]/s# |\$#<br><img src=\"outages/$name.png\" width=\"330\" alt=\"The top of the HTML report\"> |#" \
             "$work/src/outages.md"
+        grep -qF "outages/$name.png" "$work/src/outages.md" || { echo "docs/src/outages.md has no row for $name" >&2; exit 1; }
     done
     mdbook build "$work" --dest-dir "$PWD/docs/book/build"
 }
 
 case "$*" in
 '')
-    SQUALL_UPDATE_DOCS=1 cargo test --workspace docs:: -- --include-ignored
+    env -u CI SQUALL_UPDATE_DOCS=1 cargo test --workspace --tests --no-fail-fast docs:: -- --include-ignored
     tables
     ;;
 --check) tables --check ;;

@@ -2,20 +2,18 @@
 //!
 //! A test that uses them belongs in a module named `docs`, where `cargo xtask docs` finds it.
 
-use std::fs;
 use std::path::Path;
+use std::{env, fs};
 
-/// If this environment variable is set, files are rewritten instead of compared.
-const UPDATE: &str = "SQUALL_UPDATE_DOCS";
-
-/// Asserts that the file at `path` contains exactly `generated`. If `SQUALL_UPDATE_DOCS` is set,
-/// writes the file instead.
+/// Asserts that the file at `path` contains exactly `generated`. If `SQUALL_UPDATE_DOCS` is `1` and
+/// `CI` is not set, writes the file instead.
 #[track_caller]
 pub fn assert_snapshot(path: &Path, generated: &str) {
     let current = fs::read_to_string(path).unwrap_or_default();
     let Some((line, old, new)) = first_difference(&current, generated) else { return };
+    let is_update = env::var_os("SQUALL_UPDATE_DOCS").is_some_and(|value| value == "1");
     assert!(
-        std::env::var_os(UPDATE).is_some(),
+        is_update && env::var_os("CI").is_none(),
         "{}:{line} is out of date: run `cargo xtask docs`\n- {}\n+ {}",
         path.display(),
         old.trim_end_matches('\n'),

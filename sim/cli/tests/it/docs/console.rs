@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use squall_testing::{assert_snapshot, has_package, has_program};
+use squall_testing::{assert_snapshot, has_package};
 
 use super::{root, sample};
 use crate::common::{err, isolated, offline_engine, out};
@@ -19,15 +19,10 @@ const PYTEST_TUTORIAL: &str = "docs/src/tutorial-pytest.md";
 
 #[test]
 fn console_blocks_show_the_output_of_their_commands() {
-    if !has_program("git") {
-        return;
-    }
-    let listed =
-        shell(&root()).arg("git -c safe.directory='*' ls-files -z '*.md'").output().unwrap();
-    let pages = out(&listed);
-    assert!(pages.contains(TUTORIAL), "{}", err(&listed));
-    let is_other = |page: &&str| ![TUTORIAL, PYTEST_TUTORIAL].contains(page);
-    for page in pages.split_terminator('\0').filter(is_other) {
+    let pages = markdown_files(&root());
+    assert!(pages.contains(&root().join(TUTORIAL)), "{pages:?}");
+    let pages = pages.iter().map(|path| path.strip_prefix(root()).unwrap().to_str().unwrap());
+    for page in pages.filter(|page| ![TUTORIAL, PYTEST_TUTORIAL].contains(page)) {
         check_page(page, |language, block| match language {
             "console" => run_block(page, block, &mut shell(&root())),
             _ => block.to_owned(),
@@ -48,8 +43,30 @@ fn pytest_tutorial_shows_the_output_of_its_commands() {
     }
 }
 
+/// Returns the Markdown files below `directory`. Skips build output, hidden directories and nested
+/// repositories, and does not follow symbolic links.
+fn markdown_files(directory: &Path) -> BTreeSet<PathBuf> {
+    let mut files = BTreeSet::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let entry = entry.unwrap();
+        let (path, name) = (entry.path(), entry.file_name());
+        if entry.file_type().unwrap().is_dir() {
+            let is_skipped = name == "target"
+                || name == "node_modules"
+                || name.to_string_lossy().starts_with('.')
+                || path.join(".git").exists();
+            if !is_skipped {
+                files.extend(markdown_files(&path));
+            }
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            files.insert(path);
+        }
+    }
+    files
+}
+
 /// Executes a tutorial on a machine that has Docker but cannot reach a registry. The first version
-/// of each file must equal the file in `example`, and `required` files must be among them.
+/// of each file must equal the file in `example`, and both must have the `required` files.
 fn check_tutorial(page: &str, example: &str, required: &[&str]) {
     let scratch = tempfile::tempdir().unwrap();
     let engine = offline_engine(scratch.path());
@@ -72,7 +89,10 @@ fn check_tutorial(page: &str, example: &str, required: &[&str]) {
         fs::write(project.join(name), text).unwrap();
         block.to_owned()
     });
-    assert!(required.iter().all(|name| written.contains(*name)), "{written:?}");
+    for name in required {
+        assert!(written.contains(*name), "{page} does not show {name}");
+        assert!(root().join(example).join(name).is_file(), "{example}/{name} does not exist");
+    }
 }
 
 /// Asserts that a page is unchanged if each fenced block is replaced with the result of `generate`,
@@ -86,6 +106,10 @@ fn check_page(page: &str, mut generate: impl FnMut(&str, &str) -> String) {
     for line in text.split_inclusive('\n') {
         match &mut open {
             Some((fence, language, block)) if line.trim() == *fence => {
+                assert!(
+                    *language == "console" || !block.trim_start().starts_with("$ "),
+                    "{page}: this block must have the language `console`:\n{block}"
+                );
                 generated.push_str(&generate(language, block));
                 generated.push_str(line);
                 open = None;
@@ -104,21 +128,21 @@ fn check_page(page: &str, mut generate: impl FnMut(&str, &str) -> String) {
     assert_snapshot(&path, &generated);
 }
 
-/// Runs the command of a `console` block, and returns the block with the current output.
+/// Runs the command of a `console` block, and returns the block with the current numbers and hashes.
+/// Panics if any other text differs from the output.
 fn run_block(page: &str, block: &str, shell: &mut Command) -> String {
     let (command, shown) = split_first_line(page, block, "$ ");
     let output = shell.arg(command).output().unwrap();
-    // A run that fails its checks has a nonzero status too, but it prints a report.
-    let has_run = output.status.success() || !output.stdout.is_empty();
-    assert!(has_run, "{page}: `{command}` failed:\n{}", err(&output));
+    // These statuses are the verdicts: passed, failed and inconclusive.
+    let has_verdict = matches!(output.status.code(), Some(0..=2));
+    assert!(has_verdict, "{page}: `{command}` failed ({}):\n{}", output.status, err(&output));
     let printed: String = out(&output).lines().flat_map(|line| [line.trim_end(), "\n"]).collect();
     let updated = sample::update(shown, &printed).unwrap_or_else(|line| {
         let problem = line.map_or_else(
             || "prints more lines than the block shows".to_owned(),
             |line| format!("does not print the line `{line}`"),
         );
-        eprintln!("{page}: `{command}` {problem}:\n{printed}{}", err(&output));
-        printed.clone()
+        panic!("{page}: `{command}` {problem}; edit the block by hand:\n{printed}{}", err(&output))
     });
     format!("$ {command}\n{updated}")
 }
