@@ -1,4 +1,3 @@
-# Written by: squall shrink scenarios/ha-counter/steady.yaml --variant lock-early-release
 # Failed check: counter/linearizable
 # Replay: squall run scenarios/ha-counter/shrunk-lock-early-release.yaml
 

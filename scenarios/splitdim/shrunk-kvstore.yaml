@@ -1,4 +1,3 @@
-# Written by: squall shrink scenarios/splitdim/explore.yaml --variant kvstore --explore
 # Failed check: bank/balances-sum-to-zero
 # Replay: squall run scenarios/splitdim/shrunk-kvstore.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink scenarios/splitdim/explore.yaml --variant resilientkvstore --explore
 # Failed check: bank/balances-sum-to-zero
 # Replay: squall run scenarios/splitdim/shrunk-resilientkvstore.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink scenarios/weather-patroni/both-down.yaml --variant crash
 # Failed check: never-restarts
 # Replay: squall run scenarios/weather-patroni/shrunk-crash.yaml
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs the main scenario of each reference system with each emulator replaced in turn by the real program. Fails if a
-# run does not pass. docs/src/emulators.md lists the known differences.
+# run does not pass.
 #
 # SQUALL is the binary to test (default: target/release/squall).
 set -eu

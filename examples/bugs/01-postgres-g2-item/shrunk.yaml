@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/01-postgres-g2-item/scenario.yaml --explore
 # Failed check: list-append
 # Replay: squall run examples/bugs/01-postgres-g2-item/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/02-mongodb-rollback/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/02-mongodb-rollback/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/03-galera-stale-read/scenario.yaml --explore
 # Failed check: list-append
 # Replay: squall run examples/bugs/03-galera-stale-read/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/04-nats-power-loss/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/04-nats-power-loss/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/05-pysyncobj-term/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/05-pysyncobj-term/shrunk.yaml
 

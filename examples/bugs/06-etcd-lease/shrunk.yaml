@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/06-etcd-lease/scenario.yaml --explore
 # Failed check: lock
 # Replay: squall run examples/bugs/06-etcd-lease/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/07-etcd-single-member/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/07-etcd-single-member/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/08-nats-bit-flip/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/08-nats-bit-flip/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/09-etcd-watch/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/09-etcd-watch/shrunk.yaml
 

@@ -1,4 +1,3 @@
-# Written by: squall shrink examples/bugs/10-nats-split-brain/scenario.yaml --explore
 # Failed check: set
 # Replay: squall run examples/bugs/10-nats-split-brain/shrunk.yaml
 

@@ -25,8 +25,8 @@ pub struct RequestRecord {
     /// with writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<i64>,
-    /// The request body, or the path if there is no body. Only set for clients that generate their
-    /// requests.
+    /// The request body, or the path if there is no body. Only set for clients that have
+    /// placeholders or several requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Name>,
     /// The response body, if the client retains bodies and it is at most 64 KiB.
@@ -96,8 +96,8 @@ impl HttpResult {
     ///
     /// 4xx and 503 guarantee that the request had no effect; a server that returns them after
     /// applying a change has a bug for an invariant to find. 500, 502 and 504 leave the effect
-    /// open, and redirects are not followed. A failure before anything was sent is as definite as a
-    /// rejection.
+    /// open, and so does a redirect that the client did not follow. A failure before anything was
+    /// sent is as definite as a rejection.
     pub fn classify(self) -> Outcome {
         match self {
             Self::Status(200..=299) => Outcome::Ok,

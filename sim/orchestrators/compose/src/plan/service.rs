@@ -101,7 +101,7 @@ impl ServicePlanner<'_> {
         if let Some(build) = &service.build
             && (implementation.is_real() || image.has_unseen_files && !role.is_substitute)
         {
-            let what = "build: Dockerfile instructions other than COPY, ENV and CMD take effect only once the image is built";
+            let what = "build: RUN and COPY --from take effect only once the image is built";
             self.notes.note_ignored(&build.origin, what);
         }
         let (built_in, working_dir) = start_directories(service, &image);
