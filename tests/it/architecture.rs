@@ -7,16 +7,18 @@ use std::process::Command;
 
 use serde_json::Value;
 
+/// Runs a Cargo command in the workspace and returns its output.
+fn cargo(args: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO"));
+    command.args(args).args(["--locked", "--offline"]).current_dir(squall_tests::root());
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
 /// Runs `cargo metadata` with `extra` arguments and returns its output.
 fn metadata(extra: &[&str]) -> Value {
-    let output = Command::new(env!("CARGO"))
-        .args(["metadata", "--format-version", "1", "--locked", "--offline"])
-        .args(extra)
-        .current_dir(squall_tests::root())
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::from_slice(&output.stdout).unwrap()
+    serde_json::from_str(&cargo(&[&["metadata", "--format-version=1"], extra].concat())).unwrap()
 }
 
 struct Member {
@@ -398,11 +400,54 @@ fn each_crate_has_at_most_one_integration_test_binary() {
     }
 }
 
+/// Cargo builds no test executable for a target with `test = false`, which saves compiling it
+/// twice.
+#[test]
+fn unit_tests_are_enabled_exactly_for_crates_that_have_them() {
+    for package in metadata(&["--no-deps"])["packages"].as_array().unwrap() {
+        let source = Path::new(package["manifest_path"].as_str().unwrap()).with_file_name("src");
+        let mut files = Vec::new();
+        if source.exists() {
+            walk(&source, ".rs", &mut files);
+        }
+        let has_tests =
+            files.iter().any(|file| fs::read_to_string(file).unwrap().contains("#[cfg(test)]"));
+        let mut targets = package["targets"].as_array().unwrap().iter();
+        let is_enabled =
+            targets.any(|target| target["kind"][0] != "test" && target["test"] == true);
+        assert_eq!(is_enabled, has_tests, "{}: set `test = {has_tests}`", package["name"]);
+    }
+}
+
+/// A dependency whose features differ is compiled again, with every crate that depends on it.
+#[test]
+fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
+    let built = |selection: &[&str]| {
+        let args = [&["tree", "--prefix=none", "--format={p} [{f}]"], selection].concat();
+        let tree = cargo(&args);
+        BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+    };
+    let (run, test) = (built(&["--edges=no-dev"]), built(&["--workspace"]));
+    // These have features that only tests enable, and few dependents.
+    let rebuilt = ["squall-cli", "squall-explore", "squall-service"];
+    let differ =
+        run.difference(&test).filter(|line| !rebuilt.contains(&line.split(' ').next().unwrap()));
+    let differ = Vec::from_iter(differ);
+    assert!(
+        differ.is_empty(),
+        "add the features that `cargo tree --workspace --format '{{p}} [{{f}}]'` shows to \
+         tools/workspace-hack/Cargo.toml for {differ:#?}"
+    );
+}
+
 /// Equivalent to `cargo machete`, without having to install it.
 #[test]
 fn every_dependency_is_used() {
     let mut unused = Vec::new();
     for package in metadata(&["--no-deps"])["packages"].as_array().unwrap() {
+        if package["name"] == "workspace-hack" {
+            continue;
+        }
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
         let directory = manifest.parent().unwrap();
         let mut files = Vec::new();
@@ -489,6 +534,7 @@ fn unsafe_code_is_allowed_only_in_one_sys_module_per_crate() {
     for (name, member) in members() {
         let mut files = Vec::new();
         walk(&root.join(&member.directory), ".rs", &mut files);
+        files.retain(|file| fs::read_to_string(file).unwrap().contains(lint));
         files.retain(|file| words(std::slice::from_ref(file)).contains(lint));
         assert!(
             files.len() <= 1 && files.iter().all(|file| file.ends_with("sys.rs")),

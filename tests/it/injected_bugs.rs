@@ -108,9 +108,10 @@ fn release_build_contains_no_injected_bugs() {
     assert!(contains_bug("yes"), "a debug build must contain the bug");
     assert!(!contains_bug("no"));
     let workspace = std::fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let mut sections = workspace.split("\n[").filter(|section| !section.starts_with("profile.dev"));
     assert!(
-        !workspace.contains("debug-assertions"),
-        "a profile with debug assertions would contain the injected bugs"
+        !sections.any(|section| section.contains("debug-assertions")),
+        "a release profile with debug assertions would contain the injected bugs"
     );
 }
 

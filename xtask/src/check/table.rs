@@ -243,7 +243,8 @@ pub(super) const CHECKS: &[Check] = &[
         timeout: Duration::from_mins(15),
         command: "
             cargo package --locked --allow-dirty --workspace --no-verify \
-                --exclude '*-example' --exclude squall-tests --exclude squall-calibrate --exclude xtask
+                --exclude '*-example' --exclude squall-tests --exclude squall-calibrate \
+                --exclude workspace-hack --exclude xtask
             xtask/release.sh
             /usr/bin/python3 tests/real/action.py",
     },
@@ -338,7 +339,13 @@ pub(super) const CHECKS: &[Check] = &[
         name: "apiserver",
         summary: "The saved responses of the Kubernetes API server are current",
         tier: Tier::Release,
-        needs: &[&[ETCD, OPENSSL, PYTHON, KUBECTL, Conda("kube-apiserver", "kubernetes-server=1.34")]],
+        needs: &[&[
+            ETCD,
+            OPENSSL,
+            PYTHON,
+            KUBECTL,
+            Conda("kube-apiserver", "kubernetes-server=1.34"),
+        ]],
         timeout: Duration::from_mins(15),
         command: "tests/real/apiserver.sh; git diff --exit-code sim/orchestrators/kubernetes/tests",
     },

@@ -61,6 +61,6 @@ impl LoadShedder {
     /// Call it after the listener has closed, and with a deadline.
     pub async fn drain(&self) {
         let all = self.permits.acquire_many(self.limit).await;
-        debug_assert!(all.is_ok(), "the semaphore is never closed");
+        assert!(all.is_ok(), "the semaphore is never closed");
     }
 }

@@ -29,7 +29,7 @@ impl Engine {
     }
 
     pub(crate) fn add_host(&mut self, id: HostId, spec: HostSpec) -> Result<(), SimulatorError> {
-        debug_assert_eq!(id.0 as usize, self.hosts.len(), "hosts are added in order");
+        assert_eq!(id.0 as usize, self.hosts.len(), "hosts are added in order");
         if self.hosts.len() == HOSTS_MAX {
             return Err(self.simulator_error(
                 ROOT_HOST,

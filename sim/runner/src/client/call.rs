@@ -185,7 +185,9 @@ pub(super) fn request_headers(draft: &RequestDraft, cookies: &CookieJar) -> Head
 
 #[cfg(not(feature = "tls"))]
 fn with_tls(_: Net, _: &str) -> Result<Net, HandshakeError> {
-    Err(HandshakeError("this build does not support `https://`; use `--features tls`".to_owned()))
+    Err(HandshakeError(
+        "this build does not support `https://`; enable the `tls` feature".to_owned(),
+    ))
 }
 
 fn is_handshake_error(error: &io::Error) -> bool {

@@ -350,7 +350,7 @@ fn check_failure_names(scenario: &Scenario, problems: &mut FileProblems) {
 /// Checks that a client's URL refers to a published port or a resolvable name.
 fn check_url(url: &Located<HttpUrl>, outline: &SystemOutline, problems: &mut FileProblems) {
     if url.is_https && !cfg!(feature = "tls") {
-        let help = "build Squall with `--features tls` or `--features all`";
+        let help = "enable the `tls` feature of the `squall` crate";
         problems.add_with_help(url.line, "this build does not support `https://` URLs", help);
     }
     let ip: Option<IpAddr> = url.host.parse().ok();
