@@ -240,6 +240,10 @@ proptest! {
         });
         let operations: Vec<Operation> = adds.chain(reads).collect();
         let finding = check(&History::from_operations(&operations), SetOptions::default(), Limits::default());
-        prop_assert_eq!(verdict(&finding), "valid");
+        // With fewer than two reads per period, the history may not show the lag of most elements.
+        let shows_lag = period >= 2 * interval * 10;
+        if shows_lag || verdict(&finding) != "inconclusive" {
+            prop_assert_eq!(verdict(&finding), "valid");
+        }
     }
 }
