@@ -13,7 +13,11 @@ use workspace::Workspace;
 /// The name, summary and implementation of each task.
 const TASKS: [(&str, &str, Task); 11] = [
     ("check", "Run a tier of checks (push, nightly, release) or single checks", Task::Check),
-    ("docs", "Regenerate the figures in the documentation", Task::Test("xtask/docs.sh")),
+    (
+        "docs",
+        "Regenerate the output and the tables in the documentation",
+        Task::Test("xtask/docs.sh"),
+    ),
     ("release", "Build the release artifacts", Task::Script("xtask/release.sh")),
     ("arm64", "Build for arm64 and test under QEMU", Task::Script("xtask/arm64/main.sh")),
     ("cluster", "Start or stop a local Kubernetes cluster", Task::Script("xtask/cluster.sh")),

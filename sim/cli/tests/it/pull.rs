@@ -360,7 +360,8 @@ fn every_test_that_starts_squall_disables_pulls() {
     while let Some(path) = pending.pop() {
         pending.extend(fs::read_dir(&path).into_iter().flatten().map(|it| it.unwrap().path()));
         let source = fs::read_to_string(&path).unwrap_or_default();
-        let is_safe = source.contains(r#".env("SQUALL_PULL", "never")"#);
+        let is_safe =
+            source.contains(r#".env("SQUALL_PULL", "never")"#) || source.contains("isolated(");
         assert!(is_safe || !source.contains("CARGO_BIN_EXE_squall"), "{}", path.display());
     }
 }
