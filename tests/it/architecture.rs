@@ -488,7 +488,8 @@ pub(crate) fn words(files: &[PathBuf]) -> BTreeSet<String> {
         for line in fs::read_to_string(&path).unwrap().lines() {
             let code = line.split("//").next().unwrap();
             let is_of_word = |c: char| c.is_alphanumeric() || c == '_';
-            words.extend(code.split(|c| !is_of_word(c)).map(str::to_owned));
+            let found = code.split(|c| !is_of_word(c)).filter(|word| !word.is_empty());
+            words.extend(found.map(str::to_owned));
             if let Some(other) = code.trim().strip_prefix("#[path = \"..") {
                 let other = format!("..{}", other.trim_end_matches("\"]"));
                 let other = path.parent().unwrap().join(other);

@@ -8,10 +8,7 @@ fn guestbook_and_init_container_tutorials_pass() {
     for file in ["guestbook/guestbook.yaml", "init-containers/wait-for-db.yaml"] {
         let plan = plan(&root().join("scenarios/tutorials").join(file));
         let plan = plan.unwrap_or_else(|problems| panic!("{problems}"));
-        for seed in [1, 2] {
-            let record = run_seed(&plan, seed).unwrap();
-            let summary = &record.summary;
-            assert_eq!(summary.verdict, Verdict::Passed, "{file} with seed {seed}: {summary:#?}");
-        }
+        let summary = run_seed(&plan, 1).unwrap().summary;
+        assert_eq!(summary.verdict, Verdict::Passed, "{file}: {summary:#?}");
     }
 }

@@ -31,9 +31,9 @@ fn output_of_the_tutorial_fits_in_40_lines_of_120_columns() {
 
 #[test]
 fn quiet_prints_only_the_verdict() {
-    let output = squall(Path::new(ROOT), &["run", "examples/tutorial", "--quiet"]);
+    let output = squall(Path::new(ROOT), &["run", LOSES_MONEY, "--quiet"]);
     assert_eq!(out(&output).lines().count(), 1, "{}", out(&output));
-    assert!(out(&output).starts_with("passed: shop"), "{}", out(&output));
+    assert!(out(&output).starts_with("failed: shrunk-kvstore"), "{}", out(&output));
     assert_eq!(err(&output), "");
 }
 

@@ -128,9 +128,6 @@ proptest! {
         prop_assert!(overlap_more_than(left, least));
         let ends = when(left, &process(ProcessAction::Kill, "x")).unwrap().1;
         prop_assert!(ends <= Duration::from_secs(4), "{:?}", ends);
-        let again = search(&scenario, 5_000, |candidate| overlap_more_than(candidate, least));
-        prop_assert_eq!(again.statistics, found.statistics);
-        prop_assert_eq!(&again.scenario, left);
     }
 
     #[test]

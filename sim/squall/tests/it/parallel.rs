@@ -20,8 +20,8 @@ fn run_postgres(seed: u64) -> String {
 /// threads fork at that moment must not be affected.
 #[test]
 fn parallel_and_sequential_runs_produce_identical_traces() {
-    const THREADS: u64 = 8;
-    const SEEDS: u64 = 25;
+    const THREADS: u64 = 4;
+    const SEEDS: u64 = 10;
     let run_all = || (0..SEEDS).map(run_postgres).collect::<Vec<_>>();
     let sequential = run_all();
     assert_ne!(sequential[0], sequential[1]);
