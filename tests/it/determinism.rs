@@ -43,7 +43,7 @@ fn same_seed_gives_same_trace_across_processes() {
 }
 
 #[test]
-#[ignore = "slow: runs many seeds; use a release build"]
+#[ignore = "slow: runs many seeds"]
 fn many_seeds_give_same_traces_across_processes() {
     assert_deterministic("many_seeds_give_same_traces_across_processes", true);
 }

@@ -270,7 +270,7 @@ fn curve(cores: u32, stress: f64, load: f64) -> Measured {
 const TOLERANCE: f64 = 0.1;
 
 #[test]
-#[ignore = "slow: sends 80,000 requests; use a release build"]
+#[ignore = "slow: sends 80,000 requests"]
 fn cpu_queueing_delay_is_close_to_the_value_from_queueing_theory() {
     for (cores, stress, load) in [(1, 0.0, 0.5), (1, 0.0, 0.8), (2, 0.0, 0.8), (1, 1.0, 0.7)] {
         let service = SERVICE.mul_f64(1.0 + stress);
@@ -285,7 +285,7 @@ fn cpu_queueing_delay_is_close_to_the_value_from_queueing_theory() {
 }
 
 #[test]
-#[ignore = "slow: sends 40,000 requests; use a release build"]
+#[ignore = "slow: sends 40,000 requests"]
 fn goodput_collapses_when_load_exceeds_cpu_capacity() {
     let full = 1.0 / SERVICE.as_secs_f64();
     let below = curve(1, 0.0, 0.9).goodput;

@@ -283,7 +283,7 @@ async fn cluster_fails_over_and_old_leader_rejoins() {
 }
 
 #[tokio::test]
-#[ignore = "takes a minute: cargo test -p squall-service --test it agents -- --ignored"]
+#[ignore = "takes a minute"]
 async fn synchronous_cluster_loses_no_writes_on_failover() {
     let mut group = TestCluster::new("    synchronous_mode: true");
     for n in 0..3 {

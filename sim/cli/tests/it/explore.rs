@@ -252,7 +252,7 @@ HTTPServer(('', 8000), Answer).serve_forever()
 ";
 
 #[test]
-#[ignore = "takes 15 s in a debug build"]
+#[ignore = "slow: runs real programs for many seconds"]
 fn data_race_shrinks_to_one_preemption() {
     if !has_program("python3") {
         return;

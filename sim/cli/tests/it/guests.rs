@@ -72,7 +72,7 @@ phases: [{phase: it runs, for: 20s}]
 ";
 
 #[test]
-#[ignore = "takes 15 s in a debug build"]
+#[ignore = "slow: runs real programs for many seconds"]
 fn replica_container_streams_from_an_unmodified_postgresql_primary() {
     if !has_package("postgresql", "/usr/lib/postgresql") {
         return;

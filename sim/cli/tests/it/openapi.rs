@@ -7,7 +7,6 @@ use serde_json::Value;
 use crate::common::{err, had_real_programs, out, squall};
 
 #[test]
-#[ignore = "takes 20 s in a debug build"]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
     let output =

@@ -209,7 +209,7 @@ properties: [{unreachable: a panic, log: panicked}]";
 }
 
 #[test]
-#[ignore = "takes 15 s in a debug build"]
+#[ignore = "slow: runs real programs for many seconds"]
 fn pgbench_fails_the_run_when_its_database_is_killed() {
     if !has_program("pgbench") {
         return;

@@ -63,7 +63,7 @@ done
 psql -Ath 10.0.0.3 -c \"select 'the first has ' || min(n) || ', and all ' || count(*) from t\"";
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs Patroni"]
 fn patroni_fails_over_when_leader_is_killed() {
     let is_there = has("etcd") && has("psql") && has("patroni");
     if !is_there || !has_package("postgresql", "/usr/lib/postgresql/15/bin/initdb") {

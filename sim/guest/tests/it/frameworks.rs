@@ -41,7 +41,7 @@ uvicorn.run(app, host='0.0.0.0', port=8000)
 ";
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs FastAPI"]
 fn fastapi_on_uvicorn_serves_requests() {
     let directory = "/usr/lib/python3/dist-packages/";
     if has_package("python3-fastapi", &format!("{directory}fastapi"))
@@ -58,7 +58,7 @@ app.listen(8000);
 ";
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs Express"]
 fn express_serves_requests() {
     if has_package("node-express", "/usr/share/nodejs/express") {
         assert_serves(&["env", "NODE_PATH=/usr/share/nodejs", "node", "-e", EXPRESS]);

@@ -82,7 +82,7 @@ fn reads_without_a_ptrace_stop_match_linux() {
 }
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "waits for the watchdog"]
 fn endless_loop_without_syscalls_aborts_the_run() {
     if !has("python3") {
         return;

@@ -142,7 +142,7 @@ fn fingerprint_includes_the_local_kernel_version() {
 }
 
 #[test]
-#[ignore = "needs java; cargo xtask nightly squall-guest"]
+#[ignore = "needs a JDK"]
 fn jvm_detects_the_container_limits() {
     if has("java") {
         let lines = output(&run(&["java", "-XshowSettings:system", "-version"])).join("\n");

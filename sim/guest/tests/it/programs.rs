@@ -141,7 +141,7 @@ psql -Atc \"select 'rows ' || count(*) || ' ' || now() || ' ' || random() from t
 }
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs a JDK"]
 fn java_http_server_serves_requests() {
     let server = "mkdir -p /tmp/java && cd /tmp/java && cat > Server.java <<END
 import com.sun.net.httpserver.HttpServer;
@@ -206,7 +206,7 @@ func main() {
 ";
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs Go"]
 fn go_server_serves_go_client() {
     if !has("go") {
         return;
@@ -227,7 +227,7 @@ fn go_server_serves_go_client() {
 }
 
 #[test]
-#[ignore = "takes long; cargo xtask nightly squall-guest"]
+#[ignore = "needs HAProxy"]
 fn haproxy_proxies_to_health_checked_server() {
     let proxy = "mkdir -p /tmp/ha && cat > /tmp/ha/cfg <<END
 defaults

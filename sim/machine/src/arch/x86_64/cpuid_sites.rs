@@ -154,7 +154,7 @@ mod tests {
 
     /// `CPUID_FILES` names other files to compare. They must have no data between their functions.
     #[test]
-    #[ignore = "needs objdump; cargo xtask nightly squall-machine"]
+    #[ignore = "needs objdump"]
     fn sites_match_the_disassembly() {
         let paths = std::env::var("CPUID_FILES").unwrap_or("/lib64/ld-linux-x86-64.so.2".into());
         for path in paths.split_whitespace() {
