@@ -24,7 +24,7 @@ tables() {
     pages=$(git grep --files-with-matches -e '^<!-- table:' -e '/table -->' -- '*.md')
     for page in $pages; do
         echo "$page"
-        "$SQUALL" matrix --update "$page" "$@" || status=1
+        "$SQUALL" matrix --run-timeout 20m --update "$page" "$@" || status=1
     done
     return $status
 }

@@ -30,7 +30,7 @@ use runs::TableRow;
 /// Runs `squall matrix`.
 pub(crate) fn matrix(args: &MatrixArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(file) = &args.update {
-        return update::update(file, args.check, args.jobs, programs);
+        return update::update(file, args, programs);
     }
     let (rows, table) = make(args, programs)?;
     let text = print::text(&rows, &table, args.format);

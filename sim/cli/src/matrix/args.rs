@@ -2,6 +2,7 @@
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_explore::sweep::SeedRange;
@@ -53,6 +54,9 @@ pub(crate) struct MatrixArgs {
     /// Number of parallel runs [default: the number of cores]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<NonZeroUsize>,
+    /// Real time after which a run is killed and reported as hung
+    #[arg(long, value_name = "LIMIT", default_value = "120s", value_parser = crate::options::duration)]
+    pub(crate) run_timeout: Duration,
     /// Regenerate each table between `<!-- table: squall matrix … -->` and `<!-- /table -->` in
     /// this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["paths", "columns", "client", "seeds", "base", "format"])]

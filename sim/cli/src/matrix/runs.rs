@@ -171,7 +171,8 @@ pub(super) fn run_all(
     let client = args.client.as_deref();
     let run_one = |(case, seed, _): &(usize, u64, bool)| cases[*case].run(*seed, client);
     let jobs = parallel::jobs(args.jobs);
-    let ended = parallel::run_all(&work, jobs, ChildLimits::default(), run_one, |_| false)?;
+    let limits = ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() };
+    let ended = parallel::run_all(&work, jobs, limits, run_one, |_| false)?;
     for ((number, seed, is_declared), ended) in work.into_iter().zip(ended) {
         let Case { row, generator } = &mut cases[number];
         let run = run(&generator.base().scenario, seed, is_declared, ended);

@@ -10,7 +10,6 @@
 //! involved, so quoting is not supported.
 
 use std::io::Write;
-use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::path::Path;
 
@@ -27,13 +26,9 @@ use crate::files;
 const BEGIN: &str = "<!-- table:";
 const END: &str = "<!-- /table -->";
 
-/// Regenerates a file's tables, or only checks them if `is_check` is set.
-pub(super) fn update(
-    path: &Path,
-    is_check: bool,
-    jobs: Option<NonZeroUsize>,
-    programs: &ProgramRegistry,
-) -> CommandResult {
+/// Regenerates a file's tables, or only checks them with `--check`. A table is left unchanged if
+/// one of its runs has no result.
+pub(super) fn update(path: &Path, args: &MatrixArgs, programs: &ProgramRegistry) -> CommandResult {
     let shown = path.display().to_string();
     let text = squall_container::limits::read_named_file(path).map_err(|error| {
         let origin = Origin::new(shown.as_str(), 0);
@@ -44,7 +39,8 @@ pub(super) fn update(
     let mut changed = text.clone();
     // Replace from the end, so that earlier offsets stay valid.
     for mut marked in found.into_iter().rev() {
-        marked.args.jobs = jobs;
+        marked.args.jobs = args.jobs;
+        marked.args.run_timeout = args.run_timeout;
         for named in &marked.args.paths {
             programs.permissions.source_for_file(path).check(named).map_err(|error| {
                 let origin = Origin::new(shown.as_str(), marked.line);
@@ -55,10 +51,13 @@ pub(super) fn update(
         if check_expected(&rows) != CommandExit::Passed {
             exit = CommandExit::Failed;
         }
+        if rows.iter().flat_map(|row| &row.runs).any(|run| run.verdict.is_simulator_error()) {
+            continue;
+        }
         let made = format!("\n{}", print::markdown(&table));
         if made != text[marked.body.clone()] {
             changed.replace_range(marked.body, &made);
-            if is_check {
+            if args.check {
                 exit = CommandExit::Failed;
                 print_stderr(format_args!(
                     "{shown}:{}: this table is out of date\n    help: squall matrix --update {shown}",
@@ -67,7 +66,7 @@ pub(super) fn update(
             }
         }
     }
-    if !is_check && changed != text {
+    if !args.check && changed != text {
         files::write(path, |out| out.write_all(changed.as_bytes()))?;
     }
     Ok(exit)
