@@ -5,7 +5,7 @@
 
 use crate::prelude::*;
 
-/// Every request got a status from 200 to 399.
+/// Every request got an expected response with a status below 400.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct NoFailedRequest;
 

@@ -83,7 +83,7 @@
 //! - A guest's write to a TCP socket that was never connected fails with ENOTCONN instead of EPIPE.
 //! - A guest's non-blocking read from a listening or unconnected TCP socket may return EAGAIN or EOF
 //!   instead of ENOTCONN, if the guest has made many other reads.
-//! - A guest's timeouts on System V or POSIX semaphores and message queues (`semtimedop`,
+//! - A guest's timeouts on System V semaphores and POSIX message queues (`semtimedop`,
 //!   `mq_timedreceive`) run in wall-clock time, while virtual time continues.
 //! - The network is IPv4-only. Guests can listen on `::` and connect to it locally, but no other
 //!   host has an IPv6 address.

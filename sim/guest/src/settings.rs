@@ -17,7 +17,7 @@ pub type GuestSettings = Either<Vec<Located<String>>, Guest>;
 pub struct Guest {
     /// The program and its arguments.
     pub command: Vec<Located<String>>,
-    /// Working directory, relative to the scenario file. Default: the scenario file's directory.
+    /// Working directory, relative to the scenario file. Default: the build context, or `.`.
     #[serde(default, rename = "workdir")]
     pub directory: Option<Located<String>>,
     /// Directory that replaces the scenario file's directory in these settings. `squall shrink`

@@ -19,15 +19,13 @@ pub struct Phase<'a> {
 }
 
 impl Phase<'_> {
-    /// Expects the percentage of requests with a status from 200 to 399 to meet `condition`:
-    /// `100%`, `>= 99%`.
+    /// Expects the percentage of successful requests to meet `condition`: `100%`, `>= 99%`.
     #[track_caller]
     pub fn success(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Share, |is| ExpectedQuantity::Success(is.or_higher()))
     }
 
-    /// Expects the number of requests without a status from 200 to 399 to meet `condition`: `0`, `<
-    /// 10`.
+    /// Expects the number of unsuccessful requests to meet `condition`: `0`, `< 10`.
     #[track_caller]
     pub fn failed(self, condition: &str) -> Self {
         self.expect(condition, QuantityKind::Count, ExpectedQuantity::Failed)

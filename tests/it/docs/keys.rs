@@ -10,7 +10,7 @@ const HEAD: &str = "\
 # Scenario key reference
 
 This page is generated from the scenario schema. `[]` denotes each list entry, and `NAME` a name that you choose.
-[Scenario files](scenarios.md) has an example of each key and more detail on some.
+[Scenario files](scenarios.md) has examples.
 
 | key | description |
 |---|---|

@@ -26,10 +26,10 @@
 //! - The SQL engine is in-memory SQLite. Query times on large tables are SQLite's, and there are no
 //!   planner regressions.
 //! - Vacuum, bloat, transaction ID wraparound and per-connection memory exhaustion do not occur.
-//! - User-defined functions, triggers, types and extensions are not supported. If an init script
+//! - User-defined functions, triggers, types and most extensions are unsupported. If an init script
 //!   creates one, the service falls back to real PostgreSQL. A client request that needs one fails,
 //!   and the run is inconclusive. The same applies to SQL that the emulator cannot parse.
-//! - Privileges are not checked.
+//! - Table privileges are not checked.
 //! - A day in an interval is 24 hours, so `36 hours` prints as `1 day 12:00:00`. Intervals with
 //!   months are rejected.
 //! - Text sorts by code point, as in the Alpine images. The Debian images use dictionary order.

@@ -18,10 +18,10 @@ With two records, compares the recorded runs without running anything.
 
 With a scenario and no --configs, runs it both in the simulation and for real: on Docker for Compose \
 files, on a cluster for Kubernetes manifests. A metric is within tolerance if its two ranges overlap or \
-are at most 15% or 100 ms apart. A scenario can override this with `tolerance`.
+are close. A scenario can set the limits with `tolerance`.
 
 With --configs, OLD and NEW are two versions of a file that the system uses: nginx.conf, haproxy.cfg, \
-patroni.yml, the Compose file, a manifest. Either one of them is the file in use, or both have the same \
+patroni.yml, the Compose file, a manifest. One of them is the file in use, or has the same \
 name as it. They can also be two versions of a directory. No file is modified.
 
 Examples:

@@ -56,7 +56,7 @@ pub(super) fn print(
         if differences.runs_are_identical {
             writeln!(
                 out,
-                "  the event traces are identical: this edit affects nothing that is simulated"
+                "  the event traces are identical: this edit had no effect on these runs"
             )?
         } else {
             writeln!(

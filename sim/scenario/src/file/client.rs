@@ -174,8 +174,8 @@ pub(super) struct RawClient {
     head: Option<Located<HttpUrl>>,
     /// Steps that each user runs in order, once per iteration. Alternative to `get`.
     flow: Option<Vec<RawFlowStep>>,
-    /// Steps that each user runs before its first iteration, and again after a 401, a 403 or an
-    /// unexpected redirect. Takes the same steps as `flow`. Default: none.
+    /// A `flow` that each user runs before its first iteration (every iteration with `rate`), and
+    /// after a 401, a 403 or an unexpected redirect. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     login: Vec<RawFlowStep>,
     /// Prefix for the URLs in `flow` and `login` that start with `/`. Default: none.
@@ -183,8 +183,8 @@ pub(super) struct RawClient {
     /// The `Host` header of all requests, including those of `login`, for a proxy that routes by
     /// name. Default: the host of the URL.
     host: Option<Located<String>>,
-    /// Request headers in addition to `host` and `user-agent`, for all requests except those of
-    /// `login`. Values may contain `${NAME}` (see `generate`). Default: none.
+    /// Additional headers for all requests except those of `login`. Values may contain `${NAME}`
+    /// (see `generate`). Default: none.
     #[serde(default, skip_serializing_if = "usual")]
     headers: RawTexts,
     /// Request body. May contain `${NAME}` (see `generate`). Default: empty.
@@ -244,7 +244,7 @@ pub(super) struct RawClient {
     /// How to identify the database that served a response. Takes the same forms as `backend`, or a
     /// proxy's log: `{log: haproxy, matches: 'pg_pool/(pg[0-9]+)'}`. Default: not recorded.
     database: Option<ResponseExtractor>,
-    /// How to extract a number from each response, for invariants and `expect.values`. Takes the
+    /// How to extract an integer from each response, for invariants and `expect.values`. Takes the
     /// same forms as `backend`, or the sum of a Prometheus metric over its labels: `{metric:
     /// NAME}`. Default: not recorded.
     value: Option<ResponseExtractor>,

@@ -138,8 +138,8 @@ fn shares(
 }
 
 keys! {
-    /// Percentage of requests with a status from 200 to 399: `99%` (at least), `40%..60%`,
-    /// `= 50%`. `0%` is exact.
+    /// Percentage of requests with an expected response and a status below 400: `99%` (at least),
+    /// `40%..60%`, `= 50%`. `0%` is exact.
     success: ShareIs, |is| vec![(0, ExpectedQuantity::Success(is.0.or_higher()))];
     /// The allowed statuses, `[200, 503]`, or the percentage of requests per status or failure:
     /// `{200: '> 99%', 5xx: 0%, timeout: 0%}`.
@@ -149,7 +149,7 @@ keys! {
         }
         Either::Right(each) => shares(each, |name, share| ExpectedQuantity::StatusShare(name.value, share)),
     };
-    /// The exact set of numbers that the clients' `value` extracts from successful responses.
+    /// The numbers that the clients' `value` may extract from successful responses.
     values: NonEmptyList<i64>, |values| vec![(0, ExpectedQuantity::Values(values.0))];
     /// Percentage of successful responses per backend: `{A: 40%..60%}`.
     backends: Shares, |all| shares(all, |name, share| ExpectedQuantity::Share(ServingLayer::Backend, name, share));
@@ -179,7 +179,7 @@ keys! {
     };
     /// Number of requests sent: `>= 100`.
     requests: CountIs, |is| vec![(0, ExpectedQuantity::Requests(is.0))];
-    /// Number of requests that do not get a status from 200 to 399: `0`, `< 5`.
+    /// Number of requests that do not count as a `success`: `0`, `< 5`.
     failed: CountIs, |is| vec![(0, ExpectedQuantity::Failed(is.0))];
 }
 

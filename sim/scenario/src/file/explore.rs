@@ -38,7 +38,8 @@ pub struct ExploreBudget {
     /// `failpoint` and commands.
     #[serde(with = "As::<NonEmptyList<ExploreFault>>")]
     pub faults: Vec<ExploreFault>,
-    /// Services or roles that faults may target. Names may contain `*`. Default: every service.
+    /// Services or roles that faults may target. Service names may contain `*`. Default: all but
+    /// jobs and test clients.
     #[serde(with = "As::<RawNames>")]
     pub services: Vec<Located<String>>,
     /// How many replicas one fault may target: `one`, `minority`, `majority` or `all`. Default: any

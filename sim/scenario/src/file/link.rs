@@ -261,7 +261,7 @@ pub(super) struct RawReorder {
     /// Correlation with the outcome for the previous packet. Default: 0%.
     #[serde(default, skip_serializing_if = "usual")]
     correlation: Share,
-    /// Consider only every Nth packet for reordering. Default: every packet.
+    /// Reorder at most one in N packets. Default: no limit.
     #[serde(default, skip_serializing_if = "usual")]
     gap: u32,
 }

@@ -46,8 +46,8 @@ pub(super) struct RawPhase {
     phase: Located<String>,
     /// Duration of the phase. Set exactly one of `for`, `requests`, `wait` and `workload`.
     r#for: Option<Time>,
-    /// End the phase when each active client has sent this many requests. Active clients must use
-    /// `think_time`, not `rate`. Alternative to `for`.
+    /// End the phase when each active client has run its request or `flow` this many times. Active
+    /// clients must use `think_time`, not `rate`. Alternative to `for`.
     requests: Option<BoundedInteger<1, 100_000>>,
     /// End the phase when a Kubernetes rollout completes. Alternative to `for`.
     wait: Option<RawWait>,

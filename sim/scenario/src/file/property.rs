@@ -65,8 +65,8 @@ pub enum PropertySchedule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
-    /// No container exits with a non-zero status, unless a step stopped it, or it is restarted
-    /// after exiting during startup or because of a fault. Default: true.
+    /// No container exits with a non-zero status, unless it was stopped, or it is restarted after
+    /// exiting during startup or within 60s of a fault. Default: true.
     pub no_unexpected_exit: bool,
     /// No container dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE. Default: true.
     pub no_crash: bool,

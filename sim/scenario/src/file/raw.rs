@@ -38,7 +38,8 @@ pub(super) struct RawScenario {
     /// The system under test.
     system: Located<system::RawSystem>,
     /// Named variants of this scenario, selected with `--variant`. Each is merged over the file:
-    /// mappings by key, phases and clients by name. All other values are replaced. Default: none.
+    /// mappings by key, phases and clients if keyed by name. Other values are replaced. Default:
+    /// none.
     #[serde(default, skip_serializing_if = "usual")]
     variants: OrderedMap<String, OrderedMap<String, YamlNode>>,
     /// Properties of every network link in the absence of faults. Default: 200us latency and no

@@ -279,7 +279,7 @@ pub(super) enum RawAction {
     PowerOff(RawNames),
     /// Restore power to the target's host.
     PowerOn(RawNames),
-    /// Remove everything that the stopped target wrote, including the contents of its volumes.
+    /// Remove everything that the stopped target wrote, except in volumes that are still in use.
     Wipe(RawNames),
     /// Invert bits in one data file of the stopped target. The seed selects the file and the bits.
     BitFlip(Either<RawNames, damage::RawBitFlip>),

@@ -15,8 +15,9 @@ use super::values::{As, CommandLine};
 #[serde(default)]
 #[schemars(rename = "Antithesis")]
 pub struct AntithesisSettings {
-    /// Give every container `libvoidstar.so` and the `ANTITHESIS_*` variables. Default: true if the
-    /// scenario has a `workload`, `properties` or `commands`, or its images use an Antithesis SDK.
+    /// Give every container `libvoidstar.so` and the `ANTITHESIS_*` variables. Default: true with
+    /// `workload`, `properties`, `commands`, an SDK in an image, or a history checker without
+    /// `clients`.
     pub sdk: Option<bool>,
     /// Start the first phase only after a container has sent `setup_complete`. Default: true if a
     /// test template in an image is used.

@@ -140,7 +140,8 @@ pub(in crate::file) struct RawWorkload {
     /// Required exit status, or `any`. Default: 0.
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
     status: Option<i32>,
-    /// Time after which the command is killed and the run is inconclusive. Default: 1h.
+    /// Time after which the command is killed and the run is inconclusive. Default: 1h, unless
+    /// `--explore` sets it.
     within: Option<Time>,
 }
 

@@ -71,7 +71,7 @@ pub(super) struct RawFailpoint {
     /// The service, container, pod or role to observe. May contain `*`. The action can target the
     /// container in which the event occurred as `self`.
     r#in: Located<String>,
-    /// How long to wait for the event. Default: until the end of the phase.
+    /// How long to wait for the event. Default and maximum: until the end of the phase.
     within: Option<Time>,
     /// Block the thread at the event for this duration while the other threads run, and then
     /// perform the action. Default: no thread runs between the event and the action.

@@ -41,8 +41,8 @@ pub(in crate::file) struct RawHttpFault {
     abort: bool,
     /// Delay the message by this duration. Default: no delay.
     delay: Option<Time>,
-    /// Respond with this status without forwarding the request to the target. Default: the request
-    /// is forwarded.
+    /// Respond with this status without forwarding the request. Ignored with `side: response`.
+    /// Default: none.
     respond: Option<Status>,
     /// Parts of the message to replace. Default: none.
     #[serde(default, skip_serializing_if = "usual")]
