@@ -5,12 +5,13 @@
 //! phase. If that result would fail an expectation there, it counts in the phase of the step.
 //!
 //! This must not hide a request that was already hanging. It therefore applies only if the step
-//! came before the request had taken longer than the slowest other request of its client and phase.
+//! came before the request had taken longer than one that was served under the same conditions:
+//! for the same client, in the same phase and between the same two steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use squall_record::{Event, MovedRequests, Name, RequestRecord, TimedEvent};
+use squall_record::{Event, HttpResult, MovedRequests, RequestRecord, TimedEvent};
 
 /// Assigns requests to phases, one phase at a time and in order.
 #[derive(Debug, Default)]
@@ -61,26 +62,33 @@ fn interrupted(
     end_us: u64,
     events: &[TimedEvent],
 ) -> BTreeMap<usize, u64> {
-    let steps = events.iter().filter(|event| is_disruptive(event));
-    let steps_us: BTreeSet<u64> = steps.map(|step| step.at_us).collect();
-    let mut slowest_us: BTreeMap<&Name, u64> = BTreeMap::new();
-    let mut interrupted = BTreeMap::new();
-    for (index, request) in sent.clone().zip(&all[sent]) {
-        match steps_us.range(request.sent_us..=request.ended_us()).next() {
-            Some(&step_us) if step_us >= end_us => drop(interrupted.insert(index, step_us)),
-            _ => {
-                let slowest = slowest_us.entry(&request.client).or_default();
-                *slowest = request.latency_us.max(*slowest);
-            }
+    let times_us = |selects: fn(&TimedEvent) -> bool| -> BTreeSet<u64> {
+        events.iter().filter(|event| selects(event)).map(|event| event.at_us).collect()
+    };
+    let disruptions_us = times_us(is_disruptive);
+    let steps_us = times_us(|event| is_disruptive(event) || event.is_repair());
+    let step_before = |at_us| steps_us.range(..at_us).next_back();
+
+    let mut slowest_us = BTreeMap::new();
+    for request in all[sent.clone()].iter().filter(|request| is_served(request)) {
+        let since = step_before(request.sent_us);
+        if since == step_before(request.ended_us() + 1) {
+            let slowest = slowest_us.entry((&request.client, since)).or_default();
+            *slowest = request.latency_us.max(*slowest);
         }
     }
-    interrupted.retain(|index, step_us| {
-        let request = &all[*index];
-        slowest_us
-            .get(&request.client)
-            .is_some_and(|slowest| *step_us - request.sent_us <= *slowest)
-    });
-    interrupted
+    sent.filter_map(|index| {
+        let request = &all[index];
+        let step_us = *disruptions_us.range(request.sent_us..=request.ended_us()).next()?;
+        let slowest = *slowest_us.get(&(&request.client, step_before(request.sent_us)))?;
+        (step_us >= end_us && step_us - request.sent_us <= slowest).then_some((index, step_us))
+    })
+    .collect()
+}
+
+/// Returns true for a success or a client error. A server error may be the result of a timeout.
+fn is_served(request: &RequestRecord) -> bool {
+    request.is_ok() || matches!(request.outcome, HttpResult::Status(400..=499))
 }
 
 fn is_disruptive(event: &TimedEvent) -> bool {
@@ -91,8 +99,6 @@ fn is_disruptive(event: &TimedEvent) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use squall_record::HttpResult;
-
     use super::*;
 
     fn request(sent_ms: u64, ended_ms: u64, status: u16) -> RequestRecord {
@@ -118,7 +124,7 @@ mod tests {
             steps.iter().map(|(at_ms, event)| TimedEvent::new(at_ms * 1000, "db", event.clone()));
         let events = Vec::from_iter(events);
         let failed = |counted: &[usize]| {
-            BTreeSet::from_iter(counted.iter().any(|index| !all[*index].is_ok()).then_some(0))
+            BTreeSet::from_iter(counted.iter().any(|index| !is_served(&all[*index])).then_some(0))
         };
         let mut attribution = Attribution::default();
         let mut phases = vec![Vec::new(); all.len()];
@@ -151,7 +157,8 @@ mod tests {
         // It does not move to the phase in which it ends.
         assert_eq!(phase(request(997, 2500, 504), &[(1000, Event::Killed)]), 1);
         // The phase met its expectations under an earlier fault.
-        assert_eq!(phase(request(997, 1001, 503), &[(5, Event::Killed), (1000, Event::Killed)]), 1);
+        let all = [request(10, 20, 200), request(997, 1001, 503)];
+        assert_eq!(phase_of_last(&all, &[(5, Event::Killed), (1000, Event::Killed)]), 1);
     }
 
     #[test]
@@ -171,7 +178,8 @@ mod tests {
     fn request_stays_if_it_changes_no_result_of_its_phase() {
         let kill = [(1000, Event::Killed)];
         assert_eq!(phase(request(997, 1300, 200), &kill), 0);
-        assert_eq!(phase_of_last(&[request(0, 10, 503), request(997, 1001, 503)], &kill), 0);
+        let all = [request(0, 10, 200), request(20, 30, 503), request(997, 1001, 503)];
+        assert_eq!(phase_of_last(&all, &kill), 0);
     }
 
     #[test]
@@ -181,8 +189,17 @@ mod tests {
         assert_eq!(phase(hung.clone(), &kill), 0);
         assert_eq!(phase_of_last(std::slice::from_ref(&hung), &kill), 0);
         assert_eq!(phase_of_last(&[slow.clone(), hung.clone()], &kill), 1);
+        assert_eq!(phase_of_last(&[request(20, 520, 429), hung.clone()], &kill), 1);
         let other = RequestRecord { client: "other".into(), ..slow };
         assert_eq!(phase_of_last(&[request(0, 10, 200), other, hung], &kill), 0);
+    }
+
+    #[test]
+    fn slow_success_under_other_conditions_does_not_hide_a_hanging_request() {
+        let all = [request(20, 520, 200), request(900, 1001, 503)];
+        for step in [(800, Event::Paused), (519, Event::Unpaused), (600, Event::Unpaused)] {
+            assert_eq!(phase_of_last(&all, &[step, (1000, Event::Killed)]), 0);
+        }
     }
 
     #[test]
