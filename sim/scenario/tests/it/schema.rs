@@ -549,6 +549,20 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             &["9: `status` and `response_headers` only match responses"],
         ),
         (
+            phase("steps: [{http: {port: 80, side: response, respond: 503, target: a}}]"),
+            &[
+                "9: `respond`, `replace.path`, `replace.method` and `queries` only apply to requests",
+            ],
+        ),
+        (
+            phase("steps: [{http: {port: 80, replace: {status: 503}, target: a}}]"),
+            &["9: `replace.status` only applies to responses"],
+        ),
+        (
+            phase("steps: [{http: {port: 80, patch: {path: /a}, target: a}}]"),
+            &["9: `patch` cannot change `path`, `method` or `status`"],
+        ),
+        (
             phase("steps: [{dns: {respond: nothing, target: a}}]"),
             &[
                 "9: phases[0].steps[0].dns.respond: `nothing` is not a valid value / write one of `error` and `random`",

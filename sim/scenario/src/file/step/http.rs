@@ -41,7 +41,7 @@ pub(in crate::file) struct RawHttpFault {
     abort: bool,
     /// Delay the message by this duration. Default: no delay.
     delay: Option<Time>,
-    /// Respond with this status without forwarding the request. Ignored with `side: response`.
+    /// Respond with this status without forwarding the request. Not allowed with `side: response`.
     /// Default: none.
     respond: Option<Status>,
     /// Parts of the message to replace. Default: none.
@@ -58,11 +58,11 @@ pub(in crate::file) struct RawHttpFault {
 #[derive(Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 struct Parts {
-    /// Request path. Ignored in `patch`.
+    /// Request path. Only in `replace`.
     path: Option<String>,
-    /// Request method. Ignored in `patch`.
+    /// Request method. Only in `replace`.
     method: Option<String>,
-    /// Response status. Ignored in `patch`.
+    /// Response status. Only in `replace`.
     status: Option<Status>,
     /// Message body.
     body: Option<String>,
@@ -117,6 +117,7 @@ impl RawHttpFault {
             let message = "`status` and `response_headers` only match responses";
             return Err(InvalidValue::new(message, "write `side: response`"));
         }
+        self.check_actions(side)?;
         let effect = http::HttpEffect {
             abort: self.abort,
             delay: self.delay.map(|delay| delay.0),
@@ -167,6 +168,31 @@ impl RawHttpFault {
             replace: effect.replace.into(),
             patch: effect.patch.into(),
             target: of,
+        }
+    }
+
+    /// Rejects actions that would leave the matching messages unchanged.
+    fn check_actions(&self, side: MessageSide) -> Result<(), InvalidValue> {
+        let Self { replace, patch, .. } = self;
+        if patch.path.is_some() || patch.method.is_some() || patch.status.is_some() {
+            let message = "`patch` cannot change `path`, `method` or `status`";
+            return Err(InvalidValue::new(message, "use `replace`"));
+        }
+        let needs_request = self.respond.is_some()
+            || replace.path.is_some()
+            || replace.method.is_some()
+            || !replace.queries.0.is_empty()
+            || !patch.queries.0.is_empty();
+        match side {
+            MessageSide::Request if replace.status.is_some() => Err(InvalidValue::new(
+                "`replace.status` only applies to responses",
+                "write `side: response`, or use `respond`",
+            )),
+            MessageSide::Response if needs_request => Err(InvalidValue::new(
+                "`respond`, `replace.path`, `replace.method` and `queries` only apply to requests",
+                "remove `side: response`, or change the response with `replace: {status: 503}`",
+            )),
+            _ => Ok(()),
         }
     }
 }

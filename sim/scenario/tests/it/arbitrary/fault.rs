@@ -146,16 +146,14 @@ fn pairs() -> impl Strategy<Value = Vec<(String, String)>> {
 fn parts() -> impl Strategy<Value = MessageParts> {
     let body = option::of("[ -~]{1,9}");
     let texts = (option::of("/[a-z]{1,5}"), option::of("[A-Z]{3,5}"), body);
-    (texts, option::of(100..599_u16), pairs(), pairs()).prop_map(
-        |((path, method, body), status, queries, headers)| MessageParts {
-            path,
-            method,
-            status,
-            body: body.map(String::into_bytes),
-            queries,
-            headers,
-        },
-    )
+    (texts, pairs(), pairs()).prop_map(|((path, method, body), queries, headers)| MessageParts {
+        path,
+        method,
+        status: None,
+        body: body.map(String::into_bytes),
+        queries,
+        headers,
+    })
 }
 
 fn http() -> impl Strategy<Value = http::HttpRule> {
@@ -164,7 +162,12 @@ fn http() -> impl Strategy<Value = http::HttpRule> {
     let rule = (1..u16::MAX, any::<bool>(), fraction(), 100..599_u16);
     (rule, matches, pairs(), pairs(), effect).prop_map(
         |((port, is_response, probability, status), (path, method), first, second, effect)| {
-            let (abort, delay, replace, patch) = effect;
+            let (abort, delay, mut replace, mut patch) = effect;
+            (patch.path, patch.method) = (None, None);
+            if is_response {
+                (replace.path, replace.method, replace.status) = (None, None, Some(status));
+                (replace.queries, patch.queries) = Default::default();
+            }
             http::HttpRule {
                 port: Some(port),
                 side: if is_response { MessageSide::Response } else { MessageSide::Request },
@@ -181,7 +184,7 @@ fn http() -> impl Strategy<Value = http::HttpRule> {
                 effect: http::HttpEffect {
                     abort,
                     delay,
-                    respond: Some(status), // guarantees that the rule has an effect
+                    respond: (!is_response).then_some(status),
                     replace,
                     patch,
                 },
