@@ -59,6 +59,11 @@ pub(crate) fn main(workspace: &Workspace, args: &[String]) -> io::Result<bool> {
     let path = shell.directory.join(format!("{}.journal", options.names.join("+")));
     let results = run_all(&shell, &checks, Journal::open(path, &revision.id)?)?;
     print!("\n{}", summary(&results, &revision.label));
+    if workspace.revision()?.id != revision.id {
+        println!(
+            "warning: files changed during the run, so these results are not those of one revision"
+        );
+    }
     Ok(is_success(&results, options.allows_skips))
 }
 

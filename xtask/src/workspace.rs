@@ -16,7 +16,7 @@ pub(crate) struct Workspace {
 
 /// The state of the source files.
 pub(crate) struct Revision {
-    /// Changes with the content of any file that Git does not ignore.
+    /// Changes with the content of any file that Git does not ignore, and with a prebuilt binary.
     pub(crate) id: String,
     pub(crate) label: String,
 }
@@ -65,11 +65,15 @@ impl Workspace {
         for file in untracked.split_terminator('\0') {
             fs::read(self.root.join(file)).ok().hash(&mut hasher);
         }
-        let is_clean = diff.is_empty() && untracked.is_empty();
-        Ok(Revision {
-            id: format!("{commit} {:x}", hasher.finish()),
-            label: if is_clean { commit } else { format!("{commit} with uncommitted changes") },
-        })
+        let mut label = commit.clone();
+        if !diff.is_empty() || !untracked.is_empty() {
+            label += " with uncommitted changes";
+        }
+        if let Some(binary) = &self.prebuilt {
+            fs::read(binary).ok().hash(&mut hasher);
+            label += &format!(", using {}", binary.display());
+        }
+        Ok(Revision { id: format!("{commit} {:x}", hasher.finish()), label })
     }
 
     fn git(&self, args: &[&str]) -> io::Result<String> {

@@ -10,6 +10,9 @@ use std::{env, io};
 use super::journal::Outcome;
 use crate::workspace::Workspace;
 
+/// Time between SIGTERM and SIGKILL, in which scripts stop their servers and containers.
+const GRACE_PERIOD: Duration = Duration::from_secs(60);
+
 pub(super) struct Shell<'a> {
     workspace: &'a Workspace,
     /// Holds logs, journals and the programs from conda-forge.
@@ -35,7 +38,8 @@ impl<'a> Shell<'a> {
     /// group, hence the parent-death signal. `env` resets signals that `nohup` and `&` ignore.
     pub(super) fn command(&self, script: &str, timeout: Duration) -> Command {
         let mut command = self.workspace.command("setpriv");
-        command.args(["--pdeathsig=TERM", "env", "--default-signal", "timeout", "--kill-after=60"]);
+        command.args(["--pdeathsig=TERM", "env", "--default-signal", "timeout"]);
+        command.arg(format!("--kill-after={}", GRACE_PERIOD.as_secs()));
         command.arg(timeout.as_secs_f64().to_string());
         command.args(["bash", "-euo", "pipefail", "-c", script]).stdin(Stdio::null());
         // Simulations run the installed programs, whichever images this machine has.
@@ -45,7 +49,7 @@ impl<'a> Shell<'a> {
         command
     }
 
-    /// Runs a script and writes its output to `log`.
+    /// Runs a script and writes its output to `log`. Kills what remains of its process group.
     pub(super) fn run(&self, script: &str, timeout: Duration, log: &Path) -> io::Result<Outcome> {
         // The output is not piped, because a daemon that inherits a pipe would keep it open.
         let file = File::create(log)?;
@@ -59,12 +63,17 @@ impl<'a> Shell<'a> {
             child.wait()?;
             tail.wait()?;
         }
-        Ok(if child.wait()?.success() {
+        let group = child.id();
+        let outcome = if child.wait()?.success() {
             Outcome::Passed
         } else if start.elapsed() >= timeout {
+            let wait = format!("while kill -0 -- -{group} 2>/dev/null; do sleep 0.1; done");
+            self.command(&wait, GRACE_PERIOD.min(timeout)).status()?;
             Outcome::TimedOut
         } else {
             Outcome::Failed
-        })
+        };
+        self.command(&format!("kill -KILL -- -{group} 2>/dev/null"), GRACE_PERIOD).status()?;
+        Ok(outcome)
     }
 }

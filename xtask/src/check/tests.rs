@@ -60,6 +60,15 @@ fn failure_timeout_and_skip_fail_the_run_and_later_checks_still_run() {
 }
 
 #[test]
+fn background_process_does_not_outlive_its_check() {
+    let checks = [
+        check("leaves", "trap '' TERM; exec 3>lock; flock 3; sleep 120 &"),
+        check("next", "flock --timeout 60 lock true"),
+    ];
+    assert_eq!(outcomes(&Scratch::new("background").run(&checks, "a")), [Outcome::Passed; 2]);
+}
+
+#[test]
 fn run_resumes_only_if_it_was_interrupted_at_the_same_revision() {
     let scratch = Scratch::new("resume");
     let interrupt = || {
