@@ -62,15 +62,15 @@ fn schema_action(
 fn name_conflict(tag: &'static str, name: &str, if_not_exists: bool) -> Result<StatementAction> {
     let error = PgError::exists("relation", name);
     if if_not_exists {
-        Ok(schema_action(Vec::new(), tag, Vec::new(), Some(skipped(error))))
+        Ok(schema_action(Vec::new(), tag, Vec::new(), Some(skipped(error.code, error))))
     } else {
         Err(error)
     }
 }
 
-/// Converts an error that IF EXISTS or IF NOT EXISTS suppresses into a notice.
-fn skipped(error: PgError) -> PgError {
-    PgError::notice(error.code, error.message + ", skipping")
+/// Converts an error that IF EXISTS or IF NOT EXISTS suppresses into a notice with this SQLSTATE.
+fn skipped(code: &'static str, error: PgError) -> PgError {
+    PgError::notice(code, error.message + ", skipping")
 }
 
 /// Returns the error for a column that a table does not have (42703).

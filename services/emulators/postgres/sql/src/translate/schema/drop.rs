@@ -33,7 +33,7 @@ impl Translator<'_> {
                 if !if_exists {
                     return Err(missing);
                 }
-                notice = Some(skipped(missing));
+                notice = Some(skipped("00000", missing));
                 continue;
             }
             if let Some(table) = &table {
