@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 file=${1:-examples/guests/database-dies.yaml}
 command=$(realpath "${SQUALL:-target/release/squall}")
 export SQUALL_ENGINES='' # Docker may be accessible only to root
-user=squall-elsewhere
+user=squall-$$
 home=$(mktemp -d)
 trap 'userdel "$user"; rm -r "$home"' EXIT
 useradd --home-dir "$home" "$user"

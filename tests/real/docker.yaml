@@ -1,6 +1,6 @@
 scenario: every fault
 description: >
-  Injects every fault that Docker supports and checks its effect: `squall run tests/real/docker.yaml --on docker`.
+  Injects every fault that Docker supports and checks the effect of most: `squall run tests/real/docker.yaml --on docker`.
 
 system:
   compose: ../../scenarios/postgres-compose/docker-compose.yml

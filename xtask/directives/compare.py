@@ -4,8 +4,8 @@
 #     cargo xtask directives nginx|haproxy
 #
 # Inserts each line of xtask/directives/PROGRAM.txt into a minimal configuration, in the context that its [section]
-# names, and prints the lines on which the two disagree. DIRECTORY in a line is replaced by an existing directory.
-# Exits with 1 if Squall accepts a line that the real program rejects. Unsupported directives are only listed.
+# names. DIRECTORY in a line is replaced by an existing directory.
+# A line that starts with `! ` is valid, but the emulator must reject it. Exits with 1 on any other difference.
 
 import argparse
 import os
@@ -32,6 +32,7 @@ listen l
 backend b
  server a 127.0.0.1:9
 """
+BAD_INPUT = 254
 # The configuration template, the file extension, and the options that test a file.
 PROGRAMS = {"nginx": (NGINX, "conf", ["-t", "-c"]), "haproxy": (HAPROXY, "cfg", ["-c", "-f"])}
 
@@ -44,28 +45,26 @@ def main():
         parser.error(f"{program} is not installed")
     cases = list(read_cases(program))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(lambda case: validate(program, *case), cases))
-    only_real = only_squall = 0
-    for (section, line), (real, squall) in zip(cases, results):
-        if (real.returncode == 0) == (squall.returncode == 0):
-            continue
-        only_real += real.returncode == 0
-        only_squall += squall.returncode == 0
-        error = re.search(r"^error.*|\[(emerg|ALERT)\].*", (real if real.returncode else squall).stderr, re.M)
-        print(f"only {'Squall' if real.returncode else program} accepts [{section}] {line}")
-        print(f"    {error[0][:160] if error else ''}")
-    print(f"{len(cases)} lines: {only_real} accepted only by {program}, {only_squall} accepted only by Squall")
-    return 1 if only_squall else 0
+        results = list(pool.map(lambda case: validate(program, *case[:2]), cases))
+    unexpected = 0
+    for (section, line, is_unsupported), (real, squall) in zip(cases, results):
+        allowed = [(0, BAD_INPUT)] if is_unsupported else [(0, 0), (1, BAD_INPUT)]
+        if (real.returncode, squall.returncode) not in allowed:
+            unexpected += 1
+            print(f"[{section}] {line}: {program} exited with {real.returncode}, Squall with {squall.returncode}")
+            print(real.stderr + squall.stderr)
+    print(f"{len(cases)} lines: {sum(case[2] for case in cases)} unsupported, {unexpected} unexpected results")
+    return 1 if unexpected else 0
 
 
 def read_cases(program):
-    """Yields (section, line) pairs."""
+    """Yields (section, line, is_unsupported)."""
     section = None
     for line in Path(__file__).with_name(f"{program}.txt").read_text().splitlines():
         if header := re.fullmatch(r"\[(\w+)\]", line):
             section = header[1]
         elif line:
-            yield section, line
+            yield section, line.removeprefix("! "), line.startswith("! ")
 
 
 def validate(program, section, line):

@@ -92,7 +92,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" matrix scenarios --base --columns requests; xtask/docs.sh --check"#,
+        command: r#""$SQUALL" matrix scenarios --run-timeout 20m --base --columns requests; xtask/docs.sh --check"#,
     },
     Check {
         name: "outages",
@@ -100,7 +100,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], OUTAGE_PROGRAMS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" matrix examples/outages --base --columns requests"#,
+        command: r#""$SQUALL" matrix examples/outages --run-timeout 20m --base --columns requests"#,
     },
     Check {
         name: "sweeps",
@@ -226,7 +226,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "docker",
-        summary: "Every fault has its effect on Docker, and the main reference scenario passes there",
+        summary: "Every fault can be injected on Docker, and the main reference scenario passes there",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, ROOT], DOCKER],
         timeout: Duration::from_mins(45),
@@ -239,7 +239,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "packages",
         summary: "The crates, the release archive and the GitHub action can be installed",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, CURL, YAML, Debian("dpkg-deb", "dpkg")]],
+        needs: &[&[SQUALL, CURL, YAML, Debian("dpkg-deb", "dpkg"), Debian("readelf", "binutils")]],
         timeout: Duration::from_mins(15),
         command: "
             cargo package --locked --allow-dirty --workspace --no-verify \
@@ -257,7 +257,7 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             xtask/sweep.py --minutes 60
             sim/guest/tests/seeds/twice.sh 200..1000
-            "$SQUALL" matrix examples/outages --base --seeds 2..6 --columns requests
+            "$SQUALL" matrix examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests
             "$SQUALL" matrix tests/injected-bugs --seeds 20..200 --columns requests"#,
     },
     Check {
@@ -484,6 +484,7 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
 ];
 
 const OUTAGE_PROGRAMS: &[Need] = &[
+    CURL,
     ETCD,
     FLASK,
     PIKA,
@@ -508,7 +509,6 @@ const OUTAGE_PROGRAMS: &[Need] = &[
 
 /// The programs of `tests/real/guests/programs` that no outage uses.
 const TESTED_PROGRAMS: &[Need] = &[
-    CURL,
     Debian("/usr/lib/galera", "galera-4"),
     Debian("/usr/share/doc/ruby-sinatra", "ruby-sinatra"),
     Debian("/usr/share/tomcat10", "tomcat10"),

@@ -24,6 +24,7 @@ finish() {
     [ -n "${KEEP:-}" ] && echo "kept: $work" || rm -rf "$work"
 }
 trap finish EXIT
+trap 'exit 1' INT TERM
 
 node=${SQUALL_SERVICE:-}
 if [ -z "$node" ]; then

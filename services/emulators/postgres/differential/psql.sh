@@ -2,16 +2,14 @@
 # Runs statements.sql with Debian's psql against PostgreSQL 15 and against the emulator, and prints the differences.
 # Needs the package postgresql-15 and root (it runs the server as `postgres`).
 # Builds squall-service, which contains the emulator, unless SQUALL_SERVICE is set.
-# Exit status: 0 if at most `allowed` lines differ, 1 otherwise.
+# Exit status: 0 if the differing lines are exactly those of known.txt, 1 otherwise.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../../.." && pwd)
 bin=${PG_BIN:-/usr/lib/postgresql/15/bin}
 work=$(mktemp -d)
-real_port=${REAL_PORT:-54815}
-stub_port=${STUB_PORT:-54816}
-# Number of output lines that may differ. README.md lists the accepted differences.
-allowed=${ALLOWED:-6}
+real_port=${REAL_PORT:-24815}
+stub_port=${STUB_PORT:-24816}
 chmod 755 "$work"
 mkdir "$work/data"
 chown postgres "$work/data"
@@ -27,6 +25,7 @@ finish() {
     rm -rf "$work"
 }
 trap finish EXIT
+trap 'exit 1' INT TERM
 
 node=${SQUALL_SERVICE:-}
 if [ -z "$node" ]; then
@@ -49,9 +48,6 @@ run() {
 }
 run "$real_port" >"$work/real.txt"
 run "$stub_port" >"$work/stub.txt"
-diff -U1 "$work/real.txt" "$work/stub.txt" >"$work/diff.txt" && same=yes || same=no
-cat "$work/diff.txt"
-count=$(grep -c '^[-+][^-+]' "$work/diff.txt" || true)
-total=$(wc -l <"$work/real.txt")
-echo "differing lines: $count; lines of PostgreSQL's output: $total; identical: $same"
-[ "$count" -le "$allowed" ]
+diff -U1 "$work/real.txt" "$work/stub.txt" | tee "$work/diff.txt"
+echo "Comparing with known.txt"
+sed -n '1,2d; /^[-+]/p' "$work/diff.txt" | diff "$here/known.txt" -
