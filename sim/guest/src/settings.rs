@@ -17,7 +17,8 @@ pub type GuestSettings = Either<Vec<Located<String>>, Guest>;
 pub struct Guest {
     /// The program and its arguments.
     pub command: Vec<Located<String>>,
-    /// Working directory, relative to the scenario file. Default: the build context, or `.`.
+    /// Working directory, relative to the scenario file. Default: the build context, or the
+    /// scenario file's directory.
     #[serde(default, rename = "workdir")]
     pub directory: Option<Located<String>>,
     /// Directory that replaces the scenario file's directory in these settings. `squall shrink`
