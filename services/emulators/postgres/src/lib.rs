@@ -23,7 +23,7 @@
 //!
 //! # Simplified
 //!
-//! - The SQL engine is in-memory SQLite. Query times on large tables are SQLite's, and there are no
+//! - The SQL engine is in-memory SQLite. Query time does not grow with table size, and there are no
 //!   planner regressions.
 //! - Vacuum, bloat, transaction ID wraparound and per-connection memory exhaustion do not occur.
 //! - User-defined functions, triggers, types and most extensions are unsupported. If an init script

@@ -13,7 +13,7 @@ use crate::prelude::*;
 pub struct BankInvariant {
     /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
     pub of: SingleOrMany<String>,
-    /// The sum of all balances. Default: the sum in the first read.
+    /// The sum of all balances. Default: the sum in the first read that has any balances.
     pub total: Option<i64>,
     /// Whether a negative balance is a violation.
     pub non_negative: bool,

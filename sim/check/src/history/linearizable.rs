@@ -14,7 +14,7 @@ use crate::prelude::*;
 pub struct LinearizableInvariant {
     /// The clients or containers whose operations are checked. Names may contain `*`. Default: all.
     pub of: SingleOrMany<String>,
-    /// The initial value of every key: a number or a string. Default: null, an absent key.
+    /// The initial value of every key: an integer or a string. Default: null, an absent key.
     pub initial: Option<String>,
 }
 

@@ -49,7 +49,7 @@ pub(in crate::file) struct DiskSelector {
 pub(in crate::file) enum Effect {
     /// Add this latency to each operation.
     Slow(Time),
-    /// Fail operations with this Linux errno, by name (`EIO`) or number.
+    /// Fail operations with this Linux errno: a number, or a common name such as `EIO`.
     Errors(Errno),
     /// Fail operations with ENOSPC, as on a full disk. Must be `true`.
     Full(Yes),
