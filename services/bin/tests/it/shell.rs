@@ -41,6 +41,26 @@ async fn shell_logs_the_output_of_a_command_and_reports_whether_it_succeeded() {
 }
 
 #[tokio::test]
+async fn exit_and_pipefail_give_the_same_result_as_in_bash() {
+    for line in [
+        "false || exit; true",
+        "true && exit; false",
+        "false; sh -c exit",
+        "if false; then true; else exit; fi",
+        "false; if true; then exit; fi",
+        "until false; do exit; done",
+        "false | true",
+        "set -o pipefail; false | true",
+        "set -euo pipefail; true | true",
+        "false | true && set -o pipefail",
+        "set -o pipefail; sh -c 'false | true'",
+    ] {
+        let bash = squall_testing::command("bash").args(["-c", line]).output().unwrap();
+        assert_eq!(run(&["bash", "-c", line]).await.1, bash.status.success(), "{line}");
+    }
+}
+
+#[tokio::test]
 async fn script_expands_arguments_and_variables_and_honours_set_e() {
     let text = "#!/bin/sh\nset -e\nexport WHO=$1\nGREETING=\"hello ${2:-all} from $WHO\"\necho $GREETING$3\n\
         if [ $WHO = db ]; then \"$@\"; fi\nfalse || echo asked\nfalse\necho never\n";

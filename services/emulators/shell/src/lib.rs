@@ -78,7 +78,7 @@ const STANDARD_TOOLS: &[KnownTool] = &[
     KnownTool::new(&["wget"], |_, args| into_parsed_tool(http::wget(args))),
 ];
 
-/// The supported arguments of the `set` builtin. Each option applies to the whole script.
+/// The supported arguments of the `set` builtin.
 const SETTINGS: &[&str] = &[
     "-e", "-u", "-x", "-eu", "-ex", "-ux", "-eux", "-o", "-eo", "-euo", "-exo", "-euxo", "errexit",
     "nounset", "xtrace", "pipefail",
@@ -116,6 +116,8 @@ const BUILT_IN: &[&str] = &[
 enum ShellCommand {
     /// A command with a constant result: `true`, `exit 1`, `echo up`.
     Done(CommandOutput),
+    /// `exit` without a status.
+    Exit,
     /// `exec`: the command that replaces the shell.
     Exec(Box<ShellCommand>),
     /// A service program such as `nginx`. Only a container's main script can run it; probes and
@@ -174,6 +176,8 @@ impl InstalledCommands {
             prints: false,
             errors: ErrorDestination::Captured,
             ends_on_failure: false,
+            pipefail: false,
+            last_status: 0,
             programs: None,
         };
         let done = tokio::time::timeout(RUN_MAX, machine.run(&command, "")).await;
@@ -189,7 +193,7 @@ impl InstalledCommands {
             "true" | ":" => ShellCommand::Done(CommandOutput::status(0)),
             "false" => ShellCommand::Done(CommandOutput::status(1)),
             "exit" => match args[..] {
-                [] => ShellCommand::Done(CommandOutput::status(0)),
+                [] => ShellCommand::Exit,
                 [status] => {
                     let status = status.parse::<u8>();
                     let status = status.map_err(|_| "exit: the status must be 0 to 255")?;
@@ -216,7 +220,7 @@ impl InstalledCommands {
                 [_, _user, inner @ ..] => self.parse(inner)?,
                 _ => return Err(format!("{name} requires a user and a command as arguments")),
             },
-            // `-e` is handled when the script is parsed; `pipefail` has no effect.
+            // `-e` is handled when the script is parsed, and `pipefail` when it runs.
             "set" if args.iter().all(|arg| SETTINGS.contains(arg)) => {
                 ShellCommand::Done(CommandOutput::status(0))
             }
@@ -342,6 +346,10 @@ struct ShellContext<'a> {
     errors: ErrorDestination,
     /// True if `set -e` is active.
     ends_on_failure: bool,
+    /// True if `set -o pipefail` is active.
+    pipefail: bool,
+    /// The status of the previous pipeline.
+    last_status: i32,
     /// The programs that the script can run. `None` in probes and hooks.
     programs: Option<&'a program::ExecPrograms>,
 }
@@ -406,10 +414,13 @@ impl ShellContext<'_> {
                 let name = own.map_or(self.host.name(), String::as_str);
                 CommandOutput::with_stdout(0, format!("{name}\n"))
             }
+            ShellCommand::Exit => CommandOutput::status(self.last_status),
             ShellCommand::Shell { script, ends_on_failure } => {
                 let machine = ShellContext {
                     variables: &ShellVariables::from_env(env),
                     ends_on_failure: *ends_on_failure,
+                    pipefail: false,
+                    last_status: 0,
                     ..*self
                 };
                 Box::pin(script.run(machine, input)).await

@@ -89,6 +89,8 @@ impl InstalledCommands {
                     prints: true,
                     errors: ErrorDestination::ToLog,
                     ends_on_failure: false,
+                    pipefail: false,
+                    last_status: 0,
                     programs: Some(&programs),
                 };
                 let outcome = machine.run(&command, "").await;

@@ -121,7 +121,7 @@ impl ShellScript {
         self.flow(machine, input).await.0
     }
 
-    async fn flow(&self, machine: ShellContext<'_>, input: &str) -> Flow {
+    async fn flow(&self, mut machine: ShellContext<'_>, input: &str) -> Flow {
         let mut last = CommandOutput::default();
         let mut variables = machine.variables.nested_scope();
         for (at, (link, pipeline)) in self.0.iter().enumerate() {
@@ -137,6 +137,10 @@ impl ShellScript {
                 variables.set(simple);
                 last.status = 0;
                 continue;
+            }
+            machine.pipefail |= pipeline.sets_pipefail();
+            if at > 0 {
+                machine.last_status = last.status;
             }
             let inside = ShellContext { variables: &variables, ..machine };
             let (mut outcome, exits) = pipeline.run(inside, input).await;
@@ -207,6 +211,14 @@ impl ShellPipeline {
         }
     }
 
+    fn sets_pipefail(&self) -> bool {
+        let [CommandNode { kind: CommandNodeKind::Simple(simple), .. }] = &self.commands[..] else {
+            return false;
+        };
+        let words = simple.with_placeholders();
+        words.first().is_some_and(|name| name == "set") && words.iter().any(|it| it == "pipefail")
+    }
+
     async fn run(&self, machine: ShellContext<'_>, input: &str) -> Flow {
         // Each command of a multi-command pipeline runs in a subshell.
         let alone = self.commands.len() == 1;
@@ -214,7 +226,11 @@ impl ShellPipeline {
         let mut outcome = CommandOutput::with_stdout(0, input.to_owned());
         let mut exits = false;
         for node in &self.commands {
+            let earlier_status = outcome.status;
             (outcome, exits) = Box::pin(node.run(inside, &outcome.stdout)).await;
+            if machine.pipefail && outcome.status == 0 {
+                outcome.status = earlier_status;
+            }
         }
         exits &= alone;
         if self.negated && !exits {
@@ -281,7 +297,7 @@ impl SimpleCommand {
 }
 
 async fn run_loop(
-    machine: ShellContext<'_>,
+    mut machine: ShellContext<'_>,
     input: &str,
     until: bool,
     condition: &ShellScript,
@@ -295,6 +311,7 @@ async fn run_loop(
             last.status = asked.status;
             return (last, true);
         }
+        machine.last_status = asked.status;
         if (asked.status == 0) == until {
             return (last, false);
         }
@@ -309,7 +326,7 @@ async fn run_loop(
 }
 
 async fn run_conditional(
-    machine: ShellContext<'_>,
+    mut machine: ShellContext<'_>,
     input: &str,
     branches: &[(ShellScript, ShellScript)],
     otherwise: Option<&ShellScript>,
@@ -322,6 +339,7 @@ async fn run_conditional(
         if exits {
             return (CommandOutput::with_stdout(asked.status, output), true);
         }
+        machine.last_status = asked.status;
         if asked.status == 0 {
             chosen = Some(body);
             break;
