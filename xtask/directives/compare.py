@@ -48,8 +48,8 @@ def main():
         results = list(pool.map(lambda case: validate(program, *case[:2]), cases))
     unexpected = 0
     for (section, line, is_unsupported), (real, squall) in zip(cases, results):
-        allowed = [(0, BAD_INPUT)] if is_unsupported else [(0, 0), (1, BAD_INPUT)]
-        if (real.returncode, squall.returncode) not in allowed:
+        allowed = [(True, BAD_INPUT)] if is_unsupported else [(True, 0), (False, BAD_INPUT)]
+        if (real.returncode == 0, squall.returncode) not in allowed:
             unexpected += 1
             print(f"[{section}] {line}: {program} exited with {real.returncode}, Squall with {squall.returncode}")
             print(real.stderr + squall.stderr)
