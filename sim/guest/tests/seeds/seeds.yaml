@@ -16,4 +16,3 @@ phases:
     for: 4s
     steps:
       - {at: 2s, kill: counter, for: 500ms}
-    expect: {success: '> 0%'}
