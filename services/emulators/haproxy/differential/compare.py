@@ -249,8 +249,11 @@ def sick(fixture):
 
 
 def shutdown_sessions(fixture):
-    held = [fixture.connect() for _ in range(2)]
-    for client in held:
+    # Connect one at a time: concurrent connections can reach the balancer in either order.
+    held = []
+    for _ in range(2):
+        client = fixture.connect()
+        held.append(client)
         client.sendall(b"x")
         fixture.note("held", client.recv(10))
     fixture.a.mode = "sick"

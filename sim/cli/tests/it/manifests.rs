@@ -137,7 +137,11 @@ fn standard_input_is_saved_once_and_privately() {
 fn validation_defers_a_container_whose_image_a_run_would_pull() {
     let project =
         Project::new("manifests-pull", &[("a.yaml", &WEB.replace("example/web", "traefik"))]);
-    project.check("validate . --no-build", 0, "needs the image traefik");
+    // An installed Traefik would replace the image.
+    let mut validate = command(&project.0, &["validate", ".", "--no-build"]);
+    let output = validate.env("PATH", project.0.join("../bin")).output().unwrap();
+    let text = unwrapped(&(err(&output) + &out(&output)));
+    assert!(output.status.success() && text.contains("needs the image traefik"), "{text}");
     project.write("a.yaml", &WEB.replace("example/web", "postgress"));
     project.check("validate .", 254, "did you mean `postgres`?");
 }

@@ -7,7 +7,8 @@ project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 cp "$(dirname "$0")"/[lL]ost.* "$project"
 cd "$project"
-echo 'services: {one: {image: mine}}' >docker-compose.yml
+# The default project name is that of the temporary directory, and a host's random stream depends on its name.
+echo '{name: races, services: {one: {image: mine}}}' >docker-compose.yml
 
 status=0
 for language in ${*:-c rust python go java}; do
