@@ -49,7 +49,7 @@ def main():
     unexpected = 0
     for (section, line, is_unsupported), (real, squall) in zip(cases, results):
         allowed = [(True, BAD_INPUT)] if is_unsupported else [(True, 0), (False, BAD_INPUT)]
-        if (real.returncode == 0, squall.returncode) not in allowed:
+        if real.returncode < 0 or (real.returncode == 0, squall.returncode) not in allowed:
             unexpected += 1
             print(f"[{section}] {line}: {program} exited with {real.returncode}, Squall with {squall.returncode}")
             print(real.stderr + squall.stderr)

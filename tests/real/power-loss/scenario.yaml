@@ -28,4 +28,8 @@ variants:
   no-fsync:
     description: With `fsync=off`, PostgreSQL loses recent commits.
     system: {environment: {FSYNC: "off"}}
+    # A second power loss can leave the new `postmaster.pid` empty. PostgreSQL then does not start, and cannot be read.
+    phases:
+      power loss:
+        steps: [{at: 39s, power_off: db, for: 500ms}]
     expected: {failures: [set]}

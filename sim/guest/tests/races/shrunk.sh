@@ -7,7 +7,7 @@ project=$(mktemp -d)
 trap 'rm -rf "$project"' EXIT
 cp "$(dirname "$0")"/[lL]ost.* "$project"
 cd "$project"
-# The default project name is that of the temporary directory, and a host's random stream depends on its name.
+# The project name is fixed, because random streams depend on host names.
 echo '{name: races, services: {one: {image: mine}}}' >docker-compose.yml
 
 status=0
