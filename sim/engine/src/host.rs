@@ -225,7 +225,8 @@ impl SimulatedProcess {
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.runtime.spawn(task);
+        // Boxing avoids compiling tokio's task code once per type of future.
+        self.runtime.spawn(futures::FutureExt::boxed(task));
     }
 
     /// Wakes `wakers` and polls ready tasks, up to the limit `polls`.

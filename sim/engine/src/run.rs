@@ -7,6 +7,8 @@ use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use squall_host::Mutex;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
@@ -115,6 +117,28 @@ where
     F: FnOnce(Control) -> Fut + Send + 'static,
     Fut: Future<Output = T> + Send + 'static,
 {
+    let result = Arc::new(Mutex::new(None));
+    let slot = result.clone();
+    let root_task: RootTask = Box::new(move |control| {
+        Box::pin(root_task(control).map(move |value| *slot.lock() = Some(value)))
+    });
+    let SimulationOutcome { value: (), events, elapsed, trace_hash, wrong_ports } =
+        run_with_watchdog(config, root_task)?;
+    let value = result.lock().take().ok_or_else(|| SimulatorError {
+        host: "root".to_owned(),
+        at_ns: ns(elapsed),
+        what: "ended without a result".to_owned(),
+    })?;
+    Ok(SimulationOutcome { value, events, elapsed, trace_hash, wrong_ports })
+}
+
+/// Type-erased, so that the code below is compiled once instead of once per call of [`run`].
+type RootTask = Box<dyn FnOnce(Control) -> BoxFuture<'static, ()> + Send>;
+
+fn run_with_watchdog(
+    config: Config,
+    root_task: RootTask,
+) -> Result<SimulationOutcome<()>, SimulatorError> {
     prepare()?;
     let progress = Arc::new(RunProgress::default());
     let stall_limit = config.stall_limit;
@@ -160,16 +184,11 @@ fn watchdog_error(progress: &RunProgress, what: &str) -> SimulatorError {
     }
 }
 
-fn simulate<T, F, Fut>(
+fn simulate(
     config: Config,
-    root_task: F,
+    root_task: RootTask,
     progress: Arc<RunProgress>,
-) -> Result<SimulationOutcome<T>, SimulatorError>
-where
-    T: Send + 'static,
-    F: FnOnce(Control) -> Fut,
-    Fut: Future<Output = T> + Send + 'static,
-{
+) -> Result<SimulationOutcome<()>, SimulatorError> {
     let start_ns = ns(config.epoch).max(1);
     let lines = SharedLines::default();
     let capture = LogCapture(lines.clone()).with_filter(config.log_level);
@@ -177,27 +196,21 @@ where
     let control = Control::new(start_ns);
     let seed = config.seed;
     let mut engine = Engine::new(config, start_ns, control.clone(), lines, progress);
-    let value = Arc::new(Mutex::new(None));
     let result = tracing::subscriber::with_default(subscriber, || {
         interpose::enter(seed, start_ns);
-        let root_task = root_task(control);
-        let slot = value.clone();
-        let result = engine.run(Box::pin(async move {
-            let value = root_task.await;
-            *slot.lock() = Some(value);
-        }));
+        let result = engine.run(root_task(control));
         engine.stop();
         interpose::leave();
         result
     });
     result?;
-    let flushed = engine.trace.finish();
-    let value = value.lock().take();
-    let broken =
-        |what: String| SimulatorError { host: "root".to_owned(), at_ns: engine.elapsed_ns(), what };
-    flushed.map_err(|error| broken(format!("cannot write the trace: {error}")))?;
+    engine.trace.finish().map_err(|error| SimulatorError {
+        host: "root".to_owned(),
+        at_ns: engine.elapsed_ns(),
+        what: format!("cannot write the trace: {error}"),
+    })?;
     Ok(SimulationOutcome {
-        value: value.ok_or_else(|| broken("ended without a result".to_owned()))?,
+        value: (),
         events: engine.events,
         elapsed: Duration::from_nanos(engine.elapsed_ns()),
         trace_hash: engine.trace.hash,
