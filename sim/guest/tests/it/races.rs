@@ -245,7 +245,7 @@ fn preemption_exposes_lost_update_in_go() {
 #[ignore = "needs a JDK"]
 fn preemption_exposes_lost_update_in_java() {
     let directory = build_project("Lost.java", JAVA, &["javac", "Lost.java"]);
-    assert!(finds_lost_update(&directory, &["java", "-cp", ".", "Lost"]));
+    assert!(finds_lost_update(&directory, &["java", "-Xint", "-cp", ".", "Lost"]));
 }
 
 #[test]

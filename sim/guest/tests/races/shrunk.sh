@@ -17,7 +17,8 @@ for language in ${*:-c rust python go java}; do
     c) cc -O2 -pthread -o lost lost.c ;;
     rust) rustc -O lost.rs ;;
     go) go build lost.go ;;
-    java) javac Lost.java && command='java -cp . Lost' ;;
+    # A request to the JIT compiler is a syscall inside the loop, which loses updates without a preemption.
+    java) javac Lost.java && command='java -Xint -cp . Lost' ;;
     python) command='python3 lost.py' ;;
     esac
     cat >race.yaml <<END

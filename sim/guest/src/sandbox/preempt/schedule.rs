@@ -22,9 +22,9 @@ const NEW_THREADS: (f64, u32) = (0.75, 12);
 /// Like `NEW_THREADS`, for the creating thread. The probability is low because preempting a server's
 /// creating thread only costs time.
 const CREATOR_THREADS: (f64, u32) = (0.25, 3);
-/// The allowance of the first thread's creator, relative to that of other threads. The Go runtime
-/// makes over a thousand writes on that thread before `main`.
-const MAIN_THREAD_WEIGHT: u64 = 2;
+/// The allowance of the first thread's creator, relative to that of other threads. Runtimes
+/// initialize on that thread: Go 1.19 needs over 4,000 ptrace stops to reach `main`.
+const MAIN_THREAD_WEIGHT: u64 = 4;
 /// Upper bound on the memory writes before each preemption of a new thread, as minimum and maximum
 /// exponents of two. A JVM or Rust thread makes hundreds before it runs the program's code.
 const FIRST_WRITES: (u64, u64) = (11, 11);
