@@ -41,7 +41,7 @@ async fn shell_logs_the_output_of_a_command_and_reports_whether_it_succeeded() {
 }
 
 #[tokio::test]
-async fn exit_and_pipefail_give_the_same_result_as_in_bash() {
+async fn scripts_give_the_same_result_as_in_bash() {
     for line in [
         "false || exit; true",
         "true && exit; false",
@@ -54,6 +54,10 @@ async fn exit_and_pipefail_give_the_same_result_as_in_bash() {
         "set -euo pipefail; true | true",
         "false | true && set -o pipefail",
         "set -o pipefail; sh -c 'false | true'",
+        "true # comment\nfalse",
+        "# comment\nfalse || # comment\n\ntrue | # comment\ntrue",
+        "if true; then # comment\nfalse # comment\nfi # comment",
+        "test a\\\nb \\\n = \"a\\\nb\"",
     ] {
         let bash = squall_testing::command("bash").args(["-c", line]).output().unwrap();
         assert_eq!(run(&["bash", "-c", line]).await.1, bash.status.success(), "{line}");

@@ -117,8 +117,11 @@ pub(super) fn tokens(line: &str, args: &[&str]) -> Result<Vec<ShellToken>, Strin
         if let Some(operator) = operators.find(|operator| rest.starts_with(operator)) {
             tokens.extend(word.take().map(ShellToken::Word));
             rest = &rest[operator.len()..];
-            let is_line_end = operator == "\n";
-            tokens.push(ShellToken::Operator(if is_line_end { ";" } else { operator }));
+            match (operator, tokens.last()) {
+                ("\n", Some(ShellToken::Operator(_))) => {} // a command may start on the next line
+                ("\n", _) => tokens.push(ShellToken::Operator(";")),
+                _ => tokens.push(ShellToken::Operator(operator)),
+            }
             continue;
         }
         rest = match c {
@@ -135,6 +138,7 @@ pub(super) fn tokens(line: &str, args: &[&str]) -> Result<Vec<ShellToken>, Strin
             }
             '"' => quoted(after, word.get_or_insert_default(), args)?,
             '$' => variable(after, word.get_or_insert_default(), args)?,
+            '\\' if after.starts_with('\n') => &after[1..],
             '\\' => {
                 let escaped = after.chars().next().ok_or("unexpected trailing backslash")?;
                 word.get_or_insert_default().push(escaped);
@@ -143,10 +147,7 @@ pub(super) fn tokens(line: &str, args: &[&str]) -> Result<Vec<ShellToken>, Strin
             '`' | '(' | ')' | '&' | '<' | '{' | '}' => {
                 return Err(format!("`{c}` is not supported by the shell emulator"));
             }
-            '#' if word.is_none() => match after.split_once('\n') {
-                Some((_, after)) => after,
-                None => "",
-            },
+            '#' if word.is_none() => after.trim_start_matches(|c| c != '\n'),
             c => {
                 word.get_or_insert_default().push(c);
                 after
@@ -224,6 +225,7 @@ fn quoted<'l>(mut rest: &'l str, word: &mut ShellWord, args: &[&str]) -> Result<
                 );
             }
             '\\' => match after.chars().next() {
+                Some('\n') => &after[1..],
                 Some(c @ ('"' | '\\' | '$' | '`')) => {
                     word.push(c);
                     &after[1..]
