@@ -167,7 +167,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "nginx",
         summary: "The emulator behaves as nginx does",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, NGINX, PYTHON]],
+        needs: &[&[SQUALL, ROOT, NGINX, PYTHON]],
         timeout: Duration::from_mins(15),
         command: "xtask/directives/compare.py nginx; services/emulators/nginx/differential/compare.py",
     },
@@ -175,7 +175,7 @@ pub(super) const CHECKS: &[Check] = &[
         name: "haproxy",
         summary: "The emulator behaves as HAProxy does",
         tier: Tier::Nightly,
-        needs: &[&[SQUALL, HAPROXY, PYTHON]],
+        needs: &[&[SQUALL, ROOT, HAPROXY, PYTHON]],
         timeout: Duration::from_mins(15),
         command: "
             xtask/directives/compare.py haproxy

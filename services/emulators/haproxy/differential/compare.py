@@ -8,16 +8,17 @@ Run manually (the emulator targets HAProxy 2.6, as in Debian bookworm):
     python3 services/emulators/haproxy/differential/compare.py [NAME...]
 
 SQUALL_SERVICE overrides the path of squall-service (default: the debug build).
-Exit status 0 when nothing differs. Dates, ports, times and byte counts of the statistics page are
-masked; line order is preserved, except for lines that two health checks log simultaneously.
+Exit status 0 when nothing differs. Cases run concurrently in separate network namespaces. Dates and the
+timings of the statistics page are masked. Durations are compared with a tolerance. Log lines are compared per session
+and, in order, per server.
 """
-import os, re, signal, socket, subprocess, sys, threading, time, urllib.request
+import http.client, re, socket, sys, threading, time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.abspath(os.path.join(HERE, "../../../.."))
-TARGET = os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target"))
-NODE = os.environ.get("SQUALL_SERVICE", os.path.join(TARGET, "debug/squall-service"))
+sys.dont_write_bytecode = True
+from harness import DEADLINE, Proxy, main, since, timers, wait_for
+
 FRONT, STATS, A, B, DNS = 24001, 24002, 24003, 24004, 24005
+FIRST_CLIENT = 25000
 
 HEAD = f"""
 global
@@ -29,6 +30,7 @@ defaults
     log global
     option tcplog
     timeout connect 2s
+    timeout check 2s
     timeout client 3s
     timeout server 3s
 listen stats
@@ -99,65 +101,99 @@ class Server:
         return b"HTTP/1.1 " + status + b"\r\nContent-Length: 0\r\n\r\n"
 
 
-class Fixture:
+class Fixture(Proxy):
     def __init__(self, program, config):
         self.a, self.b = Server(A, b"a"), Server(B, b"b")
         self.a.start()
         self.b.start()
-        path = "/tmp/compare.cfg"
-        with open(path, "w") as file:
-            file.write(HEAD + config)
-        command = ["haproxy", "-f", path] if program == "haproxy" else [NODE, "haproxy", "-f", path]
-        self.lines, self.seen = [], []
-        # HAProxy logs to both stdout and stderr. squall-service's diagnostics are not compared.
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                        env={**os.environ, "RUST_LOG": "off"})
-        threading.Thread(target=self.collect, daemon=True).start()
-        time.sleep(1.2)
+        # Maps each client socket to its log prefix.
+        self.clients = {}
+        super().__init__(program, HEAD + config)
 
-    def collect(self):
-        for line in self.process.stdout:
-            self.lines.append(line.rstrip("\n"))
+    def wait_until_ready(self):
+        self.wait_for_port(FRONT)
+        self.wait_for_port(STATS)
+        # The status is "UP 1/3" until the first check finishes.
+        wait_for("the first health checks", lambda: not any("/" in status for status in self.servers().values()))
 
-    def end(self):
-        self.a.stop()
-        self.b.stop()
-        self.process.send_signal(signal.SIGKILL)
-        self.process.wait()
-        time.sleep(0.1)
+    def log(self):
+        lines = [line for line in self.lines if not line.startswith("[NOTICE]") and ") : config : " not in line]
+        return [mask(line) for line in sorted(lines, key=subject)]
 
-    def note(self, *what):
-        self.seen.append(" ".join(str(part) for part in what))
+    def connect(self, data=b""):
+        """Opens a connection on which `data` is already readable when the proxy accepts it."""
+        client = socket.socket()
+        client.settimeout(DEADLINE)
+        # The source port identifies the session in the log.
+        client.bind(("127.0.0.1", FIRST_CLIENT + len(self.clients)))
+        self.clients[client] = "%s:%d " % client.getsockname()
+        # On a client socket, this option sends the final ACK of the handshake with the first data.
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, bool(data))
+        client.connect(("127.0.0.1", FRONT))
+        client.sendall(data)
+        return client
 
-    def connect(self):
-        return socket.create_connection(("127.0.0.1", FRONT), timeout=15)
+    def read(self, label, client, timeout=DEADLINE):
+        client.settimeout(timeout)
+        try:
+            answer = client.recv(100)
+        except OSError as error:
+            answer = type(error).__name__
+        self.note(label, answer)
+        return answer
+
+    def hold(self):
+        """Opens a session, completes one exchange and leaves the session open."""
+        client = self.connect(b"x")
+        self.read("held", client)
+        return client
+
+    def close(self, client):
+        """Closes `client` and waits until its session is logged."""
+        client.close()
+        self.wait_for_log(self.clients[client])
 
     def request(self, data=b"x", half=False):
         """Sends `data`, reads one response and closes the connection."""
-        begun = time.time()
-        try:
-            with self.connect() as client:
-                client.sendall(data)
-                if half:
-                    client.shutdown(socket.SHUT_WR)
-                answer = client.recv(100)
-                if half:
-                    answer += client.recv(100)
-        except OSError as error:
-            answer = type(error).__name__
-        self.note("request", data, answer, f"{round(time.time() - begun)} s")
-        time.sleep(0.05)
+        begun = time.monotonic()
+        client = self.connect(data)
+        if half:
+            client.shutdown(socket.SHUT_WR)
+            self.read("half-closed", client)
+        self.read(f"request {data}", client)
+        self.note("after", since(begun))
+        self.close(client)
+
+    def stats(self):
+        """Returns the rows of the statistics page."""
+        with socket.create_connection(("127.0.0.1", STATS), timeout=DEADLINE) as client:
+            client.sendall(b"GET /stats;csv HTTP/1.1\r\nHost: a\r\n\r\n")
+            response = http.client.HTTPResponse(client)
+            response.begin()
+            text = response.read().decode()
+            # Wait for EOF, so that later log lines do not count this connection.
+            client.shutdown(socket.SHUT_WR)
+            client.recv(1)
+        header, *rows = [line.split(",") for line in text[2:].splitlines() if line]
+        return [dict(zip(header, row)) for row in rows]
+
+    def servers(self):
+        """Maps the address of each server that is not in maintenance to its status."""
+        return {row["addr"]: row["status"] for row in self.stats() if row["type"] == "2" and "MAINT" not in row["status"]}
+
+    def wait_for_queue(self, length):
+        wait_for(f"{length} queued", lambda: sum(int(row["qcur"] or 0) for row in self.stats()) >= length)
 
     def csv(self, *without):
-        url = f"http://127.0.0.1:{STATS}/stats;csv"
-        text = urllib.request.urlopen(url, timeout=5).read().decode()
-        lines = text.splitlines()
-        header = lines[0][2:].split(",")
-        self.note("csv header", lines[0])
-        for line in lines[1:]:
-            if not line:
-                continue
-            row = dict(zip(header, line.split(",")))
+        def between_checks():
+            # While a check is in progress ("*"), HAProxy omits parts of the previous result.
+            rows = self.stats()
+            return not any(row["check_status"].startswith("*") for row in rows) and rows
+
+        rows = wait_for("the running checks", between_checks)
+        header = list(rows[0])
+        self.note("csv header", header)
+        for row in rows:
             if row["pxname"] == "stats":
                 # This proxy counts the statistics requests themselves, whose sizes differ.
                 row = {column: row[column] for column in FIXED}
@@ -180,20 +216,23 @@ FIXED = ["pxname", "svname", "slim", "dreq", "ereq", "status", "weight", "act", 
 
 def mask(line):
     line = re.sub(r"\(\d+\) : ", "(PID) : ", line)
-    line = re.sub(r"127\.0\.0\.1:\d+ \[[^]]*\]", "CLIENT [DATE]", line)
-    line = re.sub(r" (-?\d+)/(-?\d+)/(\d+) (\d+) ", times, line)
+    line = re.sub(r"(?<=\d) \[[^]]*\]", " [DATE]", line)
+    line = re.sub(r"(?<= )-?\d+/-?\d+/\d+(?= )", lambda match: timers(match[0]), line)
+    # If a session ends by a close or a server state change, its total time depends on this script's timing.
+    line = re.sub(r"<\d+ ms>(?= \d+ [-DU]- )", "TOTAL", line)
     line = re.sub(r"check duration: \d+ms", "check duration: Nms", line)
     return line
 
 
-def times(match):
-    """Rounds the timers to 300 ms steps, which is enough to detect a timeout."""
-    parts = [str(round(int(part) / 300)) if int(part) >= 0 else "-1" for part in match.groups()[:3]]
-    return f" {'/'.join(parts)} {match.group(4)} "
+def subject(line):
+    """Returns the client address or the server name that a log line refers to, if any."""
+    match = re.search(r"^127\.0\.0\.1:\d+|\w+/\w+", line)
+    return match[0] if match else ""
 
 
 LISTEN = f"listen db\n    bind 127.0.0.1:{FRONT}\n"
-PAIR = f"    server a 127.0.0.1:{A} check inter 300\n    server b 127.0.0.1:{B} check inter 300\n"
+# Three failed checks take 400 to 600 ms: after a session's first connection attempt and before its retry at 1 s.
+PAIR = f"    server a 127.0.0.1:{A} check inter 200\n    server b 127.0.0.1:{B} check inter 200\n"
 
 
 def round_robin(fixture):
@@ -204,18 +243,16 @@ def round_robin(fixture):
 
 
 def server_dies(fixture):
-    held = fixture.connect()
-    held.sendall(b"x")
-    fixture.note("held", held.recv(10))
+    held = fixture.hold()
     fixture.a.stop()
+    fixture.read("held then", held)
+    fixture.close(held)
     fixture.request()
     fixture.request()
-    time.sleep(1.5)
+    fixture.wait_for_log("db/a is DOWN")
     fixture.request()
-    fixture.note("held then", held.recv(10))
-    held.close()
     fixture.a.start()
-    time.sleep(1.2)
+    fixture.wait_for_log("db/a is UP")
     fixture.request()
     fixture.request()
     fixture.csv()
@@ -223,8 +260,9 @@ def server_dies(fixture):
 
 def both_die(fixture):
     fixture.a.stop()
+    fixture.wait_for_log("db/a is DOWN")
     fixture.b.stop()
-    time.sleep(1.5)
+    fixture.wait_for_log("db/b is DOWN")
     fixture.request()
     fixture.csv()
 
@@ -241,116 +279,77 @@ def no_checks_dead(fixture):
 
 def sick(fixture):
     fixture.a.mode = "sick"
-    time.sleep(1.5)
+    fixture.wait_for_log("db/a is DOWN")
     fixture.csv()
     fixture.a.mode = "echo"
-    time.sleep(1.2)
+    fixture.wait_for_log("db/a is UP")
     fixture.csv()
 
 
 def shutdown_sessions(fixture):
-    # Connect one at a time: concurrent connections can reach the balancer in either order.
-    held = []
-    for _ in range(2):
-        client = fixture.connect()
-        held.append(client)
-        client.sendall(b"x")
-        fixture.note("held", client.recv(10))
+    held = [fixture.hold(), fixture.hold()]
     fixture.a.mode = "sick"
-    time.sleep(1.6)
+    fixture.wait_for_log("db/a is DOWN")
     for client in held:
-        client.settimeout(0.2)
-        try:
-            fixture.note("held then", client.recv(10))
-        except OSError as error:
-            fixture.note("held then", type(error).__name__)
-        client.close()
-    time.sleep(0.1)
+        fixture.read("held then", client, timeout=0.5)
+        fixture.close(client)
 
 
 def retrying(fixture):
     """One session is between retries when its server goes down; a second session arrives later."""
     fixture.a.stop()
-    held = fixture.connect()
-    held.sendall(b"x")
-    time.sleep(0.2)
+    held = fixture.connect(b"x")
     fixture.b.mode = "sick"
-    time.sleep(0.7)
+    fixture.wait_for_log("db/a is DOWN")
     fixture.a.start()
-    held.settimeout(1.5)
-    while answer := held.recv(10):
-        fixture.note("held then", answer)
-        if answer == b"ay":
-            break
+    if fixture.read("held then", held) == b"ax":
         held.sendall(b"y")
-    held.close()
+        fixture.read("held then", held)
+    fixture.close(held)
     fixture.request()
-    time.sleep(0.1)
 
 
 def queued(fixture):
     """One session holds the only connection slot and another is queued when the server goes down."""
-    clients = []
-    for _ in range(2):
-        clients.append(fixture.connect())
-        clients[-1].sendall(b"x")
-        time.sleep(0.15)
+    clients = [fixture.hold(), fixture.connect(b"x")]
+    fixture.wait_for_queue(1)
     fixture.b.mode = "sick"
-    time.sleep(1.2)
-    for client in clients:
-        client.settimeout(0.5)
-        for _ in range(2):
-            try:
-                fixture.note("then", client.recv(10))
-            except OSError as error:
-                fixture.note("then", type(error).__name__)
-        client.close()
-    time.sleep(0.1)
+    fixture.wait_for_log("db/a is DOWN")
+    fixture.read("first", clients[0], timeout=0.5)
+    fixture.close(clients[0])
+    fixture.read("second", clients[1])
+    fixture.read("second", clients[1], timeout=0.5)
+    fixture.close(clients[1])
 
 
 def ends(fixture):
     fixture.request(b"reset")
     fixture.request(b"silence")
-    client = fixture.connect()
-    client.sendall(b"x")
-    client.recv(10)
+    client = fixture.hold()
     client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
-    client.close()
-    time.sleep(0.2)
-    client = fixture.connect()
-    client.sendall(b"x")
-    client.recv(10)
+    fixture.close(client)
+    client = fixture.hold()
     fixture.note("silent client", client.recv(10))
-    client.close()
-    time.sleep(0.2)
-    fixture.connect().close()
-    time.sleep(0.2)
+    fixture.close(client)
+    fixture.close(fixture.connect())
     fixture.csv()
 
 
 def queue(fixture):
-    held = fixture.connect()
-    held.sendall(b"x")
-    fixture.note("held", held.recv(10))
-    # Connect at intervals: squall-service's threads may accept simultaneous clients in either order.
-    waiting = []
-    for _ in range(2):
-        waiting.append(fixture.connect())
-        time.sleep(0.15)
-    held.close()
-    for client in waiting[:1]:
-        client.sendall(b"y")
-        fixture.note("then", client.recv(10))
-    client = fixture.connect()
-    time.sleep(1.4)
-    client.settimeout(0.5)
-    try:
-        fixture.note("waited", client.recv(10))
-    except OSError as error:
-        fixture.note("waited", type(error).__name__)
-    for client in waiting:
-        client.close()
-    time.sleep(0.2)
+    held = fixture.hold()
+    first = fixture.connect()
+    fixture.wait_for_queue(1)
+    second = fixture.connect()
+    fixture.wait_for_queue(2)
+    fixture.close(held)
+    first.sendall(b"y")
+    fixture.read("then", first)
+    # Separate the two queue timeouts, because each log line counts the remaining sessions.
+    time.sleep(0.4)
+    for client in [second, fixture.connect()]:
+        fixture.read("waited", client)
+        fixture.close(client)
+    fixture.close(first)
     fixture.csv()
 
 
@@ -382,13 +381,23 @@ class Names:
                 return
 
 
+def publish(fixture, names, addresses, timeout_s=12):
+    """Changes the DNS response, then waits until the servers have these addresses and their checks have finished."""
+    names.addresses = addresses
+    expected = {f"{address}:{A}": "UP" if address == "127.0.0.1" else "DOWN" for address in addresses}
+
+    def applied():
+        servers = fixture.servers()
+        return servers.keys() == expected.keys() and all(servers[key] in (expected[key], "no check") for key in servers)
+    wait_for(f"servers at {addresses}", applied, timeout_s)
+
+
 def names(fixture):
     names = Names()
     time.sleep(1.5)
     fixture.csv()
     for addresses in [["127.0.0.1"], ["127.0.0.1", "127.0.0.2"], ["127.0.0.2"], []]:
-        names.addresses = addresses
-        time.sleep(2.6)
+        publish(fixture, names, addresses, timeout_s=3)
         fixture.note("dns", addresses)
         fixture.request()
         fixture.csv()
@@ -398,12 +407,10 @@ def names(fixture):
 def template(fixture):
     """The failover demo: one replica is replaced by another, discovered through DNS."""
     names = Names()
-    names.addresses = ["127.0.0.1", "127.0.0.2"]
-    time.sleep(3)
+    publish(fixture, names, ["127.0.0.1", "127.0.0.2"])
     fixture.csv()
     for addresses in [["127.0.0.1"], ["127.0.0.1", "127.0.0.3"]]:
-        names.addresses = addresses
-        time.sleep(12)
+        publish(fixture, names, addresses)
         fixture.note("dns", addresses)
         fixture.request()
         fixture.request()
@@ -414,6 +421,7 @@ def template(fixture):
 def weights(fixture):
     for _ in range(8):
         fixture.request()
+    fixture.csv()
 
 
 def garbage(fixture):
@@ -426,66 +434,45 @@ def garbage(fixture):
 
 def intervals(fixture):
     """Measures the time from the first changed check result to the state change: `fall` or `rise` minus one intervals."""
-    def when(word):
-        begun = time.time()
-        while time.time() < begun + 8 and not any(word in line for line in fixture.lines):
-            time.sleep(0.01)
-        return time.time()
-
     for change, first, last in [(fixture.a.stop, "failed", "is DOWN"), (fixture.a.start, "succeeded", "is UP")]:
-        del fixture.lines[:]
+        start = len(fixture.lines)
         change()
-        begun = when(first)
-        fixture.note(last, round((when(last) - begun) * 4), "quarters of a second")
+        fixture.wait_for_log(first, start)
+        begun = time.monotonic()
+        fixture.wait_for_log(last, start)
+        fixture.note(last, since(begun))
 
 
 def backup_sessions(fixture):
     fixture.a.stop()
-    time.sleep(1.5)
-    held = fixture.connect()
-    held.sendall(b"x")
-    fixture.note("held", held.recv(10))
+    fixture.wait_for_log("db/a is DOWN")
+    held = fixture.hold()
     fixture.a.start()
-    time.sleep(1.5)
-    held.settimeout(0.3)
-    try:
-        fixture.note("held then", held.recv(10))
-    except OSError as error:
-        fixture.note("held then", type(error).__name__)
-    held.close()
-    time.sleep(0.05)
+    fixture.wait_for_log("db/a is UP")
+    fixture.read("held then", held, timeout=0.5)
+    fixture.close(held)
     fixture.request()
 
 
 def crowd(fixture):
     """Records which server is selected while earlier connections remain open."""
-    held = []
-    for _ in range(6):
-        held.append(fixture.connect())
-        held[-1].sendall(b"x")
-        fixture.note("held", held[-1].recv(10))
+    held = [fixture.hold() for _ in range(6)]
     for client in held[::2]:
-        client.close()
-        time.sleep(0.05)
+        fixture.close(client)
     for _ in range(3):
         fixture.request()
     for client in held:
-        client.close()
-        time.sleep(0.05)
+        fixture.close(client)
 
 
 def tunnel(fixture):
     for half in (False, True):
-        client = fixture.connect()
-        client.sendall(b"x")
-        client.recv(10)
-        begun = time.time()
+        client = fixture.hold()
+        begun = time.monotonic()
         if half:
             client.shutdown(socket.SHUT_WR)
-        client.settimeout(8)
-        fixture.note("silence ends", client.recv(10), round((time.time() - begun) * 2))
-        client.close()
-        time.sleep(0.1)
+        fixture.note("silence ends", client.recv(10), since(begun))
+        fixture.close(client)
 
 
 # The health check of `a` is sent to the port of `b`.
@@ -514,7 +501,7 @@ CASES = [
     ("queued at the server while down, redispatch", LISTEN + "    option redispatch\n    balance source\n    default-server maxconn 1\n" + ENDED + CHECKED_ELSEWHERE, queued),
     ("ends", LISTEN + PAIR, ends),
     ("queue", LISTEN + f"    timeout queue 1s\n    server a 127.0.0.1:{A} maxconn 1\n", queue),
-    ("backup", LISTEN + f"    server a 127.0.0.1:{A} check inter 300\n    server b 127.0.0.1:{B} check inter 300 backup\n", server_dies),
+    ("backup", LISTEN + f"    server a 127.0.0.1:{A} check inter 200\n    server b 127.0.0.1:{B} check inter 200 backup\n", server_dies),
     ("leastconn", LISTEN + "    balance leastconn\n" + PAIR, weights),
     ("default log", f"listen db\n    log-format \"%ci:%cp [%t] %ft %b/%s:%sp %Tw/%Tc/%Tt %B %ts %U %rc\"\n    bind 127.0.0.1:{FRONT}\n" + PAIR, round_robin),
     ("names", f"resolvers r\n    nameserver ns 127.0.0.1:{DNS}\n    timeout resolve 300\n    hold nx 500\n    hold other 500\n    hold timeout 500\n"
@@ -532,9 +519,9 @@ CASES = [
     ("fall and rise", LISTEN + f"    option log-health-checks\n    server a 127.0.0.1:{A} check inter 500 fall 4 rise 3\n    server b 127.0.0.1:{B}\n", intervals),
     ("fastinter", LISTEN + f"    option log-health-checks\n    server a 127.0.0.1:{A} check inter 1s fastinter 100 fall 4 rise 3\n    server b 127.0.0.1:{B}\n", intervals),
     ("downinter", LISTEN + f"    option log-health-checks\n    server a 127.0.0.1:{A} check inter 500 downinter 1500 fall 2 rise 1\n    server b 127.0.0.1:{B}\n", intervals),
-    ("shutdown-backup-sessions", LISTEN + f"    server a 127.0.0.1:{A} check inter 300 on-marked-up shutdown-backup-sessions\n"
+    ("shutdown-backup-sessions", LISTEN + f"    server a 127.0.0.1:{A} check inter 200 on-marked-up shutdown-backup-sessions\n"
      + f"    server b 127.0.0.1:{B} backup\n", backup_sessions),
-    ("sessions of a backup stay", LISTEN + f"    server a 127.0.0.1:{A} check inter 300\n    server b 127.0.0.1:{B} backup\n", backup_sessions),
+    ("sessions of a backup stay", LISTEN + f"    server a 127.0.0.1:{A} check inter 200\n    server b 127.0.0.1:{B} backup\n", backup_sessions),
     ("crowd, roundrobin", LISTEN + DEAD, crowd),
     ("crowd, leastconn", LISTEN + "    balance leastconn\n" + DEAD, crowd),
     ("crowd, leastconn with weights", LISTEN + f"    balance leastconn\n    server a 127.0.0.1:{A} weight 3\n    server b 127.0.0.1:{B}\n", crowd),
@@ -549,38 +536,5 @@ CASES = [
 ]
 
 
-def run(program, config, action):
-    fixture = Fixture(program, config)
-    try:
-        action(fixture)
-        time.sleep(0.2)
-    finally:
-        fixture.end()
-    lines = [mask(line) for line in fixture.lines if not line.startswith("[NOTICE]") and ") : config : " not in line]
-    return lines, fixture.seen
-
-
-def main():
-    only = [word for word in sys.argv[1:] if not word.startswith("-")]
-    differing = 0
-    for name, config, action in CASES:
-        if only and not any(word in name for word in only):
-            continue
-        theirs, ours = run("haproxy", config, action), run("ours", config, action)
-        same = True
-        for what, left, right in [("log", theirs[0], ours[0]), ("seen", theirs[1], ours[1])]:
-            if left == right:
-                continue
-            same = False
-            print(f"--- {name}: {what} differs")
-            for index in range(max(len(left), len(right))):
-                l = left[index] if index < len(left) else "(nothing)"
-                r = right[index] if index < len(right) else "(nothing)"
-                if l != r:
-                    print(f"  haproxy: {l}\n  squall:  {r}")
-        print(f"{'same   ' if same else 'DIFFERS'} {name} ({len(theirs[0])} lines, {len(theirs[1])} observations)", flush=True)
-        differing += not same
-    sys.exit(1 if differing else 0)
-
-
-main()
+if __name__ == "__main__":
+    main(Fixture, CASES)

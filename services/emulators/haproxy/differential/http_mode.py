@@ -7,14 +7,15 @@ what servers receive, what clients receive, and the log.
     python3 services/emulators/haproxy/differential/http_mode.py [NAME...]
 
 SQUALL_SERVICE overrides the path of squall-service (default: the debug build). Exit status 0 when nothing differs.
-Masked: dates, ports, byte counts (HAProxy counts its internal representation), header name case, and times below
-0.3 s. With retry-on, connection numbers are masked too: HAProxy retries on a pooled connection, the emulator on a new one.
+Masked: dates, ports, byte counts (HAProxy counts its internal representation), and header name case.
+Durations are compared with a tolerance. Cases run concurrently in separate network namespaces.
+With retry-on, connection numbers are masked too: HAProxy retries on a pooled connection, the emulator on a new one.
 """
-import os, re, signal, socket, subprocess, sys, tempfile, threading, time
+import contextlib, re, socket, sys, threading, time
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../.."))
-TARGET = os.environ.get("CARGO_TARGET_DIR", os.path.join(ROOT, "target"))
-NODE = os.environ.get("SQUALL_SERVICE", os.path.join(TARGET, "debug/squall-service"))
+sys.dont_write_bytecode = True
+from harness import DEADLINE, Proxy, main, since, timers, wait_for
+
 FRONT, A, B = 24101, 24103, 24104
 HEAD = """
 global
@@ -25,12 +26,14 @@ defaults
     log global
     option httplog
     timeout connect 1s
-    timeout client 2s
-    timeout server 1s
+    timeout client 3s
+    timeout server 2s
 """
 LISTEN = f"listen web\n  bind 127.0.0.1:{FRONT}\n"
 ONE = f"  server a 127.0.0.1:{A}\n"
 TWO = ONE + f"  server b 127.0.0.1:{B}\n"
+# A connection is recorded as open after this many seconds without further data.
+QUIET = 0.5
 RESET = b"\1\0\0\0\0\0\0\0"
 
 
@@ -56,7 +59,9 @@ class Server:
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
         for connection in self.connections:
-            connection.close()
+            # close() has no effect on the connection while another thread is blocked in recv().
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
 
     def serve(self):
         while True:
@@ -125,54 +130,49 @@ class Server:
             c.sendall(f"HTTP/1.1 {status[1]} Test\r\n\r\n".encode())
         else:
             if path == "/slow":
-                time.sleep(0.5)
+                time.sleep(1)
             line = f"{status[1]} Test" if status else "200 OK"
             body = "" if to_head else self.letter
             c.sendall(f"HTTP/1.1 {line}\r\nServer: Test\r\nContent-Length: 1\r\n\r\n{body}".encode())
         return True
 
 
-class Fixture:
+class Fixture(Proxy):
     def __init__(self, program, config):
-        self.seen, self.log = [], []
-        self.a, self.b = Server(A, "a", self.seen.append), Server(B, "b", self.seen.append)
-        with tempfile.NamedTemporaryFile("w", suffix=".cfg", delete=False) as file:
-            file.write(HEAD + config)
-        command = ["haproxy", "-f", file.name] if program == "haproxy" else [NODE, "haproxy", "-f", file.name]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                        env={**os.environ, "RUST_LOG": "off"})
-        threading.Thread(target=self.collect, daemon=True).start()
-        time.sleep(1)
-        os.unlink(file.name)
+        self.retries = "retry-on" in config
+        self.a, self.b = Server(A, "a", self.received), Server(B, "b", self.received)
+        super().__init__(program, HEAD + config)
 
-    def collect(self):
-        for line in self.process.stdout:
-            if not line.startswith("["):
-                self.log.append(mask(line.rstrip("\n")))
+    def received(self, line):
+        self.note(re.sub(r"^([ab])\d+ ", r"\1 ", line) if self.retries else line)
 
-    def end(self):
-        self.process.send_signal(signal.SIGKILL)
-        self.process.wait()
-        self.a.stop()
-        self.b.stop()
-        time.sleep(0.1)
+    def wait_until_ready(self):
+        self.wait_for_port(FRONT)
 
+    def log(self):
+        return [mask(line) for line in self.lines if not line.startswith("[")]
+
+    @contextlib.contextmanager
     def open(self):
-        for _ in range(50):
-            try:
-                return socket.create_connection(("127.0.0.1", FRONT), timeout=6)
-            except ConnectionRefusedError:
-                # The proxy is still starting.
-                time.sleep(0.2)
-        raise TimeoutError("the proxy is not listening")
+        """Opens a connection. On exit, closes it and waits until the log has a new line."""
+        before = len(self.log())
+        with socket.create_connection(("127.0.0.1", FRONT), timeout=DEADLINE) as client:
+            yield client
+        wait_for("a log line", lambda: len(self.log()) > before)
 
-    def read(self, client, first=6):
-        answer, begun = b"", time.time()
-        client.settimeout(first)
+    def send_slow(self, client):
+        """Requests /slow and waits until the server has received the request."""
+        before = len(self.seen)
+        client.sendall(get("/slow").encode())
+        wait_for("the request", lambda: len(self.seen) > before)
+
+    def read(self, client):
+        answer, begun = b"", time.monotonic()
+        client.settimeout(DEADLINE)
         try:
             while data := client.recv(65536):
                 answer += data
-                client.settimeout(0.25)
+                client.settimeout(QUIET)
             answer += b"<END>"
         except TimeoutError:
             answer += b"<open>"
@@ -181,10 +181,9 @@ class Fixture:
         head, _, body = answer.decode("latin1").partition("\r\n\r\n")
         lines = head.split("\r\n")
         headers = sorted(re.sub("^[^:]*", lambda name: name[0].lower(), line) for line in lines[1:])
-        late = round((time.time() - begun - 0.25) * 2) / 2
-        self.seen.append(f"< {lines[0]} {headers} {body!r} after {max(late, 0)} s")
+        self.seen.append(f"< {lines[0]} {headers} {body!r} after {since(begun)}")
 
-    def request(self, *messages, pause=0.0):
+    def request(self, *messages):
         with self.open() as client:
             for message in messages:
                 self.seen.append(f"> {message[:60]!r}")
@@ -194,20 +193,13 @@ class Fixture:
                     self.seen.append("cannot be sent")
                     break
                 self.read(client)
-                time.sleep(pause)
-        time.sleep(0.15)
 
 
 def mask(line):
     line = re.sub(r"127\.0\.0\.1:\d+ \[[^]]*\]", "CLIENT", line)
-    line = re.sub(r" (-?\d+(/-?\d+){4}) (-?\d+) \d+ ", times, line)
+    line = re.sub(r" (-?\d+(/-?\d+){4}) (-?\d+) \d+ ", lambda match: f" {timers(match[1])} {match[3]} BYTES ", line)
     # Mask the connection counts: a previous connection may still be open.
     return re.sub(r" \d+/\d+/\d+/\d+/(\+?\d+) ", r" N/\1 ", line)
-
-
-def times(match):
-    parts = [part if part == "-1" else str(round(int(part) / 600)) for part in match[1].split("/")]
-    return f" {'/'.join(parts)} {match[3]} BYTES "
 
 
 def get(path="/", extra="", version="1.1", method="GET", body=""):
@@ -223,16 +215,13 @@ def each(*messages):
 
 def leaves(fixture):
     for way in ["close", "half", "reset"]:
-        client = fixture.open()
-        client.sendall(get("/slow").encode())
-        time.sleep(0.1)
-        if way == "half":
-            client.shutdown(socket.SHUT_WR)
-            fixture.read(client)
-        if way == "reset":
-            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
-        client.close()
-        time.sleep(0.8)
+        with fixture.open() as client:
+            fixture.send_slow(client)
+            if way == "half":
+                client.shutdown(socket.SHUT_WR)
+                fixture.read(client)
+            if way == "reset":
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
 
 
 def down(fixture):
@@ -240,16 +229,13 @@ def down(fixture):
     fixture.request(get())
     fixture.b.stop()
     fixture.request(get(), get())
-    fixture.a, fixture.b = (Server(port, letter, fixture.seen.append) for port, letter in ((A, "a"), (B, "b")))
 
 
 def queue(fixture):
-    held = fixture.open()
-    held.sendall(get("/slow").encode())
-    time.sleep(0.1)
-    fixture.request(get())
-    fixture.read(held)
-    held.close()
+    with fixture.open() as held:
+        fixture.send_slow(held)
+        fixture.request(get())
+        fixture.read(held)
 
 
 POST = "Content-Length: 3\r\n"
@@ -271,7 +257,7 @@ CASES = {
         "GET / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: gzip\r\n\r\n", "GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n",
         "GET / HTTP/1.1\r\nHost: a\r\nX: " + "y" * 16000 + "\r\n\r\n",
         "GET http://h:1/p?q HTTP/1.1\r\nHost: h:1\r\n\r\n", "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n")),
-    "slow clients": (LISTEN + "  timeout http-request 1000\n  timeout http-keep-alive 600\n" + ONE, each(
+    "slow clients": (LISTEN + "  timeout http-request 1600\n  timeout http-keep-alive 1000\n" + ONE, each(
         "", "GET / HT", (get(), ""), get(method="POST", extra="Content-Length: 9\r\n", body="abc"))),
     "clients that leave": (LISTEN + ONE, leaves),
     "abortonclose": (LISTEN + "  option abortonclose\n" + ONE, leaves),
@@ -305,35 +291,5 @@ CASES = {
 }
 
 
-def run(program, config, action):
-    fixture = Fixture(program, config)
-    try:
-        action(fixture)
-        time.sleep(0.3)
-    finally:
-        fixture.end()
-    return sorted(fixture.log), fixture.seen
-
-
-def main():
-    differing = 0
-    for name, (config, action) in CASES.items():
-        if sys.argv[1:] and not any(word in name for word in sys.argv[1:]):
-            continue
-        theirs, ours = run("haproxy", config, action), run("squall", config, action)
-        if name.startswith("retry-on"):
-            for _, seen in (theirs, ours):
-                seen[:] = [re.sub(r"^([ab])\d+ ", r"\1 ", line) for line in seen]
-        for what, left, right in [("log", theirs[0], ours[0]), ("seen", theirs[1], ours[1])]:
-            for index in range(max(len(left), len(right))):
-                l, r = (side[index] if index < len(side) else "(nothing)" for side in (left, right))
-                if l != r:
-                    print(f"  haproxy: {l[:400]}\n  squall:  {r[:400]}")
-        same = theirs == ours
-        differing += not same
-        print(f"{'same   ' if same else 'DIFFERS'} {name} ({len(theirs[0])} lines, {len(theirs[1])} observations)", flush=True)
-    sys.exit(differing > 0)
-
-
 if __name__ == "__main__":
-    main()
+    main(Fixture, [(name, *case) for name, case in CASES.items()])

@@ -12,8 +12,13 @@ Each case starts both programs with the same nginx.conf and sends both the same 
 the response (status line, headers ignoring case and order, body), the access log line, and the requests
 that the upstreams received. Date, program name and version, and times are masked. Intentional differences
 are listed in KNOWN_DIFFERENCES with their reason. Exit status 1 if there is any other difference.
+Cases run concurrently in separate network namespaces.
 """
 import os, re, signal, socket, subprocess, sys, tempfile, threading, time
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../haproxy/differential"))
+from isolation import run_isolated
 
 TARGET = os.environ.get("CARGO_TARGET_DIR", "target")
 NODE = os.environ.get("SQUALL_SERVICE", os.path.join(TARGET, "debug/squall-service"))
@@ -438,19 +443,8 @@ def normal(data):
     return out
 
 
-def free(ports):
-    for port in ports:
-        for _ in range(100):
-            try:
-                socket.create_server(("127.0.0.1", port), reuse_port=True).close()
-                break
-            except OSError:
-                time.sleep(0.05)
-
-
 def run(program, name, conf, scripts, requests):
     base = BASE
-    free(range(base, base + 5))
     directory = tempfile.mkdtemp(prefix="differential-")
     log = os.path.join(directory, "access.log")
     upstreams = [Upstream(base + 1 + i, s) if s else None for i, s in enumerate(scripts)]
@@ -502,7 +496,6 @@ def run(program, name, conf, scripts, requests):
         for i in range(5):
             value = value.replace(str(base + i), f"PORT{i}")
         return value
-    lines = [re.sub(r"\|(\d+)\|", lambda m: m.group(0), l) for l in lines]
     return [plain(r) for r in results], [plain(l) for l in lines], [[plain(s) for s in u] for u in seen]
 
 
@@ -510,11 +503,11 @@ def main():
     verbose = "-v" in sys.argv
     wanted = [a for a in sys.argv[1:] if a != "-v"]
     different = meant = checks = 0
-    for name, conf, scripts, requests, _ in CASES:
-        if wanted and not any(w in name for w in wanted):
-            continue
-        nginx = run("nginx", name, conf, scripts, requests)
-        squall = run("squall", name, conf, scripts, requests)
+    cases = [case[:4] for case in CASES if not wanted or any(w in case[0] for w in wanted)]
+    if not cases:
+        sys.exit("no case matches")
+    results = run_isolated(run, [(program, *case) for case in cases for program in ("nginx", "squall")])
+    for (name, *_), nginx, squall in zip(cases, results[::2], results[1::2]):
         kinds = [("reply", nginx[0], squall[0]), ("log", nginx[1], squall[1])]
         kinds += [(f"upstream {i + 1} got", a, b) for i, (a, b) in enumerate(zip(nginx[2], squall[2]))]
         bad = 0
@@ -537,7 +530,7 @@ def main():
         different += bad
         if verbose or bad:
             print(f"{'DIFFERENT' if bad else 'same'}: {name}")
-    print(f"{len(CASES)} cases, {checks} comparisons, {different} differences, {meant} known")
+    print(f"{len(cases)} cases, {checks} comparisons, {different} differences, {meant} known")
     return 1 if different else 0
 
 

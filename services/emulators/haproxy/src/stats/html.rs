@@ -154,8 +154,8 @@ fn class(row: &StatsRow) -> String {
     let state = match status.split(' ').next().unwrap_or_default() {
         "MAINT" => return "maintain".to_owned(),
         "no" => "no_check",
-        "DRAIN" => "draining",
         "UP" if status.contains('/') => "going_down",
+        "UP" if row.get("weight") == "0" => "draining",
         "UP" => "up",
         _ if status.contains('/') => "going_up",
         _ => "down",

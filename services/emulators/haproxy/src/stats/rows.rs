@@ -264,9 +264,8 @@ fn status(server: &BackendServer) -> String {
     if server.in_maintenance() {
         return "MAINT".to_owned();
     }
-    let name = match (server.state, server.config.options.weight) {
-        (ServingState::Stopped, _) => "DOWN",
-        (_, 0) => "DRAIN",
+    let name = match server.state {
+        ServingState::Stopped => "DOWN",
         _ if server.health.is_none() => "no check",
         _ => "UP",
     };
