@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 SQUALL = os.path.abspath(os.environ.get("SQUALL", ROOT / "target/release/squall"))
 EXAMPLES = ["sentinel", "redis-cluster", "postgres-pair", "broker"]
-OPTIONS = ["--explore", "--until-failure", "--seeds", "1..51", "--jobs", "1", "--run-timeout", "20m", "--format", "json"]
+OPTIONS = ["--explore", "--until-failure", "--seeds", "1..51", "--run-timeout", "20m", "--format", "json"]
 CHECK = "counter"
 
 

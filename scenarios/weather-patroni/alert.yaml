@@ -73,4 +73,5 @@ invariants:
 
 variants:
   races:
+    seed: 3   # the seed selects how often threads are preempted; with seed 1 they never are
     system: {preemptions: null}

@@ -190,7 +190,7 @@ phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 }
 
 #[test]
-#[ignore = "takes half a minute"]
+#[ignore = "needs Prometheus"]
 fn unmodified_prometheus_fires_and_resolves_an_alert_in_the_simulation() {
     let programs = ["prometheus", "prometheus-alertmanager", "prometheus-postgres-exporter"];
     if !programs.into_iter().all(has_program) {

@@ -200,7 +200,7 @@ fn installed_helm_and_kustomize_render_manifests() {
     let template = WEB.replace("{name: web}\nspec: {", "{name: {{ .Values.name }} }\nspec: {");
     let secret =
         "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {a: x{{ randAlpha 20 }} }";
-    let patch = "[{op: replace, path: /metadata/name, value: web}]";
+    let patch = r#"[{"op": "replace", "path": "/metadata/name", "value": "web"}]"#;
     let overlay =
         format!("resources: [../base]\npatches: [{{target: {{kind: Service}}, patch: '{patch}'}}]");
     let project = Project::new(
