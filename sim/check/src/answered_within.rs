@@ -1,4 +1,4 @@
-//! Checks that every request of a client gets a response or a definite failure within a deadline.
+//! Checks that every request of a client ends within a deadline, and not with a timeout.
 //!
 //! A refused, reset or closed connection is a definite failure. A client-side timeout is not. A
 //! timeout at or after the deadline is a violation. An earlier timeout makes the result
@@ -11,7 +11,7 @@ use squall_record::Failure;
 
 use crate::prelude::*;
 
-/// Every request of `client` gets a response or a definite failure within `deadline`.
+/// Every request of `client` ends within `deadline`, and not with a timeout.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct AnsweredWithin {

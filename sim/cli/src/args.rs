@@ -63,7 +63,7 @@ Examples:
 
 Exit status:
   0 passed   1 failed   2 inconclusive   3 a replay was not reproduced
-  254 invalid arguments or input (nothing was run)   255 simulator error";
+  254 invalid arguments, input or output path   255 simulator error";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {

@@ -19,7 +19,7 @@ pub(crate) enum CommandExit {
     Inconclusive = 2,
     /// A replay had another trace or verdict than the original run.
     NotReproduced = 3,
-    /// Invalid arguments or input; nothing was run.
+    /// Invalid arguments or input, or an output file that cannot be written.
     BadInput = 254,
     SimulatorError = 255,
 }

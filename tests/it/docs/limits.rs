@@ -13,7 +13,7 @@ const HEAD: &str = "\
 A simulation simplifies the real system. A passing run does not verify the behaviours listed here. This page is
 generated from the documentation of each crate.
 
-The report of a run also lists every setting in your files that was accepted but ignored. `squall validate FILE` prints
+The report of a run also lists settings in your files that were accepted but ignored. `squall validate FILE` prints
 the same list without a run. [Emulators](emulators.md) describes each emulator and the settings that it rejects.
 ";
 

@@ -1,4 +1,4 @@
-//! Checks that the balances sum to 0 whenever no transfer is in flight.
+//! Checks that the balances sum to 0 whenever no transfer can still take effect.
 //!
 //! Every quiescent read of the accounts is checked; `ledger` defines that term.
 //!
@@ -12,7 +12,7 @@ use squall_check::prelude::*;
 use crate::Accounts;
 use crate::ledger;
 
-/// The balances sum to 0 at every read made while no transfer is in flight.
+/// The balances sum to 0 at every read made while no transfer can still take effect.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 pub struct BankBalancesSumToZero(pub Accounts);
 

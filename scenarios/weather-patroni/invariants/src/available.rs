@@ -9,7 +9,7 @@ use squall_check::prelude::*;
 
 use crate::workload::{self, AcknowledgedWrite, acknowledged, describe_write};
 
-/// The PostgreSQL cluster never goes longer than `within` without acknowledging a write from the
+/// After startup, the cluster never goes longer than `within` without acknowledging a write of the
 /// workload.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]

@@ -25,7 +25,7 @@ pub struct StubSettings {
     /// `node-postgres`, `sqlx`, or `none` for one connection per request), or a library with
     /// overrides. Default: inferred from the image.
     pub pool: Option<Either<PoolLibrary, PoolSettings>>,
-    /// The work done for each request.
+    /// The work done per request, except for health checks.
     pub request: RequestSettings,
     /// Number of immediate retries after any database error. Default: 0.
     pub retries: u32,
@@ -65,7 +65,7 @@ pub struct PoolSettings {
     pub size: Option<Located<usize>>,
     /// How long a request waits for a free connection.
     pub wait: Option<Time>,
-    /// Connections that are idle for this duration are closed.
+    /// Connections that are idle for this duration are not reused.
     pub max_idle: Option<Time>,
     /// Connections older than this are not reused.
     pub max_age: Option<Time>,
@@ -79,7 +79,7 @@ pub struct PoolSettings {
     pub crashes: Option<bool>,
 }
 
-/// The work done for each request.
+/// The work done per request, except for health checks.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RequestSettings {

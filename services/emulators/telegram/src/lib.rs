@@ -6,7 +6,7 @@
 //!
 //! # Simplified
 //!
-//! - Every message is accepted immediately. There are no rate limits or outages.
+//! - Valid messages are accepted immediately. There are no rate limits or outages.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};

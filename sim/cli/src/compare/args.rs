@@ -36,7 +36,7 @@ A difference is reported if it exceeds the tolerance and nearly all seeds agree 
 
 Exit status:
   0 no difference   1 a difference, or a metric out of tolerance   2 interrupted
-  254 invalid arguments or input (nothing was run)   255 simulator error";
+  254 invalid arguments, input or output path   255 simulator error";
 
 /// Compare two runs, the simulation with a real platform, or two versions of a configuration
 ///

@@ -23,7 +23,7 @@ Examples:
 
 Exit status:
   0 every run matched its scenario's `expected`, and with --check all tables are up to date
-  1 otherwise   254 invalid arguments or input (nothing was run)   255 cannot start a process";
+  1 otherwise   254 invalid arguments, input or output path   255 cannot start a process";
 
 /// Run scenarios and their variants, and compare the results in a table
 ///

@@ -22,7 +22,7 @@ Examples:
   squall merge shard-*.jsonl
 
 Exit status, the first that applies:
-  254 invalid arguments or input (nothing was run)
+  254 invalid arguments, input or output path
   1   a run failed
   255 a run had a simulator error, hung, aborted, ran out of memory or was not reproduced
   2   a run was inconclusive, a property was never satisfied, no fault had an effect,

@@ -66,7 +66,7 @@ pub enum PropertySchedule {
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
     /// No container exits with a non-zero status, unless it was stopped, or it is restarted after
-    /// exiting during startup or within 60s of a fault. Default: true.
+    /// exiting within 30s of startup or 60s of a fault. Default: true.
     pub no_unexpected_exit: bool,
     /// No container dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE. Default: true.
     pub no_crash: bool,

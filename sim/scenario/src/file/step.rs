@@ -235,7 +235,7 @@ pub(super) enum RawAction {
     RolloutRestart(RawNames),
     /// Change the image of workloads, like `kubectl set image`: `{WORKLOAD: IMAGE}`.
     SetImage(OrderedMap<Located<String>, String>),
-    /// Evict all pods from these nodes, like `kubectl drain`.
+    /// Evict pods from these nodes, like `kubectl drain --ignore-daemonsets`.
     Drain(RawNames),
     /// Mark these nodes unschedulable, like `kubectl cordon`.
     Cordon(RawNames),

@@ -80,7 +80,7 @@ pub(super) struct SystemOptions {
     /// other implementation. Default: chosen from the image name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     programs: BTreeMap<String, ScenarioProgram>,
-    /// Images or services that run unmodified, from their image if it is available locally:
+    /// Images or services that run unmodified, from their image if it is available:
     /// `[nginx, postgres]`. Default: none.
     real: Option<RawNames>,
     /// Images or services that use Squall's built-in emulator, even if their image is available

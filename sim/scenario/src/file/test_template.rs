@@ -65,9 +65,9 @@ pub(super) enum RawTestCommandName {
     SingletonDriver(Located<String>),
     /// Runs at any time while drivers run.
     Anytime(Located<String>),
-    /// Ends a run: runs after all commands are killed and all faults are healed.
+    /// May end a run, after drivers are killed and all faults are healed.
     Eventually(Located<String>),
-    /// Ends a run: runs after all commands have exited and all faults are healed.
+    /// May end a run, after all commands have exited and all faults are healed.
     Finally(Located<String>),
 }
 

@@ -24,8 +24,7 @@ pub struct ExecStep {
     /// or `$NAME`, runs in `sh -c`.
     #[serde(with = "As::<CommandLine>")]
     pub command: Vec<String>,
-    /// Name of the command in logs and in its property, `NAME exits with 0`. Default: the command
-    /// line.
+    /// Name of the command in its property, `NAME exits with 0`. Default: the command line.
     pub name: Option<String>,
     /// Required exit status, or `any`. Default: 0.
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
@@ -134,8 +133,7 @@ pub(in crate::file) struct RawWorkload {
     /// or `$NAME`, runs in `sh -c`.
     #[serde(with = "As::<CommandLine>")]
     command: Vec<String>,
-    /// Name of the command in logs and in its property, `NAME exits with 0`. Default: the command
-    /// line.
+    /// Name of the command in its property, `NAME exits with 0`. Default: the command line.
     name: Option<String>,
     /// Required exit status, or `any`. Default: 0.
     #[serde(default = "success", skip_serializing_if = "is_success", with = "As::<Status>")]
