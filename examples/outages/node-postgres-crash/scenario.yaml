@@ -22,7 +22,7 @@ phases:
 invariants:
   - never-restarts: {target: api}
 
-expected: {failures: [success in "the database is back", never-restarts]}
+expected: {failures: [success in "the database is back", never-restarts, no-unexpected-exit]}
 
 variants:
   fixed:

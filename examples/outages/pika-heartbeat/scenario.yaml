@@ -20,7 +20,7 @@ phases:
 
 invariants:
   - counter
-expected: {failures: [counter]}
+expected: {failures: [counter, no-unexpected-exit]}
 
 variants:
   fixed:

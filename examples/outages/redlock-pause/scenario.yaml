@@ -15,7 +15,8 @@ phases:
   - phase: writing
     for: 20s
     steps:
-      - {at: 4300ms, pause: editor1, for: 5s}
+      # editor1 holds the lock when it requests the file.
+      - {when: {after: send, peer: storage, in: editor1}, pause: editor1, for: 5s}
 
 invariants:
   - counter: {max_lag: 0s}
