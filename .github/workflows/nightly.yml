@@ -30,13 +30,18 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -y -q --no-install-recommends docker.io
-          setsid dockerd >/var/log/dockerd.log 2>&1 &
+          mkdir -p target/checks
+          setsid dockerd >target/checks/dockerd.log 2>&1 &
+          timeout 60 sh -c 'until docker info; do sleep 1; done'
       - run: cargo xtask check nightly --install
+        timeout-minutes: 200
       - if: always()
         uses: actions/upload-artifact@v4
         with:
           name: logs
-          path: target/checks/*.log
+          path: |
+            target/checks/*.log
+            target/checks/*.journal
 
   # Advisories are published independently of commits.
   deny:

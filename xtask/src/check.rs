@@ -129,13 +129,15 @@ fn run_all(shell: &Shell, checks: &[&Check], mut journal: Journal) -> io::Result
 
 fn run(shell: &Shell, check: &Check) -> io::Result<CheckResult> {
     let name = check.name.to_owned();
+    let log = shell.directory.join(format!("{name}.log"));
     let missing = needs::missing(shell, check.needs())?;
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(Need::to_string).collect();
-        println!("    skipped: needs {}", missing.join(", "));
+        let reason = format!("skipped: needs {}\n", missing.join(", "));
+        print!("    {reason}");
+        std::fs::write(log, reason)?;
         return Ok(CheckResult { name, outcome: Outcome::Skipped, duration: Duration::ZERO });
     }
-    let log = shell.directory.join(format!("{name}.log"));
     let start = Instant::now();
     let outcome = shell.run(check.command, check.timeout, &log)?;
     let duration = start.elapsed();

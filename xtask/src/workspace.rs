@@ -47,6 +47,9 @@ impl Workspace {
 
     /// Builds the release binaries with all features, unless there is a prebuilt binary.
     pub(crate) fn build_release(&self) -> io::Result<()> {
+        if let Some(path) = self.prebuilt.as_ref().filter(|path| !path.is_file()) {
+            return Err(io::Error::other(format!("SQUALL: {} is not a file", path.display())));
+        }
         let mut cargo = self.command("cargo");
         cargo.args(["build", "--locked", "--release", "--features", "all"]).current_dir(&self.root);
         if self.prebuilt.is_some() || cargo.status()?.success() {
