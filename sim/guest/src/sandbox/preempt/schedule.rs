@@ -25,10 +25,10 @@ const CREATOR_THREADS: (f64, u32) = (0.25, 3);
 /// The allowance of the first thread's creator, relative to that of other threads. Runtimes
 /// initialize on that thread: Go 1.19 needs over 4,000 ptrace stops to reach `main`.
 const MAIN_THREAD_WEIGHT: u64 = 4;
-/// Upper bound on the memory writes before each preemption of a new thread, as minimum and maximum
-/// exponents of two. A JVM or Rust thread makes hundreds before it runs the program's code.
-const FIRST_WRITES: (u64, u64) = (11, 11);
-/// Like `FIRST_WRITES`, for a search that starts at a syscall.
+/// Upper bound on the memory writes before each preemption of a new thread, unless its allowance
+/// covers more. A JVM or Rust thread makes hundreds before it runs the program's code.
+const FIRST_WRITES: u64 = 1 << 11;
+/// That bound for a search that starts at a syscall, as minimum and maximum exponents of two.
 const WRITES: (u64, u64) = (4, 9);
 const FLAG_POLLS: (u64, u64) = (4, 10);
 /// Probability that a preemption point is counted in reads of a yield flag (such as Python's GIL
@@ -79,8 +79,9 @@ impl PreemptionSchedule {
         [(NEW_THREADS, 1), creator].map(|((share, first), weight)| {
             let is_chosen =
                 self.random.chance(share * (f64::from(first) / f64::from(age)).min(1.0));
-            let stops = if is_chosen { self.budget.withdraw_for_thread(weight) } else { None };
-            Some(NextSearch::new(stops?, PREEMPTIONS_MAX, FIRST_WRITES))
+            let stops = if is_chosen { self.budget.withdraw_for_thread(weight) } else { None }?;
+            let writes_log = stops.max(FIRST_WRITES).ilog2().into();
+            Some(NextSearch::new(stops, PREEMPTIONS_MAX, (writes_log, writes_log)))
         })
     }
 
