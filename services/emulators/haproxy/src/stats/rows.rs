@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::backend::{Backend, BackendState};
-use crate::balance::WEIGHT_SCALE;
+use crate::balance::{ServersInUse, WEIGHT_SCALE};
 use crate::config::{ProxyConfig, ProxyMode};
 use crate::counters::ProxyCounters;
 use crate::frontend::{Frontend, HaproxyProcess, StatsProxy};
@@ -176,8 +176,11 @@ fn backend_rows(backend: &Backend) -> Vec<StatsRow> {
     let mut row = StatsRow::new(StatsRowKind::Backend, "BACKEND", config, counters);
     row.set_backend_columns(counters);
     let (active, backup) = inner.usable_counts();
-    let used = inner.slots.iter();
-    let used = used.filter(|slot| slot.usable && slot.backup == (active == 0));
+    let slots = match inner.balancer.group(&inner.slots) {
+        ServersInUse::OneBackup(index) => &inner.slots[index..=index],
+        _ => &inner.slots[..],
+    };
+    let used = slots.iter().filter(|slot| slot.usable && slot.backup == (active == 0));
     let (mut total, mut user) = (0, 0);
     for slot in used {
         total += weight(inner, slot.effective);
