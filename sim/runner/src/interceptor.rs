@@ -10,7 +10,7 @@
 //! from its own host.
 //!
 //! Rules are looked up per message, so an intercepted connection is unaffected once they are
-//! removed. Waits are limited by [`WAIT_MAX`], and modified bodies by [`BODY_BYTES_MAX`].
+//! removed. Waits are limited by `WAIT_MAX`, and modified bodies by `BODY_BYTES_MAX`.
 //! Unmodified bodies are streamed.
 //!
 //! Out of scope: TLS, HTTP/2, upgrades (a WebSocket through an interceptor is closed).

@@ -16,7 +16,7 @@ pub fn field<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     Some(value.trim())
 }
 
-/// Reads /proc/[pid]/fdinfo for an fd. `process` may be `self`.
+/// Reads `/proc/PID/fdinfo` for an fd. `process` may be `self`.
 pub fn fdinfo(process: impl Display, descriptor: impl Display) -> String {
     read(format_args!("{process}/fdinfo/{descriptor}")).unwrap_or_default()
 }

@@ -3,7 +3,7 @@
 //! A run labels everything that it creates and removes it at the end. The leftovers of a killed run
 //! are removed by the next run or by `squall clean`. Unlabelled resources and those of active runs
 //! are never touched. A run is active if its directory is locked or, as seen from other machines,
-//! if it has a recent [heartbeat](crate::heartbeat).
+//! if it has a recent heartbeat.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;

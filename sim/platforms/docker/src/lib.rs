@@ -6,7 +6,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`run`] | one run, including setup and teardown |
+//! | [`run()`] | one run, including setup and teardown |
 //! | `preflight` | rejects unsupported steps before anything starts |
 //! | `stack` | adapts the Compose files: adds labels and copies writable bind mounts |
 //! | `disks` | volumes that can be filled |

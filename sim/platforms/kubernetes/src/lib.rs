@@ -6,7 +6,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`run`] | one run, including setup and teardown |
+//! | [`run()`] | one run, including setup and teardown |
 //! | `preflight` | rejects unsupported steps before anything starts |
 //! | `context` | selects the cluster |
 //! | `kubectl` | runs `kubectl` |
