@@ -141,7 +141,8 @@ impl Control {
         id
     }
 
-    /// Starts a process on a host that has none.
+    /// Starts a process on a host that has none. If the host is powered off, the process is killed
+    /// before it runs.
     pub fn start(
         &self,
         host: HostId,

@@ -123,11 +123,10 @@ impl Engine {
         self.enter(id);
         let is_powered = self.hosts[self.network_owner(id)].is_powered;
         let host = &mut self.hosts[id];
-        if host.process.is_some() || !is_powered {
-            return Err(self.simulator_error(
-                id,
-                "cannot start a process: the host already has one or is powered off",
-            ));
+        if host.process.is_some() {
+            return Err(
+                self.simulator_error(id, "cannot start a process: the host already has one")
+            );
         }
         host.incarnation += 1;
         let process = match SimulatedProcess::new(host.random.next(), host.cpu.is_some()) {
@@ -138,6 +137,9 @@ impl Engine {
         };
         spawn(&process);
         host.process = Some(process);
+        if !is_powered {
+            return self.end_process(id, &ProcessExit::Killed);
+        }
         self.wake(id, self.now_ns);
         Ok(())
     }
