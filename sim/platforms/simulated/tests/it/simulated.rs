@@ -358,6 +358,27 @@ invariants: [{recovers: {within: 15s}}]
 }
 
 #[test]
+fn container_recovers_from_a_power_loss_during_its_start() {
+    for first in ["kill", "stop", "power_off"] {
+        for at_ms in (1_050..2_200).step_by(150) {
+            let scenario = format!(
+                "
+clients: [{{name: load, get: 'http://localhost:8080/', rate: 2/s, timeout: 1s}}]
+phases:
+  - phase: faults
+    for: 6s
+    steps: [{{{first}: one, for: 1s}}, {{at: {at_ms}ms, power_off: one, for: 1s}}]
+  - {{phase: after, for: 2s, expect: {{success: 100%}}}}
+"
+            );
+            let record = run_scenario("power-during-start", 1, &scenario);
+            let result = &record.summary.phases[1].expectations[0];
+            assert_eq!(result.passed, Some(true), "{scenario}{result:?}");
+        }
+    }
+}
+
+#[test]
 fn run_waits_for_unanswered_requests_to_time_out() {
     let record = run_scenario(
         "slow",
