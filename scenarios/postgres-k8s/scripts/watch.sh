@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prints the backend and replica pods and their Service endpoints
-# every second. `squall watch` is the equivalent for a simulated run.
+# every second.
 set -uo pipefail
 
 namespace=${NAMESPACE:-highload-dns}

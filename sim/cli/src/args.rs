@@ -17,7 +17,6 @@ use crate::replay::{self, ExpectedRun, ReplayArgs};
 use crate::report::{ReportArgs, ReportOutputs};
 use crate::scenarios::{self, ResolvedFile};
 use crate::sweep::args::{MergeArgs, SweepArgs};
-use crate::watch::args::WatchArgs;
 use crate::why::WhyArgs;
 
 /// Deterministic simulation testing for Docker Compose and Kubernetes systems.
@@ -52,7 +51,6 @@ Examples:
   squall run FILE --on docker                        run the scenario on Docker
   squall run FILE --on kubernetes                    run the scenario on a cluster
   squall why FILE --seed 7 --request 812             trace a request back to the fault
-  squall watch FILE                                  replay the run in a dashboard
   squall run FILE --html run.html                    write an HTML report with charts
   squall history run.json --format edn               export a history for Jepsen checkers
   squall sweep scenarios --seeds 0..200              run many seeds on all cores
@@ -79,8 +77,6 @@ pub(crate) enum CliCommand {
     Why(WhyArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),
-    /// Replay a run in a terminal dashboard
-    Watch(WatchArgs),
     /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run
     Report(ReportArgs),
     /// Export a recorded run as a Jepsen-style history
@@ -150,7 +146,6 @@ impl CliCommand {
                 | Self::Matrix(_)
                 | Self::Why(_)
                 | Self::Compare(_)
-                | Self::Watch(_)
                 | Self::Shrink(_)
                 | Self::Init(_)
         )
@@ -163,9 +158,7 @@ impl CliCommand {
             Self::Clean { images, .. } => *images,
             // Generating faults for a workload requires a run.
             Self::Generate(_) | Self::Init(_) => true,
-            Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Watch(_) | Self::Shrink(_) => {
-                true
-            }
+            Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
             _ => false,
         }
     }
@@ -226,7 +219,7 @@ pub(crate) struct RunArgs {
     /// Write the event trace to this file, one line per event
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
-    /// Save the run's record to this file, for `squall report`, `squall watch` and `squall history`
+    /// Save the run's record to this file, for `squall report` and `squall history`
     #[arg(long, value_name = "FILE")]
     pub(crate) record: Option<PathBuf>,
     /// Print the logs of all services, or of these, to stderr after the run

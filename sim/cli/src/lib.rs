@@ -23,7 +23,6 @@
 //! | `shrink` | `squall shrink` |
 //! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
-//! | `watch` | `squall watch` |
 //! | `history` | `squall history` |
 //! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
@@ -88,11 +87,6 @@ mod sweep;
 mod text_stdout;
 mod usage;
 mod validate;
-#[cfg(feature = "dashboard")]
-mod watch;
-#[cfg(not(feature = "dashboard"))]
-#[path = "watch/disabled.rs"]
-mod watch;
 mod why;
 
 use std::ffi::OsString;
@@ -181,7 +175,6 @@ impl Cli {
             CliCommand::Init(args) => init::init(&args, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
-            CliCommand::Watch(args) => watch::watch(&args, programs),
             CliCommand::Report(args) => report::report(&args),
             CliCommand::History(args) => history::history(&args),
             CliCommand::Clean { images: true, .. } => images::clean(),

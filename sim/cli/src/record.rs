@@ -41,7 +41,7 @@ pub(crate) fn reject_as_scenario(file: &Path) -> Result<(), Diagnostic> {
         return Ok(());
     }
     let origin = Origin::new(file.display().to_string(), 0);
-    let help = "use `squall replay RECORD`, `squall why RECORD`, `squall report RECORD` or `squall watch --record RECORD`";
+    let help = "use `squall replay RECORD`, `squall why RECORD` or `squall report RECORD`";
     Err(Diagnostic::at(origin, "this is a recorded run, not a scenario").help(help))
 }
 

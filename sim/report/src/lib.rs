@@ -16,7 +16,6 @@
 //! | [`untrusted`] | makes program output safe to print |
 //! | [`replay`] | the replay command of a run |
 //! | [`request_trace`] | one request's path, as text or a space-time diagram |
-//! | [`watch`] | the dashboard's view of a run at a given time |
 //!
 //! Text output always contains ANSI styles; the CLI strips them with `anstream` if the stream is
 //! not a terminal. No information is conveyed by colour alone. Out of scope: evaluating checks, and
@@ -47,6 +46,6 @@ pub mod request_trace;
 pub mod sparkline;
 pub mod text;
 mod time;
-pub mod watch;
+mod timeline;
 
 pub use squall_record::untrusted;

@@ -11,7 +11,7 @@ use std::io::{self, Write};
 use serde_json::{Value, json};
 use squall_record::{Cause, Name, RequestRecord, RunRecord};
 
-use crate::watch::Watch;
+use crate::timeline;
 
 /// A marker at the start of the file that identifies it as Squall's output.
 pub const MARK: &str = "{\"displayTimeUnit\":\"ms\",\"traceEvents\":[";
@@ -33,10 +33,9 @@ fn slice(name: &str, cat: &str, from_us: u64, to_us: u64, (pid, tid): At) -> Val
 }
 
 pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
-    let watch = Watch::new(record);
     let mut trace = Trace::new(out)?;
-    for fault in watch.faults() {
-        let (from_us, to_us) = (fault.from_us, fault.to_us.unwrap_or(watch.end_us()));
+    for fault in record.fault_intervals() {
+        let (from_us, to_us) = (fault.from_us, fault.to_us.unwrap_or(timeline::end_us(record)));
         let name = format!("{}: {}", fault.host_list(), fault.event.event);
         let at = trace.row(FAULTS, from_us, to_us)?;
         trace.event(&slice(&name, "fault", from_us, to_us, at))?;
@@ -44,7 +43,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
     for sample in &record.requests {
         request(&mut trace, sample)?;
     }
-    for (name, states) in watch.lanes() {
+    for (name, states) in timeline::lanes(record) {
         let at = trace.lane(name.as_str())?;
         for (from_us, to_us, pod) in states {
             trace.event(&slice(pod.status.as_str(), STATE, from_us, to_us, at))?;

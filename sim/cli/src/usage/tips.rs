@@ -9,7 +9,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 9] = [
+const COMMANDS: [(&str, &str); 10] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -23,10 +23,11 @@ const COMMANDS: [(&str, &str); 9] = [
     ("config check lint inspect", "use `squall validate FILE`"),
     (
         "ps get status describe",
-        "nothing runs in the background; use `squall watch FILE` or `squall list`",
+        "nothing runs in the background; use `squall run FILE` or `squall list`",
     ),
     ("new create", "use `squall init FILE`"),
     ("build pull", "`squall run FILE` obtains the images that it needs"),
+    ("watch", "use `squall run FILE --html run.html`"),
     ("version", "use `squall --version`"),
 ];
 

@@ -34,6 +34,5 @@ mod templates;
 mod unsupported;
 mod user_tests;
 mod variants;
-mod watch;
 mod why;
 mod workloads;

@@ -12,8 +12,7 @@ use squall_record::{HttpExchange, Name, PlatformKind, Pod, RequestRecord, RunRec
 
 use super::selection::{self, NotableRequest};
 use super::served::ServedCounts;
-use crate::operation;
-use crate::watch::Watch;
+use crate::{operation, timeline};
 
 /// Maximum number of pods or containers shown in the state timeline chart.
 const LANES_MAX: usize = 40;
@@ -95,8 +94,7 @@ impl<'a> PageContent<'a> {
         notable: &[NotableRequest],
         points_max: usize,
     ) -> Self {
-        let watch = Watch::new(record);
-        let end = watch.end_us();
+        let end = timeline::end_us(record);
         let mut names = Names::default();
         let (mut ok, mut failed) = (Vec::new(), Vec::new());
         let detailed = notable.iter().map(|one| one.index).chain(record.exchanges.keys().copied());
@@ -105,7 +103,7 @@ impl<'a> PageContent<'a> {
             let points = if sample.is_ok() { &mut ok } else { &mut failed };
             points.push(names.point(place, sample));
         }
-        let lanes = watch.lanes().map(|(name, states)| Lane::new(name, &states));
+        let lanes = timeline::lanes(record).map(|(name, states)| Lane::new(name, &states));
         let mut lanes: Vec<Lane<'_>> = lanes.collect();
         let lanes_all = lanes.len();
         // Keep the lanes with the most state changes.
@@ -121,7 +119,7 @@ impl<'a> PageContent<'a> {
             what: phase.name.clone(),
             targets: Vec::new(),
         });
-        let faults = watch.faults().iter().map(|fault| Span {
+        let faults = record.fault_intervals().into_iter().map(|fault| Span {
             from: fault.from_us,
             to: fault.to_us.unwrap_or(end).min(end),
             what: fault.event.event.to_string(),

@@ -120,3 +120,48 @@ fn restart_of_a_killed_container_ends_its_outage() {
     assert_eq!(intervals_s(&record), [(2, Some(6))]);
     assert_reported(&record, &["without a 100% of the requests fail, recovered 1.00 s after"]);
 }
+
+#[test]
+fn faults_are_grouped_and_healed_by_id() {
+    let events = json!([
+        {"at_us": 6 * S, "host": "a", "event": {"fault": "cpu stress"}, "begins": 1},
+        {"at_us": 6 * S, "host": "b", "event": {"fault": "cpu stress"}, "begins": 1},
+        {"at_us": 7 * S, "host": "a", "event": {"fault": "cpu stress"}, "begins": 2},
+        {"at_us": 8 * S, "host": "network", "event": {"fault": "loss 25%"}, "begins": 3},
+        {"at_us": 10 * S, "host": "a", "event": {"healed": "healed"}, "ends": [1]},
+        {"at_us": 11 * S, "host": "network", "event": {"healed": "healed"}},
+        {"at_us": 12 * S, "host": "network", "event": {"healed": "healed"}, "ends": [2, 3]},
+    ]);
+    let record = record(events, &[], |_| false);
+    assert_eq!(intervals_s(&record), [(6, Some(10)), (7, Some(12)), (8, Some(12))]);
+    assert_eq!(record.fault_intervals()[0].host_list(), "a, b");
+}
+
+#[test]
+fn kill_lasts_until_its_target_is_ready_again() {
+    let changes = [(0, "ax-2", Some(true)), (6, "ax-2", Some(false)), (9, "ax-2", Some(true))];
+    // Targets: the pod, its workload, its replica number, another pod, and a name without pods.
+    for (host, to_s) in [("ax-2", 9), ("a", 9), ("a-2", 9), ("a-1", 6), ("network", 6)] {
+        let record = record(json!([event(6, host, "killed")]), &changes, |_| false);
+        assert_eq!(intervals_s(&record), [(6, Some(to_s))], "{host}");
+    }
+}
+
+#[test]
+fn perfetto_state_slices_are_sorted_by_pod_and_end_at_deletion() {
+    let changes = [(5, "a-2", Some(false)), (6, "a-1", None), (9, "a-2", Some(true))];
+    let mut bytes = Vec::new();
+    squall_report::perfetto::write(&mut bytes, &record(json!([]), &changes, |_| false)).unwrap();
+    let trace: Value = serde_json::from_slice(&bytes).unwrap();
+    let events = trace["traceEvents"].as_array().unwrap();
+    let slices = events.iter().filter(|event| event["cat"] == "state").map(|slice| {
+        let mut lanes = events.iter().filter(|event| event["name"] == "process_name");
+        let lane = lanes.find(|lane| lane["pid"] == slice["pid"]).unwrap();
+        let [from_s, duration_s] = ["ts", "dur"].map(|key| slice[key].as_u64().unwrap() / S);
+        (lane["args"]["name"].as_str().unwrap(), from_s, from_s + duration_s)
+    });
+    assert_eq!(
+        Vec::from_iter(slices),
+        [("a-1", 0, 6), ("a-2", 5, 9), ("a-2", 9, 20), ("b-1", 0, 20)]
+    );
+}

@@ -7,5 +7,4 @@ mod history;
 mod intervals;
 mod request_trace;
 mod text;
-mod watch;
 mod workload;

@@ -68,6 +68,29 @@ phases:
 }
 
 #[test]
+fn unpause_heal_and_start_end_their_fault_intervals() {
+    let scenario = "
+clients: [{name: load, get: 'http://localhost:8080/', rate: 1/s, timeout: 100ms}]
+phases:
+  - {phase: paused, for: 5s, steps: [{at: 1s, pause: web}]}
+  - {phase: slow, for: 5s, steps: [{at: 1s, unpause: web}, {at: 2s, latency: {delay: 20ms, target: web}}]}
+  - {phase: killed, for: 5s, steps: [{at: 1s, kill: web}, {at: 2s, heal: all}]}
+  - {phase: started, for: 5s, steps: [{at: 1s, start: web}]}
+";
+    let record = run("interval-ends", 1, "", scenario);
+    let phase_at = |at_us: u64| {
+        let phase = record.summary.phases.iter().rfind(|phase| phase.from_ms * 1000 <= at_us);
+        phase.unwrap().name.as_str()
+    };
+    let intervals = record.fault_intervals();
+    let phases = intervals.iter().map(|one| (phase_at(one.from_us), one.to_us.map(phase_at)));
+    assert_eq!(
+        Vec::from_iter(phases),
+        [("paused", Some("slow")), ("slow", Some("killed")), ("killed", Some("started"))]
+    );
+}
+
+#[test]
 fn startup_setting_delays_every_start_and_is_reported() {
     let scenario = "
 clients: [{name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 100ms}]
