@@ -7,7 +7,6 @@ use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::compare::args::CompareArgs;
-use crate::history::HistoryArgs;
 use crate::init::InitArgs;
 use crate::matrix::args::MatrixArgs;
 use crate::options::{Format, RunSelection, duration};
@@ -52,7 +51,7 @@ Examples:
   squall run FILE --on kubernetes                    run the scenario on a cluster
   squall why FILE --seed 7 --request 812             trace a request back to the fault
   squall run FILE --html run.html                    write an HTML report with charts
-  squall history run.json --format edn               export a history for Jepsen checkers
+  squall report run.json --history edn               export a history for Jepsen checkers
   squall sweep scenarios --seeds 0..200              run many seeds on all cores
   squall matrix scenarios/splitdim                   compare scenarios and variants
   squall compare FILE                                compare the simulation with Docker
@@ -77,10 +76,8 @@ pub(crate) enum CliCommand {
     Why(WhyArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
     Compare(CompareArgs),
-    /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run
+    /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run, or print its history
     Report(ReportArgs),
-    /// Export a recorded run as a Jepsen-style history
-    History(HistoryArgs),
     /// Merge the results of several sweep shards
     Merge(MergeArgs),
     /// Print a scenario with the faults that `--explore` generates for a seed
@@ -219,7 +216,7 @@ pub(crate) struct RunArgs {
     /// Write the event trace to this file, one line per event
     #[arg(long, value_name = "FILE")]
     pub(crate) trace: Option<PathBuf>,
-    /// Save the run's record to this file, for `squall report` and `squall history`
+    /// Save the run's record to this file
     #[arg(long, value_name = "FILE")]
     pub(crate) record: Option<PathBuf>,
     /// Print the logs of all services, or of these, to stderr after the run

@@ -1,9 +1,8 @@
-//! `squall history`: exports a run's requests and operations as a Jepsen-style history.
+//! `squall report --history`: exports a run's requests and operations as a Jepsen-style history.
 //!
 //! `squall_report::history` builds the history; this module selects the clients and the format.
 
 use std::io::{self, BufWriter, Write};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
@@ -13,31 +12,25 @@ use squall_report::history::{edn, operations, write_json_lines};
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::options::duration;
-use crate::record;
 
-/// Arguments of `squall history`.
+/// The history options of `squall report`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(next_help_heading = "History")]
+#[group(conflicts_with_all = ["verbose", "quiet", "html", "junit", "markdown", "perfetto"])]
 pub(crate) struct HistoryArgs {
-    /// A record written by `squall run --record`
-    #[arg(value_name = "RECORD")]
-    record: PathBuf,
+    /// Print the requests and operations as a Jepsen-style history, or as a diagram
+    #[arg(long, value_name = "FORMAT", value_enum)]
+    pub(crate) history: Option<HistoryFormat>,
     /// Include only this client's requests, or this container's operations; can be repeated
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", requires = "history")]
     client: Vec<String>,
-    /// Show a diagram of the first invariant violation; same as `--format text`
-    #[arg(long)]
-    draw: bool,
-    /// Show a diagram of the requests around this time, such as `12.5s`
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    /// Draw the requests around this time, such as `12.5s`, instead of the first violation
+    #[arg(long, value_name = "TIME", requires = "history", value_parser = duration)]
     around: Option<Duration>,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = HistoryFormat::Jsonl, default_value_if("draw", "true", "text"))]
-    format: HistoryFormat,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum HistoryFormat {
+pub(crate) enum HistoryFormat {
     /// One JSON object per line
     Jsonl,
     /// One EDN map per line, like Jepsen's `history.edn`
@@ -48,26 +41,22 @@ enum HistoryFormat {
     Svg,
 }
 
-const EXAMPLES: &str = "\
-Prints an invocation and a completion for each request or operation, in time order:
-  {\"process\":0,\"type\":\"invoke\",\"f\":\"transfers\",\"value\":{…},\"time\":1203000,\"index\":0}
-  {\"process\":0,\"type\":\"ok\",\"f\":\"transfers\",\"value\":{…},\"time\":4210000,\"index\":1}
-
-A request completes as `ok` (took effect), `fail` (had no effect) or `info` (indeterminate).
-
-Examples:
-  squall run FILE --record run.json; squall history run.json
-  squall history run.json --client transfers --client accounts
-  squall history run.json --format edn > history.edn
-  squall history run.json --draw                     show the first invariant violation
-  squall history run.json --draw --around 12.5s --client increments
-  squall history run.json --format svg > history.svg
-
-Exit status: 0, or 2 if there were no requests";
-
-/// Runs `squall history`.
-pub(crate) fn history(args: &HistoryArgs) -> CommandResult {
-    let record = record::read_with(&args.record, &args.client)?;
+/// Prints the history of a run to stdout.
+pub(crate) fn print(
+    record: &RunRecord,
+    format: HistoryFormat,
+    args: &HistoryArgs,
+) -> CommandResult {
+    let samples = record.requests.iter();
+    let mut names: Vec<&str> = samples.map(|sample| sample.client.as_str()).collect();
+    names.sort_unstable();
+    names.dedup();
+    if let Some(name) = args.client.iter().find(|name| !names.contains(&name.as_str())) {
+        let names = names.join(", ");
+        return Err(bad_input(format_args!(
+            "no requests from client `{name}`; the record has: {names}"
+        )));
+    }
     let is_asked_for = |sample: &&RequestRecord| {
         let mut names = args.client.iter();
         args.client.is_empty() || names.any(|name| sample.client.as_str() == name)
@@ -76,21 +65,21 @@ pub(crate) fn history(args: &HistoryArgs) -> CommandResult {
     let drawn = || -> Result<HistoryDrawing, CommandExit> {
         if args.around.is_none()
             && args.client.is_empty()
-            && let Some(drawing) = operations_in_violation(&record)
+            && let Some(drawing) = operations_in_violation(record)
         {
             return Ok(drawing);
         }
         let around_us = args.around.map(|around| around.as_micros());
         let around_us = around_us.map(|us| u64::try_from(us).unwrap_or(u64::MAX));
-        let stretch = DiagramWindow::select(&record, &args.client, around_us)
+        let stretch = DiagramWindow::select(record, &args.client, around_us)
             .ok_or(CommandExit::Inconclusive)?;
-        Ok(draw::draw(&record, &args.client, stretch))
+        Ok(draw::draw(record, &args.client, stretch))
     };
     let mut out = BufWriter::new(io::stdout().lock());
-    let result = match args.format {
-        HistoryFormat::Jsonl | HistoryFormat::Edn if args.draw || args.around.is_some() => {
+    let result = match format {
+        HistoryFormat::Jsonl | HistoryFormat::Edn if args.around.is_some() => {
             return Err(bad_input(
-                "this format is not a diagram\n  help: use `--draw`, `--format text` or `--format svg`",
+                "this format is not a diagram\n  help: `--around` requires `--history text` or `--history svg`",
             ));
         }
         HistoryFormat::Jsonl | HistoryFormat::Edn if samples.is_empty() => {

@@ -23,7 +23,7 @@
 //! | `shrink` | `squall shrink` |
 //! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
-//! | `history` | `squall history` |
+//! | `history` | `squall report --history` |
 //! | `images` | image lookup; `squall clean --images` |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
@@ -176,7 +176,6 @@ impl Cli {
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
             CliCommand::Report(args) => report::report(&args),
-            CliCommand::History(args) => history::history(&args),
             CliCommand::Clean { images: true, .. } => images::clean(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
             CliCommand::List { directory } => scenarios::list(&directory),

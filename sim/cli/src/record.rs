@@ -56,19 +56,3 @@ fn check_times(record: RunRecord) -> io::Result<RunRecord> {
     }
     Ok(record)
 }
-
-/// Like [`read`], but also checks that each of these clients sent a request.
-pub(crate) fn read_with(file: &Path, clients: &[String]) -> Result<RunRecord, CommandExit> {
-    let record = read(file)?;
-    let samples = record.requests.iter();
-    let mut names: Vec<&str> = samples.map(|sample| sample.client.as_str()).collect();
-    names.sort_unstable();
-    names.dedup();
-    if let Some(name) = clients.iter().find(|name| !names.contains(&name.as_str())) {
-        let names = names.join(", ");
-        return Err(bad_input(format_args!(
-            "no requests from client `{name}`; the record has: {names}"
-        )));
-    }
-    Ok(record)
-}

@@ -9,6 +9,7 @@ use squall_report::{junit, markdown, page, perfetto};
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::files::FileMark;
+use crate::history::{self, HistoryArgs};
 use crate::output::OutputArgs;
 use crate::{files, record};
 
@@ -30,8 +31,19 @@ pub(crate) struct ReportOutputs {
     perfetto: Option<PathBuf>,
 }
 
+const EXAMPLES: &str = "\
+Examples:
+  squall report run.json --html run.html
+  squall report run.json --history jsonl --client transfers --client accounts
+  squall report run.json --history edn > history.edn
+  squall report run.json --history text              show the first invariant violation
+  squall report run.json --history svg --around 12.5s > history.svg
+
+Exit status: 0, or 2 if `--history` finds no requests";
+
 /// Arguments of `squall report`.
 #[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
 pub(crate) struct ReportArgs {
     /// A record written by `squall run --record`
     #[arg(value_name = "RECORD")]
@@ -40,16 +52,21 @@ pub(crate) struct ReportArgs {
     output: OutputArgs,
     #[command(flatten)]
     reports: ReportOutputs,
+    #[command(flatten)]
+    history: HistoryArgs,
 }
 
 /// Runs `squall report`. Without an output option, prints the text report.
 pub(crate) fn report(args: &ReportArgs) -> CommandResult {
     args.reports.check(None)?;
     let record = record::read(&args.record)?;
+    if let Some(format) = args.history.history {
+        return history::print(&record, format, &args.history);
+    }
+    args.reports.write(&record)?;
     if args.reports.all().next().is_none() {
         check_stdout(args.output.report().record(&record))?;
     }
-    args.reports.write(&record)?;
     Ok(CommandExit::Passed)
 }
 

@@ -55,7 +55,7 @@ Exit status: 0, 2 if there is no such request, or 3 if a record is not reproduce
 
 const REPORTED: &str = "\
 error: cannot trace an operation that a program reported, only requests of the scenario's clients
-  help: write a record with `squall run --record run.json`, then use `squall history run.json --draw`";
+  help: write a record with `squall run --record run.json`, then use `squall report run.json --history text`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RequestSelector {

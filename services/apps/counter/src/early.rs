@@ -32,7 +32,7 @@ impl EarlyRelease {
         Self { store, shared: AtomicI64::new(0), steps }
     }
 
-    /// Logs an operation in the format that `squall history` parses (docs/src/history.md).
+    /// Logs an operation for `squall report --history` (docs/src/history.md).
     fn log_step(&self, op: &str, value: i64) {
         if let Some(out) = &self.steps {
             out.line(&format!(r#"{{"counter":1,"op":"{op}","value":{value}}}"#));

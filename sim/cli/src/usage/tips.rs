@@ -9,7 +9,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 10] = [
+const COMMANDS: [(&str, &str); 11] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -28,6 +28,7 @@ const COMMANDS: [(&str, &str); 10] = [
     ("new create", "use `squall init FILE`"),
     ("build pull", "`squall run FILE` obtains the images that it needs"),
     ("watch", "use `squall run FILE --html run.html`"),
+    ("history", "use `squall report RECORD --history jsonl`"),
     ("version", "use `squall --version`"),
 ];
 

@@ -1,4 +1,4 @@
-//! End-to-end tests of `squall history`.
+//! End-to-end tests of `squall report --history`.
 
 use crate::common::{directory, err, out, squall};
 
@@ -14,10 +14,11 @@ const RECORD: &str = r#"{"summary": {"scenario": "demo", "seed": 7, "verdict": "
 fn history_is_filtered_by_client() {
     let directory = directory("history");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let all = squall(&directory, &["history", "run.json"]);
+    let all = squall(&directory, &["report", "run.json", "--history", "jsonl"]);
     assert_eq!(all.status.code(), Some(0), "{}", err(&all));
     assert_eq!(out(&all).lines().count(), 6);
-    let args = ["history", "run.json", "--client", "load", "--client", "other"];
+    let args =
+        ["report", "run.json", "--history", "jsonl", "--client", "load", "--client", "other"];
     let two = squall(&directory, &args);
     assert_eq!(
         out(&two),
@@ -27,7 +28,7 @@ fn history_is_filtered_by_client() {
 {"process":1,"type":"fail","f":"other","value":null,"time":7000,"index":3,"error":"refused"}
 "#
     );
-    let args = ["history", "run.json", "--client", "third", "--format", "edn"];
+    let args = ["report", "run.json", "--client", "third", "--history", "edn"];
     let third = squall(&directory, &args);
     assert_eq!(
         out(&third),
@@ -40,7 +41,8 @@ fn history_is_filtered_by_client() {
 fn history_rejects_unknown_client() {
     let directory = directory("history-bad");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let output = squall(&directory, &["history", "run.json", "--client", "laod"]);
+    let output =
+        squall(&directory, &["report", "run.json", "--history", "jsonl", "--client", "laod"]);
     assert_eq!(output.status.code(), Some(254));
     assert_eq!(out(&output), "");
     let text = err(&output);
@@ -48,7 +50,7 @@ fn history_rejects_unknown_client() {
         text.contains("no requests from client `laod`; the record has: load, other, third"),
         "{text}"
     );
-    let output = squall(&directory, &["history", "absent.json"]);
+    let output = squall(&directory, &["report", "absent.json", "--history", "jsonl"]);
     assert_eq!(output.status.code(), Some(254));
     assert!(err(&output).contains("absent.json: cannot read the record"), "{}", err(&output));
 }
@@ -57,15 +59,16 @@ fn history_rejects_unknown_client() {
 fn history_renders_text_and_svg_diagrams() {
     let directory = directory("history-drawn");
     std::fs::write(directory.join("run.json"), RECORD).unwrap();
-    let drawn = squall(&directory, &["history", "run.json", "--draw", "--client", "load"]);
+    let drawn =
+        squall(&directory, &["report", "run.json", "--history", "text", "--client", "load"]);
     assert_eq!(drawn.status.code(), Some(0), "{}", err(&drawn));
     let text = out(&drawn);
     assert!(text.starts_with("no invariant violation lists a request"), "{text}");
     assert!(text.contains("\nload  ") && !text.contains("\nother"), "{text}");
-    let args = ["history", "run.json", "--format", "svg", "--around", "1s"];
+    let args = ["report", "run.json", "--history", "svg", "--around", "1s"];
     let svg = out(&squall(&directory, &args));
     assert!(svg.starts_with("<svg ") && svg.ends_with("</svg>\n"), "{svg}");
-    let args = ["history", "run.json", "--format", "edn", "--draw"];
+    let args = ["report", "run.json", "--history", "edn", "--around", "1s"];
     let both = squall(&directory, &args);
     assert_eq!(both.status.code(), Some(254));
     assert!(err(&both).contains("this format is not a diagram"), "{}", err(&both));
