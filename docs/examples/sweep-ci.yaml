@@ -41,4 +41,4 @@ jobs:
         with:
           pattern: shard-*
           merge-multiple: true
-      - run: squall merge shard-*.jsonl
+      - run: squall sweep --merge shard-*.jsonl

@@ -15,7 +15,7 @@ use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun, ReplayArgs};
 use crate::report::{ReportArgs, ReportOutputs};
 use crate::scenarios::{self, ResolvedFile};
-use crate::sweep::args::{MergeArgs, SweepArgs};
+use crate::sweep::args::SweepArgs;
 use crate::why::WhyArgs;
 
 /// Deterministic simulation testing for Docker Compose and Kubernetes systems.
@@ -78,8 +78,6 @@ pub(crate) enum CliCommand {
     Compare(CompareArgs),
     /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run, or print its history
     Report(ReportArgs),
-    /// Merge the results of several sweep shards
-    Merge(MergeArgs),
     /// Print a scenario with the faults that `--explore` generates for a seed
     Generate(GenerateArgs),
     /// Find requests that work, and write a project's default scenario to a file
@@ -155,7 +153,8 @@ impl CliCommand {
             Self::Clean { images, .. } => *images,
             // Generating faults for a workload requires a run.
             Self::Generate(_) | Self::Init(_) => true,
-            Self::Sweep(_) | Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
+            Self::Sweep(args) => !args.merge,
+            Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
             _ => false,
         }
     }

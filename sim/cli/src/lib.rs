@@ -9,7 +9,7 @@
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
 //! | `replay` | `squall replay` and `--expect-trace` |
 //! | `fingerprint` | the versions and hashes of a run's inputs |
-//! | `sweep` | `squall sweep`, `squall merge` |
+//! | `sweep` | `squall sweep` |
 //! | `docker` | `--on docker` |
 //! | `kubernetes` | `--on kubernetes` |
 //! | `clean` | `squall clean` |
@@ -152,6 +152,13 @@ impl Cli {
         if let CliCommand::Why(why) = &mut args.command {
             why.resolve_record(&mut args.permissions)?;
         }
+        if let CliCommand::Sweep(sweep) = &mut args.command
+            && !sweep.merge
+        {
+            for path in sweep.paths.iter_mut().filter(|path| path.as_os_str() == "-") {
+                *path = stdin::path("-").map_err(exit::bad_input)?;
+            }
+        }
         self.programs.permissions = args.permissions.into();
         self.programs.permissions.forbids_builds |= !args.command.may_build();
         let pulls = images::PullMode::for_command(&args.command);
@@ -167,10 +174,10 @@ impl Cli {
         match args.command {
             CliCommand::Run(args) => run::run(&args, programs),
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),
+            CliCommand::Sweep(args) if args.merge => sweep::merge(&args),
             CliCommand::Sweep(args) => sweep::sweep(&args, programs),
             CliCommand::Matrix(args) => matrix::matrix(&args, programs),
             CliCommand::Compare(args) => compare::compare(&args, programs),
-            CliCommand::Merge(args) => sweep::merge(&args),
             CliCommand::Generate(args) => explore::generate(&args, programs),
             CliCommand::Init(args) => init::init(&args, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),

@@ -11,7 +11,7 @@
 //! | `print` | text and JSON output |
 //! | `properties` | the table of properties |
 //! | `replay` | repeats a sample of the runs |
-//! | `merge` | `squall merge`: combines the outputs of shards |
+//! | `merge` | `squall sweep --merge`: combines the outputs of shards |
 //!
 //! Out of scope: managing the child processes (`squall_explore::isolated`).
 

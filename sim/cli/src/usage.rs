@@ -67,7 +67,8 @@ fn move_subcommand_first(words: &mut [OsString]) {
 /// Adds a missing FILE argument: the first `-f`, a path after `--logs`, or the current directory.
 fn with_default_file(mut words: Vec<OsString>) -> Option<Vec<OsString>> {
     let has_default =
-        words.get(1).is_some_and(|word| WITH_DEFAULT_FILE.iter().any(|it| word == it));
+        words.get(1).is_some_and(|word| WITH_DEFAULT_FILE.iter().any(|it| word == it))
+            && !words.iter().any(|word| word == "--merge");
     let is_runnable = |path: &str| Path::new(path).exists() && scenarios::resolve(path).is_ok();
     let files = ["-f", "--file"].into_iter().filter_map(|name| find_option(&words, name));
     let logs = find_option(&words, "--logs").filter(|(index, _)| words[*index] == "--logs");

@@ -1,4 +1,4 @@
-//! Arguments of `squall sweep` and `squall merge`.
+//! Arguments of `squall sweep`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -19,14 +19,14 @@ Examples:
   squall sweep scenarios --seeds 0..9000 --shard 2/9         the third of nine shards
   squall sweep FILE --seeds 0..9000 --cluster ci --workers 9 run in nine Kubernetes pods
   squall sweep FILE --html sweep.html                        HTML report of the failed runs
-  squall merge shard-*.jsonl
+  squall sweep --merge shard-*.jsonl                         combine the results of shards
 
 Exit status, the first that applies:
   254 invalid arguments, input or output path
   1   a run failed
   255 a run had a simulator error, hung, aborted, ran out of memory or was not reproduced
   2   a run was inconclusive, a property was never satisfied, no fault had an effect,
-      there were no runs, or the sweep was interrupted
+      there were no runs, the sweep was interrupted, or a shard is missing with `--merge`
   0   all runs passed";
 
 /// Run scenarios with many seeds in parallel
@@ -35,11 +35,11 @@ Exit status, the first that applies:
 /// hangs, aborts or runs out of memory is reported like any other result. Results are ordered by
 /// seed and then by scenario, regardless of the number of jobs.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_args(conflict_with_merge))]
 pub(crate) struct SweepArgs {
     /// Scenario files, or directories of them. A directory without any selects its Compose file or
     /// Kubernetes manifests, and `-` reads manifests from stdin
-    #[arg(value_name = "FILE|DIR", required = true, value_parser = crate::stdin::path)]
+    #[arg(value_name = "FILE|DIR", required = true)]
     pub(crate) paths: Vec<PathBuf>,
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed
     #[arg(long, value_name = "A..B", default_value = "0..100", allow_hyphen_values = true)]
@@ -64,6 +64,10 @@ pub(crate) struct SweepArgs {
     /// Run only shard I (0-based) of N; `auto/N` reads I from JOB_COMPLETION_INDEX
     #[arg(long, value_name = "I/N", default_value = "0/1", value_parser = shard)]
     pub(crate) shard: SweepShard,
+    /// Merge shard results instead of running scenarios. Each FILE was written with `--output`, or
+    /// is `-` for stdin. Accepts only `--metric` and `--format`
+    #[arg(long)]
+    pub(crate) merge: bool,
     /// Start no new runs after this real time, such as 90s or 10m
     #[arg(long, value_name = "LIMIT", value_parser = duration)]
     pub(crate) max_time: Option<Duration>,
@@ -81,7 +85,7 @@ pub(crate) struct SweepArgs {
     /// Output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     pub(crate) format: Format,
-    /// Write the results to this file as JSON Lines, for `squall merge`
+    /// Write the results to this file as JSON Lines, for `--merge`
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
     /// Write an HTML report of the failures, including some of the failed runs
@@ -100,24 +104,10 @@ pub(crate) struct SweepArgs {
     pub(crate) cluster: ClusterArgs,
 }
 
-/// Merge the results of several sweep shards
-///
-/// Reads the output of `squall sweep --output FILE` or `--format json`, and prints one summary with
-/// the exit status of a single sweep. A duplicate run counts once; duplicates with different traces
-/// are a simulator error. Lines that do not start with `{` are ignored, so container logs work as
-/// input. A missing or incomplete shard makes the result inconclusive. Shards with different
-/// fingerprints cause a warning that names the differences.
-#[derive(Debug, clap::Args)]
-pub(crate) struct MergeArgs {
-    /// JSON Lines files; `-` reads stdin
-    #[arg(value_name = "FILE", required = true)]
-    pub(crate) files: Vec<PathBuf>,
-    /// Show a metric's distribution over the runs, as in `squall sweep`
-    #[arg(long, value_name = "NAME")]
-    pub(crate) metric: Vec<String>,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Text)]
-    pub(crate) format: Format,
+/// Makes an argument conflict with `--merge`, unless merging uses it.
+fn conflict_with_merge(arg: clap::Arg) -> clap::Arg {
+    let is_used = ["merge", "paths", "metric", "format"].contains(&arg.get_id().as_str());
+    if is_used { arg } else { arg.conflicts_with("merge") }
 }
 
 fn duration(text: &str) -> Result<Duration, String> {

@@ -1,4 +1,4 @@
-//! `squall merge`: combines the outputs of a sweep's shards.
+//! `squall sweep --merge`: combines the outputs of a sweep's shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader, Write};
@@ -9,17 +9,17 @@ use squall_explore::sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary,
 use squall_host::{Diagnostic, Origin};
 use squall_report::untrusted::printable;
 
-use super::args::MergeArgs;
+use super::args::SweepArgs;
 use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::options::{Format, RunSelection};
 use crate::text_stdout::TextStdout;
 use crate::{explore, fingerprint, input};
 
-/// Runs `squall merge`.
-pub(crate) fn merge(args: &MergeArgs) -> CommandResult {
+/// Runs `squall sweep --merge`.
+pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
     let (mut tally, mut parts) = (SweepTally::default(), BTreeMap::new());
-    for path in &args.files {
+    for path in &args.paths {
         read(path, &mut tally, &mut parts).map_err(reject_input)?;
     }
     let missing = missing(&parts);

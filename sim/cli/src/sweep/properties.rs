@@ -69,7 +69,7 @@ pub(super) fn write_never_satisfied(
     if summary.is_partial() {
         let count = all.len();
         let reason = if summary.is_shard() {
-            "`squall merge` checks whether another shard satisfied them"
+            "`squall sweep --merge` checks whether another shard satisfied them"
         } else {
             "not all seeds have run"
         };

@@ -1,4 +1,4 @@
-//! Tips for the options and commands of Compose, kubectl and k6.
+//! Tips for the options and commands of Compose, kubectl and k6, and for removed commands.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 11] = [
+const COMMANDS: [(&str, &str); 12] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -29,6 +29,7 @@ const COMMANDS: [(&str, &str); 11] = [
     ("build pull", "`squall run FILE` obtains the images that it needs"),
     ("watch", "use `squall run FILE --html run.html`"),
     ("history", "use `squall report RECORD --history jsonl`"),
+    ("merge", "use `squall sweep --merge FILE...`"),
     ("version", "use `squall --version`"),
 ];
 

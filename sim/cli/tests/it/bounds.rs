@@ -199,9 +199,9 @@ fn fifos_devices_and_symlink_loops_are_rejected_as_inputs() {
         let output = squall(&directory, &["run", "s.yaml"]);
         assert!((out(&output) + &err(&output)).contains(file), "{}", err(&output));
     }
-    assert_rejected(&directory, "merge device", "not a regular file");
+    assert_rejected(&directory, "sweep --merge device", "not a regular file");
     fs::File::create(directory.join("sparse")).unwrap().set_len(3 << 30).unwrap();
-    for command in ["run sparse", "report sparse", "merge sparse"] {
+    for command in ["run sparse", "report sparse", "sweep --merge sparse"] {
         assert_rejected(&directory, command, "exceeds the limit");
     }
     fs::remove_file(directory.join("sparse")).unwrap();

@@ -165,7 +165,7 @@ fn sweep_results_replay_and_merge_with_their_fingerprints() {
 
     fs::write(directory.join("nginx.conf"), NGINX.replace("hello", "goodbye")).unwrap();
     run(&directory, "sweep s.yaml --variant killed --seeds 0..2 --shard 1/2 --output 1.jsonl", 1);
-    let text = run(&directory, "merge 0.jsonl 1.jsonl", 1);
+    let text = run(&directory, "sweep --merge 0.jsonl 1.jsonl", 1);
     assert_contains(&text, "another environment than shard 0/2:\n    file nginx.conf changed\n");
 }
 
@@ -187,7 +187,7 @@ fn known_nondeterminism_is_reported_in_every_format_and_counted_in_sweeps() {
     let results = fs::read_to_string(directory.join("sweep.jsonl")).unwrap();
     let results = results.replacen('{', &format!("{{\"nondeterminism\":{sources},"), 1);
     fs::write(directory.join("sweep.jsonl"), results).unwrap();
-    let text = run(&directory, "merge sweep.jsonl", 1);
+    let text = run(&directory, "sweep --merge sweep.jsonl", 1);
     assert_contains(&text, warning);
     assert_contains(&text, "1 of 1 run used a source of nondeterminism");
 }
@@ -236,7 +236,7 @@ fn sweep_detects_a_nondeterministic_program() {
     assert_contains(&text, "1 of 1 repeated runs were not reproduced");
     let locate = text.lines().find_map(|line| line.strip_prefix("    locate: squall ")).unwrap();
     assert_contains(&run(&directory, locate, 255), "the two runs differ at event");
-    run(&directory, "merge 0.jsonl", 255);
+    run(&directory, "sweep --merge 0.jsonl", 255);
     // The first failure is repeated by default.
     let text = run(&directory, "sweep s.yaml --variant killed --seeds 0", 1);
     assert_contains(&text, "not reproduced s.yaml (killed) with seed 0");

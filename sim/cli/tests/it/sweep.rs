@@ -1,4 +1,4 @@
-//! End-to-end tests of `squall sweep` and `squall merge`.
+//! End-to-end tests of `squall sweep`.
 
 use std::fs;
 use std::io::Read;
@@ -86,7 +86,7 @@ fn failure_listed_in_allow_failure_fails_a_single_run_but_not_a_sweep() {
     let directory = with_known_failure("known", "90%", STALL);
     let sweep = ["sweep", "lossy.yaml", "--seeds", "0..12"];
     let swept = squall(&directory, &[&sweep[..], &["--output", "all.jsonl"]].concat());
-    let merged = squall(&directory, &["merge", "all.jsonl"]);
+    let merged = squall(&directory, &["sweep", "--merge", "all.jsonl"]);
     for output in [&swept, &merged] {
         let text = out(output);
         assert_eq!(output.status.code(), Some(0), "{text}{}", err(output));
@@ -222,7 +222,8 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
     assert_eq!(pieces, runs);
 
     let merged = |files: &[&str]| {
-        let output = squall(&directory, &[&["merge", "--format", "json"], files].concat());
+        let output =
+            squall(&directory, &[&["sweep", "--merge", "--format", "json"], files].concat());
         (output.status.code(), lines(&out(&output)).1, err(&output))
     };
     // Order and duplicates do not matter.
@@ -234,6 +235,12 @@ fn merging_all_shards_gives_the_same_summary_as_an_unsharded_sweep() {
         .map(|file| format!("2 of 10 runs\n{}", fs::read_to_string(directory.join(file)).unwrap()))
         .collect();
     fs::write(directory.join("cat.jsonl"), &cat).unwrap();
+    let from_stdin = command(&directory, &["sweep", "--merge", "-", "--format", "json"])
+        .stdin(fs::File::open(directory.join("cat.jsonl")).unwrap())
+        .output()
+        .unwrap();
+    assert_eq!(from_stdin.status.code(), Some(1), "{}", err(&from_stdin));
+    assert_eq!(lines(&out(&from_stdin)).1, summary);
     assert_eq!(merged(&["cat.jsonl"]), (Some(1), summary, String::new()));
     let (_, lacking, warning) = merged(&["0.jsonl", "2.jsonl"]);
     assert_eq!(lacking["ended"], "interrupted");
@@ -249,7 +256,7 @@ fn merge_with_missing_shard_is_inconclusive() {
     };
     part("0/2", "0.jsonl");
     part("1/2", "1.jsonl");
-    let merge = |files: &[&str]| squall(&directory, &[&["merge"], files].concat());
+    let merge = |files: &[&str]| squall(&directory, &[&["sweep", "--merge"], files].concat());
     assert_eq!(merge(&["0.jsonl", "1.jsonl"]).status.code(), Some(0));
     assert_eq!(merge(&["0.jsonl"]).status.code(), Some(2));
     // A killed sweep writes no summary.
@@ -473,22 +480,20 @@ fn documented_sweep_examples_are_valid() {
     let yaml: Value = squall_yaml::read("sweep-ci.yaml", &text).unwrap();
     let shards = yaml["jobs"]["sweep"]["strategy"]["matrix"]["shard"].as_array().unwrap().len();
     assert_eq!(yaml["env"]["SHARDS"], shards);
+    let help = out(&squall(Path::new("."), &["sweep", "--help"]));
     let mut shown = 0;
     for file in ["examples/sweep-ci.yaml", "src/sweep.md"] {
         let text = fs::read_to_string(docs.join(file)).unwrap();
         for line in text.lines() {
-            for command in ["sweep", "merge"] {
-                let Some((_, rest)) = line.split_once(&format!("squall {command} ")) else {
-                    continue;
-                };
-                shown += 1;
-                let help = out(&squall(Path::new("."), &[command, "--help"]));
-                let flags = rest.split_whitespace().filter(|word| word.starts_with("--"));
-                for flag in flags {
-                    let flag = flag.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
-                    let flag = flag.split('=').next().unwrap();
-                    assert!(help.contains(flag), "{file}: {flag}");
-                }
+            let Some((_, rest)) = line.split_once("squall sweep ") else {
+                continue;
+            };
+            shown += 1;
+            let flags = rest.split_whitespace().filter(|word| word.starts_with("--"));
+            for flag in flags {
+                let flag = flag.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
+                let flag = flag.split('=').next().unwrap();
+                assert!(help.contains(flag), "{file}: {flag}");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Tests of properties and of faults without effect in a sweep's result, using `squall merge`.
+//! Tests of properties and of faults without effect in a sweep's result, using `squall sweep --merge`.
 
 use std::time::Duration;
 
@@ -46,8 +46,8 @@ fn merge(name: &str, runs: &[SweepOutcome]) -> (Option<i32>, String, Value) {
         lines += &format!("{}\n{}\n", json!(one), json!({"summary": summary}));
     }
     std::fs::write(directory.join("all.jsonl"), lines).unwrap();
-    let text = squall(&directory, &["merge", "all.jsonl"]);
-    let json = out(&squall(&directory, &["merge", "all.jsonl", "--format", "json"]));
+    let text = squall(&directory, &["sweep", "--merge", "all.jsonl"]);
+    let json = out(&squall(&directory, &["sweep", "--merge", "all.jsonl", "--format", "json"]));
     (
         text.status.code(),
         out(&text),

@@ -113,7 +113,7 @@ fn every_verdict_names_stubs_and_skipped_containers() {
     assert!(text.starts_with(&format!("passed: x{replaced}")), "{text}");
     let sweep = "sweep x.yaml --seeds 1 --html sweep.html --junit sweep.xml --output sweep.json";
     assert!(run(&project, sweep, 0).ends_with(replaced));
-    assert!(run(&project, "merge sweep.json", 0).ends_with(replaced));
+    assert!(run(&project, "sweep --merge sweep.json", 0).ends_with(replaced));
     for file in ["run.html", "run.xml", "run.md", "sweep.html", "sweep.xml"] {
         assert!(fs::read_to_string(project.join(file)).unwrap().contains(replaced), "{file}");
     }

@@ -142,7 +142,7 @@ fn sweep_shrink_and_generate_commands_use_the_selected_variant() {
     ] {
         assert!(text.contains(wanted), "{text}");
     }
-    let output = squall(&directory, &["merge", "o.jsonl"]);
+    let output = squall(&directory, &["sweep", "--merge", "o.jsonl"]);
     assert!(out(&output).contains("run web.yaml --variant broken --seed 4"), "{}", out(&output));
     let output = squall(&directory, &["sweep", ".", "--variant", "none", "--seeds", "1"]);
     assert_eq!(output.status.code(), Some(254), "no file has it");
