@@ -92,7 +92,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("squall-fault", &[] as &[&str]),
         ("squall-image", &[]),
-        ("squall-machine", &[]),
         ("squall-tracer", &[]),
         ("squall-unsupported", &[]),
         ("squall-record", &[]),
@@ -109,7 +108,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-antithesis",
                 "squall-fault",
                 "squall-host",
-                "squall-machine",
                 "squall-rollback",
                 "squall-tracer",
                 "squall-units",

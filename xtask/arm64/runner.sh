@@ -4,6 +4,6 @@
 source "$(dirname "$0")/common.sh"
 
 case $CARGO_PKG_NAME in
-squall-guest | squall-machine | squall-tracer) VM_TIMEOUT=${VM_TIMEOUT:-8h} "$here/vm.sh" "$@" ;;
+squall-guest | squall-tracer) VM_TIMEOUT=${VM_TIMEOUT:-8h} "$here/vm.sh" "$@" ;;
 *) qemu_user "$@" ;;
 esac

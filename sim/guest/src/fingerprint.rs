@@ -1,10 +1,9 @@
-//! Describes what guests can observe of the local machine, despite `squall-machine`.
+//! Describes the properties of the local machine that [`crate::machine`] does not virtualise.
 
 use std::collections::BTreeMap;
 
-use squall_machine::arch::missing_features;
-use squall_machine::kernel::RLIMITS;
-
+use crate::machine::arch::missing_features;
+use crate::machine::kernel::RLIMITS;
 use crate::{arch, proc, sys};
 
 /// Returns the properties of the local machine that can change a run with guests, by name. A seed

@@ -26,7 +26,8 @@
 //! | `sockets`, `netlink` | emulated sockets and their relay to the simulated network |
 //! | `poller` | readiness of the fds that a sandbox watches |
 //! | `clock` | the virtual clock and the vDSO patch |
-//! | `arch`, `elf` | everything that differs between x86-64 and arm64; rejecting programs for other CPUs |
+//! | `arch`, `elf` | architecture-specific code for x86-64 and arm64, except that of `machine`; rejecting programs for other CPUs |
+//! | `machine` | the fixed CPU, kernel identity, /proc and /sys that guests observe |
 //! | `mounts`, `confine` | which local files a guest can see |
 //! | `rootfs`, `spawn` | the root file system, /dev and /proc; spawning the first process |
 //! | `cache` | setup work that the sandboxes of a run share |
@@ -129,6 +130,7 @@ mod filesystem;
 mod fingerprint;
 mod handle;
 mod image;
+mod machine;
 mod mounts;
 mod netlink;
 mod poller;

@@ -20,11 +20,11 @@ use rustix::process::geteuid;
 use squall_antithesis::{DIRECTORY_MAX_BYTES, EXECUTABLES, MESSAGE_DIRECTORY};
 use squall_host::Host;
 use squall_host::net::Net;
-use squall_machine::kernel::RLIMITS;
 
 use crate::clock;
 use crate::config::Config;
 use crate::filesystem::{disk_mount_point, remove_all};
+use crate::machine::kernel::RLIMITS;
 use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
 use crate::settings::GuestUser;

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use squall_machine::MachineSize;
 use squall_units::{Bytes, Time};
 use squall_yaml::{Either, Located};
+
+use crate::machine::MachineSize;
 
 /// The value of `run`: the command as a list, or a map of settings.
 pub type GuestSettings = Either<Vec<Located<String>>, Guest>;

@@ -1,4 +1,4 @@
-//! Mounts a read-only /sys with the files in [`squall_machine::sysfs`].
+//! Mounts a read-only /sys with the files in [`crate::machine::sysfs`].
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,7 +14,7 @@ pub(super) fn mount_sysfs(
     sandbox: &Path,
     limits: GuestLimits,
 ) -> io::Result<()> {
-    let (root, files) = (sandbox.join("sys"), squall_machine::sysfs::files(&limits.machine_size()));
+    let (root, files) = (sandbox.join("sys"), crate::machine::sysfs::files(&limits.machine_size()));
     let directories = files.iter().flat_map(|(path, _)| Path::new(path).ancestors().skip(1));
     for directory in BTreeSet::from_iter(directories) {
         fs::create_dir_all(root.join(directory))?;

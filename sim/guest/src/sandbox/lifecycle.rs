@@ -163,7 +163,7 @@ impl Sandbox {
                 _ => tracee::write_words(
                     tid,
                     at + 8,
-                    squall_machine::arch::auxv_value(key).as_slice(),
+                    crate::machine::arch::auxv_value(key).as_slice(),
                 ),
             }
             at += 16;

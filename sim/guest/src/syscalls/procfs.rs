@@ -1,4 +1,4 @@
-//! Applies the allowlist of /proc files in [`squall_machine::procfs`]. When a guest opens a
+//! Applies the allowlist of /proc files in [`crate::machine::procfs`]. When a guest opens a
 //! simulated file, its fd is replaced with a memfd, so all read syscalls work unchanged.
 
 use std::fs::{self, File};
@@ -9,10 +9,10 @@ use std::sync::atomic::Ordering;
 
 use rustix::fs::PROC_SUPER_MAGIC;
 use squall_fault::SeededRandom;
-use squall_machine::procfs::{self, ProcContents, ProcPath, ProcState};
 
 use crate::arch::SHARED_DIRTY_KIB;
 use crate::clock::S;
+use crate::machine::procfs::{self, ProcContents, ProcPath, ProcState};
 use crate::proc;
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::sockets::listing::{SocketFamily, route};

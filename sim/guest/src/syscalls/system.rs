@@ -1,8 +1,7 @@
 //! Syscalls for randomness, system and CPU information, and pipes.
 
-use squall_machine::{kernel, sysfs};
-
 use crate::clock::S;
+use crate::machine::{kernel, sysfs};
 use crate::sandbox::{Sandbox, SyscallResult, ThreadId};
 use crate::tracee::{self, Syscall};
 

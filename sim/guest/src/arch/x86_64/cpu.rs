@@ -12,10 +12,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_host::Mutex;
-use squall_machine::arch::native::cpu::SimulatedCpu;
-use squall_machine::arch::native::cpuid_sites::{self, CpuidSite};
 
 use crate::clock::inject_from_scratch;
+use crate::machine::arch::native::cpu::SimulatedCpu;
+use crate::machine::arch::native::cpuid_sites::{self, CpuidSite};
 use crate::safe_open::GuestRoot;
 use crate::sandbox::{Sandbox, ThreadId};
 use crate::sys::arch::native::{ARCH_SET_CPUID, has_cpuid_faulting};

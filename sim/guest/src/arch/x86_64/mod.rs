@@ -6,9 +6,9 @@ pub(super) mod fast_path;
 pub(super) mod store;
 
 use squall_host::Diagnostic;
-use squall_machine::arch::native::cpu::real_xsave_layout;
 
 use crate::fingerprint::cpuinfo_fields;
+use crate::machine::arch::native::cpu::real_xsave_layout;
 use crate::sys::arch::native::has_cpuid_faulting;
 
 /// The syscall ABI, as seccomp reports it (linux/audit.h).

@@ -1,11 +1,11 @@
 //! The simulated CPU. Both implementations have the items that are listed here. Their other items
-//! are for the `arch` module of `squall-guest`.
+//! are for [`crate::arch`].
 
 #[cfg_attr(target_arch = "aarch64", path = "arch/aarch64.rs")]
 #[cfg_attr(target_arch = "x86_64", path = "arch/x86_64/mod.rs")]
-pub mod native;
+pub(crate) mod native;
 
-pub use native::{auxv_value, cpuinfo, missing_features};
+pub(crate) use native::{auxv_value, cpuinfo, missing_features};
 
 // The entries of the auxiliary vector that describe the CPU (getauxval(3)).
 const AT_HWCAP: u64 = 16;

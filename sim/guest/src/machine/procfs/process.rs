@@ -1,13 +1,13 @@
 //! The files in /proc/PID, with zero CPU time and constant memory usage.
 
 use super::ProcContents;
-use crate::arch::auxv_value;
-use crate::kernel::PENDING_SIGNALS_MAX;
-use crate::sysfs::CGROUP_DIRECTORY;
+use crate::machine::arch::auxv_value;
+use crate::machine::kernel::PENDING_SIGNALS_MAX;
+use crate::machine::sysfs::CGROUP_DIRECTORY;
 
 /// Returns /proc/PID/mountinfo without the real ids, sources and options. `device` maps the major
 /// and minor number of a real device to the minor number that guests see.
-pub fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> String {
+pub(crate) fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> String {
     const ROOT_ID: usize = 20;
     let mounts = parse_mounts(real);
     let line = |(index, mount): (usize, &Mount<'_>)| {
@@ -21,7 +21,7 @@ pub fn mountinfo(real: &str, mut device: impl FnMut(u32, u32) -> u64) -> String 
 }
 
 /// Returns /proc/PID/mounts, given the real /proc/PID/mountinfo.
-pub fn mounts(real_mountinfo: &str) -> String {
+pub(crate) fn mounts(real_mountinfo: &str) -> String {
     let line =
         |Mount { path, kind, access, .. }| format!("{kind} {path} {kind} {access},relatime 0 0\n");
     parse_mounts(real_mountinfo).into_iter().map(line).collect()

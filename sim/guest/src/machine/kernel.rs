@@ -2,12 +2,12 @@
 
 /// The kernel release. It is close to the oldest kernel that can run guests, so that programs do
 /// not assume newer features.
-pub const RELEASE: &str = "5.15.0-squall";
-pub const VERSION: &str = "#1 SMP Wed Jan 1 00:00:00 UTC 2025";
-pub const DOMAIN_NAME: &str = "(none)";
+pub(crate) const RELEASE: &str = "5.15.0-squall";
+pub(crate) const VERSION: &str = "#1 SMP Wed Jan 1 00:00:00 UTC 2025";
+pub(crate) const DOMAIN_NAME: &str = "(none)";
 
 /// The `RLIMIT_SIGPENDING` that guests read.
-pub const PENDING_SIGNALS_MAX: u64 = 30_000;
+pub(crate) const PENDING_SIGNALS_MAX: u64 = 30_000;
 
 const UNLIMITED: u64 = u64::MAX;
 
@@ -16,7 +16,7 @@ const UNLIMITED: u64 = u64::MAX;
 ///
 /// `RLIMIT_NPROC` and `RLIMIT_SIGPENDING` are emulated instead, because the kernel applies them to
 /// all processes of the local user.
-pub const RLIMITS: [(u32, &str, u64, u64); 14] = [
+pub(crate) const RLIMITS: [(u32, &str, u64, u64); 14] = [
     (0, "cpu", UNLIMITED, UNLIMITED),
     (1, "fsize", UNLIMITED, UNLIMITED),
     // Memory is limited by its resident size instead.

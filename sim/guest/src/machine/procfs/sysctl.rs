@@ -1,7 +1,7 @@
 //! The files in /proc/sys, with the defaults of a typical Docker host.
 
 use super::ProcContents;
-use crate::kernel;
+use crate::machine::kernel;
 
 pub(super) fn contents(name: &str) -> ProcContents {
     let value = match name {

@@ -1,14 +1,14 @@
 //! The simulated x86-64 CPU.
 
-pub mod cpu;
-pub mod cpuid_sites;
+pub(crate) mod cpu;
+pub(crate) mod cpuid_sites;
 
 use cpu::SimulatedCpu;
 
 use super::{AT_HWCAP, AT_HWCAP2, AT_MINSIGSTKSZ};
 
 /// Returns the simulated value of an entry of the auxiliary vector, if it depends on the CPU.
-pub fn auxv_value(key: u64) -> Option<u64> {
+pub(crate) fn auxv_value(key: u64) -> Option<u64> {
     match key {
         AT_HWCAP => Some(SimulatedCpu::get().hwcap()),
         AT_HWCAP2 => Some(0), // neither ring-3 MWAIT nor FSGSBASE
@@ -18,11 +18,11 @@ pub fn auxv_value(key: u64) -> Option<u64> {
 }
 
 /// Returns /proc/cpuinfo.
-pub fn cpuinfo() -> String {
+pub(crate) fn cpuinfo() -> String {
     SimulatedCpu::get().cpuinfo()
 }
 
 /// Returns the features of the simulated CPU that the real one lacks.
-pub fn missing_features() -> Vec<&'static str> {
+pub(crate) fn missing_features() -> Vec<&'static str> {
     SimulatedCpu::get().missing_features()
 }

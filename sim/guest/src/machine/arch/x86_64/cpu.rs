@@ -37,7 +37,7 @@ const FEATURES: [(FeatureRegister, &[(u32, &str)]); 6] = [
 ];
 
 /// The simulated CPU, restricted to the features that the real one has.
-pub struct SimulatedCpu {
+pub(crate) struct SimulatedCpu {
     /// The value of each register in `FEATURES`.
     features: [u32; FEATURES.len()],
     xsave_bytes: u32,
@@ -45,13 +45,13 @@ pub struct SimulatedCpu {
 
 impl SimulatedCpu {
     /// Returns the CPU that guests observe on this machine.
-    pub fn get() -> &'static Self {
+    pub(crate) fn get() -> &'static Self {
         static CPU: LazyLock<SimulatedCpu> = LazyLock::new(|| SimulatedCpu::new(real_cpuid)); // process-wide: depends only on the hardware
         &CPU
     }
 
     /// Returns `[eax, ebx, ecx, edx]` after a `cpuid` instruction.
-    pub fn cpuid(&self, leaf: u32, subleaf: u32) -> [u32; 4] {
+    pub(crate) fn cpuid(&self, leaf: u32, subleaf: u32) -> [u32; 4] {
         let [ebx, edx, ecx, _] = text_registers(VENDOR, 0);
         let mut registers = match (leaf, subleaf) {
             (0, _) => [0xd, ebx, ecx, edx],
@@ -92,22 +92,22 @@ impl SimulatedCpu {
     }
 
     /// Returns the `AT_HWCAP` entry of the auxiliary vector.
-    pub fn hwcap(&self) -> u64 {
+    pub(crate) fn hwcap(&self) -> u64 {
         self.cpuid(1, 0)[3].into()
     }
 
     /// Returns the `AT_MINSIGSTKSZ` entry of the auxiliary vector.
-    pub fn min_signal_stack_bytes(&self) -> u64 {
+    pub(crate) fn min_signal_stack_bytes(&self) -> u64 {
         SIGNAL_FRAME_BYTES + u64::from(self.xsave_bytes - XSAVE_BYTES)
     }
 
     /// Returns the features of the simulated CPU that the real one lacks.
-    pub fn missing_features(&self) -> Vec<&'static str> {
+    pub(crate) fn missing_features(&self) -> Vec<&'static str> {
         self.feature_names(false)
     }
 
     /// Returns /proc/cpuinfo.
-    pub fn cpuinfo(&self) -> String {
+    pub(crate) fn cpuinfo(&self) -> String {
         format!(
             "processor\t: 0\nvendor_id\t: {VENDOR}\ncpu family\t: 23\nmodel\t\t: 1\nmodel name\t: {MODEL_NAME}\n\
              stepping\t: 2\ncpu MHz\t\t: 1000.000\ncache size\t: 512 KB\nphysical id\t: 0\nsiblings\t: 1\n\
@@ -136,7 +136,7 @@ impl SimulatedCpu {
 
 /// Returns the real CPU's XSAVE components and area size. They cannot be hidden, because `xgetbv`
 /// does not trap and the kernel lays out signal frames.
-pub fn real_xsave_layout() -> String {
+pub(crate) fn real_xsave_layout() -> String {
     let [components, bytes, ..] = real_cpuid(0xd, 0);
     format!("components {components:#x}, {bytes} bytes")
 }

@@ -21,7 +21,7 @@ const FEATURES: [(u32, &str); 11] = [
 ];
 
 /// Returns the simulated value of an entry of the auxiliary vector, if it depends on the CPU.
-pub fn auxv_value(key: u64) -> Option<u64> {
+pub(crate) fn auxv_value(key: u64) -> Option<u64> {
     match key {
         AT_HWCAP => Some(features(true).map(|(bit, _)| 1 << bit).sum()),
         AT_HWCAP2 | AT_HWCAP3 | AT_HWCAP4 => Some(0),
@@ -31,7 +31,7 @@ pub fn auxv_value(key: u64) -> Option<u64> {
 }
 
 /// Returns /proc/cpuinfo. Implementer 0 is reserved for software.
-pub fn cpuinfo() -> String {
+pub(crate) fn cpuinfo() -> String {
     format!(
         "processor\t: 0\nBogoMIPS\t: 2000.00\nFeatures\t: {}\nCPU implementer\t: 0x00\n\
          CPU architecture: 8\nCPU variant\t: 0x0\nCPU part\t: 0x000\nCPU revision\t: 0\n\n",
@@ -40,7 +40,7 @@ pub fn cpuinfo() -> String {
 }
 
 /// Returns the features of the simulated CPU that the real one lacks.
-pub fn missing_features() -> Vec<&'static str> {
+pub(crate) fn missing_features() -> Vec<&'static str> {
     features(false).map(|(_, name)| name).collect()
 }
 

@@ -4,13 +4,13 @@
 mod process;
 mod sysctl;
 
-pub use process::{mountinfo, mounts};
+pub(crate) use process::{mountinfo, mounts};
 
-use crate::{MachineSize, arch, kernel};
+use crate::machine::{MachineSize, arch, kernel};
 
 /// What a guest reads from a /proc file.
 #[derive(Debug, PartialEq, Eq)]
-pub enum ProcContents {
+pub(crate) enum ProcContents {
     Simulated(Vec<u8>),
     /// The real file, which depends only on the guest's own actions.
     Real,
@@ -27,16 +27,16 @@ impl From<String> for ProcContents {
 
 /// The state of a simulated host that /proc reports.
 #[derive(Clone, Copy)]
-pub struct ProcState {
-    pub size: MachineSize,
-    pub uptime_s: u64,
+pub(crate) struct ProcState {
+    pub(crate) size: MachineSize,
+    pub(crate) uptime_s: u64,
     /// Boot time, in seconds since the Unix epoch.
-    pub boot_time_s: u64,
+    pub(crate) boot_time_s: u64,
 }
 
 /// A /proc file, without the pid and tid in its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProcPath<'a> {
+pub(crate) enum ProcPath<'a> {
     System(&'a str),
     /// A file in /proc/PID or /proc/PID/task/TID.
     Process(&'a str),
@@ -46,7 +46,7 @@ pub enum ProcPath<'a> {
 
 impl<'a> ProcPath<'a> {
     /// Parses a path that is relative to /proc and has no symlinks.
-    pub fn parse(path: &'a str) -> Self {
+    pub(crate) fn parse(path: &'a str) -> Self {
         let skip_id = |path: &'a str| {
             path.split_once('/').filter(|(id, _)| id.parse::<u32>().is_ok()).map(|(_, rest)| rest)
         };
@@ -56,7 +56,11 @@ impl<'a> ProcPath<'a> {
     }
 
     /// Returns the file's contents. `real` reads the real file.
-    pub fn contents(self, state: &ProcState, real: impl FnOnce() -> Vec<u8>) -> ProcContents {
+    pub(crate) fn contents(
+        self,
+        state: &ProcState,
+        real: impl FnOnce() -> Vec<u8>,
+    ) -> ProcContents {
         match self {
             Self::System(name) => system_file(name, state),
             Self::Process(name) => process::contents(name, real),

@@ -6,27 +6,27 @@
 //! | [`kernel`] | the kernel's identity and the resource limits |
 //! | [`procfs`], [`sysfs`] | the contents of /proc and /sys, including the cgroup |
 //!
-//! Out of scope: intercepting instructions and syscalls, which `squall-guest` does.
+//! Out of scope: intercepting instructions and syscalls.
 
-pub mod arch;
-pub mod kernel;
-pub mod procfs;
-pub mod sysfs;
+pub(crate) mod arch;
+pub(crate) mod kernel;
+pub(crate) mod procfs;
+pub(crate) mod sysfs;
 
 /// The resource limits of a container, as its programs read them.
 #[derive(Clone, Copy, Debug)]
-pub struct MachineSize {
-    pub memory_bytes: u64,
+pub(crate) struct MachineSize {
+    pub(crate) memory_bytes: u64,
     /// CPU quota in thousandths of a CPU, or `None` for no limit.
-    pub cpu_millis: Option<u64>,
+    pub(crate) cpu_millis: Option<u64>,
     /// Maximum number of processes and threads.
-    pub processes: u32,
+    pub(crate) processes: u32,
 }
 
 impl MachineSize {
     /// Returns the host's memory. As on Docker, it does not shrink with the container's limit. The
     /// JVM ignores a limit that is not below it.
-    pub fn total_bytes(&self) -> u64 {
+    pub(crate) fn total_bytes(&self) -> u64 {
         const DEFAULT_BYTES: u64 = 8 << 30;
         match self.memory_bytes {
             ..=DEFAULT_BYTES => DEFAULT_BYTES,
@@ -36,11 +36,11 @@ impl MachineSize {
 
     /// Returns the container's memory usage. It is constant, because the real one depends on the
     /// kernel.
-    pub fn used_bytes(&self) -> u64 {
+    pub(crate) fn used_bytes(&self) -> u64 {
         self.memory_bytes / 4
     }
 
-    pub fn free_bytes(&self) -> u64 {
+    pub(crate) fn free_bytes(&self) -> u64 {
         self.total_bytes() - self.used_bytes()
     }
 }

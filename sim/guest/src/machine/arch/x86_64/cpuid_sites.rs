@@ -18,7 +18,7 @@ use object::read::elf::{FileHeader, SectionHeader};
 use object::{LittleEndian, ReadCache};
 
 /// The encoding of `cpuid`.
-pub const CPUID: [u8; 2] = [0x0f, 0xa2];
+pub(crate) const CPUID: [u8; 2] = [0x0f, 0xa2];
 
 /// Limits the memory that a malformed file can make us allocate.
 const READ_MAX_BYTES: u64 = 64 << 20;
@@ -26,15 +26,15 @@ const CHUNK_BYTES: u64 = 128 << 10;
 
 /// A `cpuid` instruction in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CpuidSite {
-    pub offset: u64,
+pub(crate) struct CpuidSite {
+    pub(crate) offset: u64,
     /// The bytes at `offset`, to be compared with the mapped code before patching it.
-    pub code: [u8; 8],
+    pub(crate) code: [u8; 8],
 }
 
 /// Returns the verified `cpuid` instructions of a file, in file order. Returns none if it is not an
 /// x86-64 ELF file with section headers.
-pub fn find(file: &File) -> Vec<CpuidSite> {
+pub(crate) fn find(file: &File) -> Vec<CpuidSite> {
     let Some(Sections { code, eh_frame }) = sections(file) else { return Vec::new() };
     let matches: Vec<(&Section, u64)> = code
         .iter()

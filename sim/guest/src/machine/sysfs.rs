@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use crate::MachineSize;
+use crate::machine::MachineSize;
 
 /// The mount point of the cgroup hierarchy.
-pub const CGROUP_DIRECTORY: &str = "/sys/fs/cgroup";
+pub(crate) const CGROUP_DIRECTORY: &str = "/sys/fs/cgroup";
 
 const CPU_PERIOD_US: u64 = 100_000;
 
@@ -39,13 +39,13 @@ const CONSTANT_FILES: [(&str, &str); 23] = [
 ];
 
 /// Returns the `f_type` that statfs(2) reports for a path, if it is in /sys.
-pub fn file_system_magic(path: &Path) -> Option<u64> {
+pub(crate) fn file_system_magic(path: &Path) -> Option<u64> {
     let mounts = [(CGROUP_DIRECTORY, 0x6367_7270), ("/sys", 0x6265_6572)];
     mounts.into_iter().find(|(directory, _)| path.starts_with(directory)).map(|(_, magic)| magic)
 }
 
 /// Returns every file in /sys, as its relative path and its contents.
-pub fn files(size: &MachineSize) -> Vec<(&'static str, String)> {
+pub(crate) fn files(size: &MachineSize) -> Vec<(&'static str, String)> {
     let used = size.used_bytes();
     let quota_us = size.cpu_millis.map(|millis| millis.saturating_mul(CPU_PERIOD_US / 1_000));
     let quota_us = quota_us.map_or("max".to_owned(), |quota_us| quota_us.to_string());
