@@ -100,15 +100,14 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ("squall-openapi", &["squall-yaml"]),
         ("squall-units", &["squall-yaml"]),
         ("squall-disk", &["squall-fault"]),
-        ("squall-rollback", &["squall-disk", "squall-fault"]),
         ("squall-engine", &["squall-disk", "squall-fault", "squall-host"]),
         (
             "squall-guest",
             &[
                 "squall-antithesis",
+                "squall-disk",
                 "squall-fault",
                 "squall-host",
-                "squall-rollback",
                 "squall-tracer",
                 "squall-units",
                 "squall-yaml",

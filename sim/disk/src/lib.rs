@@ -1,20 +1,22 @@
 //! The crash semantics of a file system: which changes are pending, and which of them survive a
 //! power loss. The engine's disk and the files of guests both use it.
 //!
-//! The crate does no I/O and reads no clock. It keeps undo data for each pending change, and a
+//! The model does no I/O and reads no clock. It keeps undo data for each pending change, and a
 //! power loss returns the [`FileEdit`]s that the caller applies to its own storage.
 //!
-//! | type | contents |
+//! | item | contents |
 //! |---|---|
 //! | [`DirtyFile`] | the unsynced changes to one file's contents and size |
 //! | [`MetadataJournal`] | uncommitted metadata changes, which become durable in order |
 //! | [`PendingChanges`] | both together, with ext4's ordering rules and bounded memory |
+//! | [`rollback`] | applies the model to a real directory tree |
 //!
-//! Out of scope: paths, latency, and the storage of the current contents.
+//! Out of scope: latency, and the storage of the current contents.
 
 mod file;
 mod journal;
 mod pending;
+pub mod rollback;
 
 use squall_fault::SeededRandom;
 

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use squall_antithesis::EXECUTABLES;
+use squall_disk::rollback::TreeChange;
 use squall_fault::SeededRandom;
 use squall_fault::disk::FileDamage;
 use squall_host::{Host, pattern};
-use squall_rollback::TreeChange;
 
 use crate::config::Config;
 use crate::filesystem::GuestFiles;

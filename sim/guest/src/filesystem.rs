@@ -1,5 +1,5 @@
-//! A guest's writable layer, which lives as long as the host's disk. `squall-rollback` tracks its
-//! unsynced changes, and reverts some of them on a power loss.
+//! A guest's writable layer, which lives as long as the host's disk. `squall_disk::rollback` tracks
+//! its unsynced changes, and reverts some of them on a power loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::CString;
@@ -13,10 +13,10 @@ use std::sync::atomic::AtomicBool;
 use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount_change, mount_remount, unmount,
 };
+use squall_disk::rollback::{TreeChange, TreeTracker};
 use squall_fault::SeededRandom;
 use squall_host::disk::ExternalStore;
 use squall_host::{Host, Mutex};
-use squall_rollback::{TreeChange, TreeTracker};
 use tokio::sync::mpsc;
 
 use crate::affinity::ReservedCpu;

@@ -9,9 +9,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_disk::WRITEBACK_NS;
+use squall_disk::rollback::TreeChange;
 use squall_fault::SeededRandom;
 use squall_host::Host;
-use squall_rollback::{TreeChange, WRITEBACK_NS};
 
 use crate::filesystem::GuestFiles;
 use crate::safe_open::GuestRoot;

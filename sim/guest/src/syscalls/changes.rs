@@ -1,4 +1,4 @@
-//! Decodes the syscalls that change files, for `squall-rollback`.
+//! Decodes the syscalls that change files, for `squall_disk::rollback`.
 //!
 //! If the host can lose power, a second seccomp filter stops these syscalls. Such a stop takes no
 //! virtual time, is not traced and does not switch threads, so the run is the same without it.
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use rustix::fs::{FileType, OFlags};
-use squall_rollback::TreeChange;
+use squall_disk::rollback::TreeChange;
 
 use super::{SyscallBuffers, bpf_instruction, buffers::moves_offset};
 use crate::safe_open::GuestRoot;

@@ -7,8 +7,8 @@ use std::fs;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
+use squall_disk::rollback::TreeChange;
 use squall_host::disk::ExternalAccess;
-use squall_rollback::TreeChange;
 
 use super::changes::{current_path, open_flags, sync_change, written_fd};
 use super::files::{DiskResult, disk_fd_path, on_disk, submit_to_disk};

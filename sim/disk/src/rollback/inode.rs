@@ -11,18 +11,19 @@ use std::sync::Arc;
 
 use rustix::fs::{Mode, OFlags, ResolveFlags, SeekFrom};
 use rustix::io::Errno;
-use squall_disk::CachedFile;
+
+use crate::CachedFile;
 
 /// An inode of any type.
 #[derive(Clone)]
-pub(crate) struct Inode {
-    pub(crate) fd: Arc<File>,
+pub(super) struct Inode {
+    pub(super) fd: Arc<File>,
     /// The metadata at the time of the lookup.
-    pub(crate) metadata: Metadata,
+    pub(super) metadata: Metadata,
 }
 
 impl Inode {
-    pub(crate) fn open_root(path: &Path) -> io::Result<Self> {
+    pub(super) fn open_root(path: &Path) -> io::Result<Self> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
         Self::new(rustix::fs::open(path, flags, Mode::empty())?.into())
     }
@@ -33,7 +34,7 @@ impl Inode {
 
     /// Looks up a path below this directory. Symlinks are never followed, because a guest controls
     /// them.
-    pub(crate) fn find(&self, path: &Path) -> io::Result<Option<Self>> {
+    pub(super) fn find(&self, path: &Path) -> io::Result<Option<Self>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let resolve = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
         match rustix::fs::openat2(&*self.fd, path, flags, Mode::empty(), resolve) {
@@ -44,13 +45,13 @@ impl Inode {
     }
 
     /// Returns a reference to a regular file that can be used as a [`CachedFile`].
-    pub(crate) fn readable(self) -> io::Result<Self> {
+    pub(super) fn readable(self) -> io::Result<Self> {
         Ok(Self { fd: Arc::new(self.reopen(false)?), ..self })
     }
 
     /// Opens a regular file. A guest can write through an fd to a file whose mode forbids it, and
     /// without root the mode applies to us.
-    pub(crate) fn reopen(&self, is_writable: bool) -> io::Result<File> {
+    pub(super) fn reopen(&self, is_writable: bool) -> io::Result<File> {
         let path = self.proc_path();
         let open = || File::options().read(true).write(is_writable).open(&path);
         match open() {
@@ -66,25 +67,25 @@ impl Inode {
     }
 
     /// Returns a path that refers to the inode even if it has no name.
-    pub(crate) fn proc_path(&self) -> PathBuf {
+    pub(super) fn proc_path(&self) -> PathBuf {
         format!("/proc/self/fd/{}", self.fd.as_raw_fd()).into()
     }
 
-    pub(crate) fn is_file(&self) -> bool {
+    pub(super) fn is_file(&self) -> bool {
         self.metadata.is_file()
     }
 
-    pub(crate) fn is_unlinked(&self) -> bool {
+    pub(super) fn is_unlinked(&self) -> bool {
         self.fd.metadata().is_ok_and(|it| it.nlink() == 0)
     }
 
     /// Returns true for a directory that is not known to be empty.
-    pub(crate) fn has_entries(&self) -> bool {
+    pub(super) fn has_entries(&self) -> bool {
         self.metadata.is_dir()
             && fs::read_dir(self.proc_path()).map_or(true, |mut it| it.next().is_some())
     }
 
-    pub(crate) fn allocated_bytes(&self) -> u64 {
+    pub(super) fn allocated_bytes(&self) -> u64 {
         self.metadata.blocks() * 512
     }
 }

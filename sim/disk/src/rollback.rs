@@ -1,10 +1,10 @@
-//! Applies the crash semantics of `squall-disk` to real files: the upper layer of a guest's
+//! Applies the crash semantics of this crate to real files: the upper layer of a guest's
 //! overlayfs root.
 //!
-//! The caller announces each change just before the kernel executes it. The result of a directory
+//! The caller records each change just before the kernel executes it. The result of a directory
 //! operation is read from the tree at the next call, so the caller does not need to know whether
 //! the syscall succeeded. Whiteouts and copied-up files are ordinary entries of the upper layer.
-//! A change that is not announced survives a power loss.
+//! A change that is not recorded survives a power loss.
 //!
 //! | module | contents |
 //! |---|---|
@@ -21,11 +21,10 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use squall_disk::{CachedFile, PendingChanges};
 use squall_fault::SeededRandom;
 
+use crate::{CachedFile, PendingChanges};
 use inode::Inode;
-pub use squall_disk::WRITEBACK_NS;
 use undo::{EntryChange, TreeRestorer};
 
 /// Maximum size of a tracked memory mapping. Stores cannot be observed, so its contents are copied

@@ -9,30 +9,30 @@ use std::os::unix::fs::{FileExt, MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, CWD, FallocateFlags, FileType, Mode, XattrFlags};
-use squall_disk::{CachedFile, FileEdit};
 
-use crate::inode::Inode;
+use super::inode::Inode;
+use crate::{CachedFile, FileEdit};
 
 /// The attributes that mark an overlayfs directory as opaque, with and without root.
 const OPAQUE_XATTRS: [&str; 2] = ["trusted.overlay.opaque", "user.overlay.opaque"];
 
 /// A directory entry, and the inode that it referred to before an operation.
-pub(crate) struct EntryChange {
-    pub(crate) path: PathBuf,
-    pub(crate) previous: Option<Inode>,
+pub(super) struct EntryChange {
+    pub(super) path: PathBuf,
+    pub(super) previous: Option<Inode>,
 }
 
 /// Reverts directory operations, newest first, so that each finds its paths as it left them.
-pub(crate) struct TreeRestorer {
-    pub(crate) root: Inode,
+pub(super) struct TreeRestorer {
+    pub(super) root: Inode,
     /// Holds the inodes that were moved out of the tree, named by id.
-    pub(crate) scratch: Inode,
+    pub(super) scratch: Inode,
     /// The replacement of each removed inode that was recreated, by the original's id.
-    pub(crate) copies: BTreeMap<u64, Inode>,
+    pub(super) copies: BTreeMap<u64, Inode>,
 }
 
 impl TreeRestorer {
-    pub(crate) fn revert(&mut self, entries: &[EntryChange]) -> io::Result<()> {
+    pub(super) fn revert(&mut self, entries: &[EntryChange]) -> io::Result<()> {
         // Open all parents first, because the operation may have moved one entry to another.
         let mut slots = Vec::new();
         for entry in entries {
@@ -81,7 +81,7 @@ impl TreeRestorer {
 }
 
 /// Applies the edits of a power loss to a regular file.
-pub(crate) fn apply_edits(inode: &Inode, edits: Vec<FileEdit>) -> io::Result<()> {
+pub(super) fn apply_edits(inode: &Inode, edits: Vec<FileEdit>) -> io::Result<()> {
     let file = inode.reopen(true)?;
     for edit in edits {
         match edit {
