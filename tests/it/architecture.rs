@@ -238,6 +238,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             ],
         ),
         ("squall-report", &["squall-record"]),
+        ("squall-sweep", &["squall-explore", "squall-record", "squall-runner", "squall-scenario"]),
         (
             "squall-explore",
             &[

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_explore::RunGenerator;
-use squall_explore::sweep::ChildRunResult;
 use squall_host::Diagnostics;
 use squall_record::{BuildInfo, Replay, RunRecord, Verdict};
 use squall_report::page;
 use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+use squall_sweep::ChildRunResult;
 
 use crate::args::GenerateArgs;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
-use squall_explore::sweep::SeedRange;
 use squall_scenario::file::parse_command;
 use squall_scenario::file::{ComposeSelection, ExecStep};
 use squall_scenario::units;
+use squall_sweep::SeedRange;
 
 /// The options that, together with the files, determine a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]

@@ -1,7 +1,7 @@
 //! Executes runs in parallel child processes with a progress bar, for `squall matrix` and `squall
 //! compare`.
 //!
-//! Out of scope: sweeps, which stream each result as it arrives (`squall_explore::sweep`).
+//! Out of scope: sweeps, which stream each result as it arrives (`squall_sweep`).
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
-use squall_explore::sweep::{SweepOutcome, VerdictCounts};
+use squall_sweep::{SweepOutcome, VerdictCounts};
 
 use crate::exit::{CommandExit, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;

@@ -33,14 +33,14 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::RunGenerator;
 use squall_explore::isolated::ChildLimits;
-use squall_explore::sweep::{
-    self, FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome, SweepSettings,
-    SweepSummary, SweepTally, SweepUpdate,
-};
 use squall_record::untrusted::printable;
 use squall_record::{Implementation, ReplacedContainers};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
+use squall_sweep::{
+    FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome, SweepSettings,
+    SweepSummary, SweepTally, SweepUpdate,
+};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
 use crate::excerpt::reject_project;
@@ -238,7 +238,7 @@ fn run_all(
     let planned = u64::try_from(range.end - range.start).unwrap_or(u64::MAX);
     let interrupt = InterruptSignal::new()?;
     let files = scenarios.iter().map(|scenario| &scenario.file);
-    let labels = files.map(|file| sweep::label(file, args.variant.as_deref()));
+    let labels = files.map(|file| squall_sweep::label(file, args.variant.as_deref()));
     let mut teller = Reporter {
         args,
         output,
@@ -248,7 +248,7 @@ fn run_all(
         sample: ReplaySample::new(args.replay_sample),
         error: None,
     };
-    let execute = |item: &sweep::SweepRun| {
+    let execute = |item: &squall_sweep::SweepRun| {
         let generator = &scenarios[item.scenario].generator;
         explore::child_result(explore::simulate_seed(generator, item.seed, args.explore))
     };
@@ -276,7 +276,14 @@ fn run_all(
     };
     let (ended, replays) = match cluster {
         None => (
-            sweep::run(&grid, range, &settings, Some(interrupt.as_fd()), execute, on_update)?,
+            squall_sweep::run(
+                &grid,
+                range,
+                &settings,
+                Some(interrupt.as_fd()),
+                execute,
+                on_update,
+            )?,
             None,
         ),
         Some(mut cluster) => {
@@ -372,7 +379,7 @@ impl Reporter<'_> {
     fn end(
         mut self,
         planned: u64,
-        ended: sweep::SweepEnding,
+        ended: squall_sweep::SweepEnding,
         replays: Option<SampledReplays>,
         scenarios: &[Scenario],
         programs: &ProgramRegistry,
@@ -383,14 +390,14 @@ impl Reporter<'_> {
         let shard = self.args.shard.to_string();
         let mut summary = self.tally.summary(shard, planned, ended, wall_ms);
         for Scenario { file, fingerprint, .. } in scenarios {
-            let label = sweep::label(file, self.args.variant.as_deref());
+            let label = squall_sweep::label(file, self.args.variant.as_deref());
             summary.fingerprints.insert(label, fingerprint.clone());
         }
-        if ended != sweep::SweepEnding::Interrupted {
+        if ended != squall_sweep::SweepEnding::Interrupted {
             match replays.map_or_else(|| replay::run(self.args, scenarios, self.sample.runs()), Ok)
             {
                 Ok(replays) => summary.replays = replays,
-                Err(_) => summary.ended = sweep::SweepEnding::Interrupted,
+                Err(_) => summary.ended = squall_sweep::SweepEnding::Interrupted,
             }
         }
         let result = match self.error.take() {
@@ -423,7 +430,7 @@ impl Reporter<'_> {
                 return Ok(exit);
             }
         }
-        if self.args.shrink && ended != sweep::SweepEnding::Interrupted {
+        if self.args.shrink && ended != squall_sweep::SweepEnding::Interrupted {
             shrink_all(self.args, &summary, programs);
         }
         Ok(print::exit(&summary))

@@ -1,10 +1,8 @@
-//! Searches for failures across many runs of a scenario: seed sweeps, generated fault schedules and
-//! shrinking.
+//! Searches for failures across many runs of a scenario: generated fault schedules and shrinking.
 //!
 //! | module | contents |
 //! |---|---|
 //! | [`isolated`] | runs work in a forked child with time and memory limits |
-//! | [`sweep`] | runs scenarios with many seeds, in parallel and sharded, and aggregates the results |
 //! | [`mod@generate`] | generates fault schedules from seeds, within a budget |
 //! | [`failpoints`] | generates failpoints from the events that a run had |
 //! | [`commands`] | generates schedules of test commands from seeds |
@@ -24,7 +22,6 @@ mod runs;
 pub mod shrink;
 #[cfg(feature = "proptest")]
 pub mod strategies;
-pub mod sweep;
 
 pub use generate::generate;
 pub use layout::SystemLayout;

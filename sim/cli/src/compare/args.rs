@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use squall_explore::sweep::SeedRange;
 use squall_report::metrics::MetricTolerance;
 use squall_scenario::Scenario;
+use squall_sweep::SeedRange;
 
 use super::significance::SEEDS_MIN;
 use crate::options::duration;

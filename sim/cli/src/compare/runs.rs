@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use squall_explore::RunGenerator;
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
-use squall_explore::sweep::{ChildRunResult, SweepOutcome};
 use squall_record::Summary;
+use squall_sweep::{ChildRunResult, SweepOutcome};
 
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, simulator_error};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use squall_explore::sweep::SeedRange;
+use squall_sweep::SeedRange;
 
 const EXAMPLES: &str = "\
 Columns: the scenario and variant; `requests` and how many were `ok`, `failed` and

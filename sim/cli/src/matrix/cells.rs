@@ -102,7 +102,7 @@ fn range<'a>(values: impl Iterator<Item = &'a i64> + Clone) -> String {
 
 #[cfg(test)]
 mod tests {
-    use squall_explore::sweep::SweepVerdict;
+    use squall_sweep::SweepVerdict;
 
     use super::*;
 

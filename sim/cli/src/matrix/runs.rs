@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
-use squall_explore::sweep::{ChildRunResult, SweepOutcome, SweepVerdict, label};
 use squall_explore::{FailedCheck, RunGenerator};
 use squall_record::{RunRecord, Summary};
 use squall_scenario::{ProgramRegistry, Scenario, file};
+use squall_sweep::{ChildRunResult, SweepOutcome, SweepVerdict, label};
 
 use super::args::MatrixArgs;
 use super::cells::{FIRST, LONGEST};

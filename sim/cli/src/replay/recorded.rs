@@ -5,10 +5,10 @@ use std::path::Path;
 
 use serde::Deserialize;
 use squall_container::values::split_args;
-use squall_explore::sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
 use squall_record::{Origin, PlatformKind, Summary};
 use squall_report::untrusted::one_line;
 use squall_scenario::file::ComposeSelection;
+use squall_sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
 use crate::fingerprint::Fingerprint;

@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use squall_explore::sweep::{SeedRange, SweepShard};
+use squall_sweep::{SeedRange, SweepShard};
 
 use super::cluster::ClusterArgs;
 use crate::options::{ComposeArgs, Format};
@@ -121,7 +121,7 @@ fn percent(text: &str) -> Result<f64, String> {
     squall_scenario::units::percent(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
 }
 
-fn shard(text: &str) -> Result<SweepShard, squall_explore::sweep::GridError> {
+fn shard(text: &str) -> Result<SweepShard, squall_sweep::GridError> {
     let index = std::env::var("JOB_COMPLETION_INDEX").ok();
     SweepShard::parse(text, index.as_deref())
 }

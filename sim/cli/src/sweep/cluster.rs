@@ -48,8 +48,8 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use squall_explore::isolated::PoolEvent;
-use squall_explore::sweep::{
-    self, ReplaySample, RunPool, SampledReplays, SweepEnding, SweepGrid, SweepOutcome, SweepRun,
+use squall_sweep::{
+    ReplaySample, RunPool, SampledReplays, SweepEnding, SweepGrid, SweepOutcome, SweepRun,
     SweepSettings, SweepUpdate,
 };
 
@@ -176,7 +176,8 @@ impl ClusterSweep {
         on_update: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
     ) -> SweepEnding {
         let interrupt = Some(self.interrupt.as_fd());
-        let ended = sweep::run_in(&mut self.pool, grid, range, settings, interrupt, on_update);
+        let ended =
+            squall_sweep::run_in(&mut self.pool, grid, range, settings, interrupt, on_update);
         self.report_error(ended).unwrap_or(SweepEnding::Interrupted)
     }
 

@@ -3,12 +3,10 @@
 
 use std::io::{self, Write};
 
-use squall_explore::sweep::{
-    PropertyTally, SweepEnding, SweepSummary, SweepVerdict, VerdictCounts, label,
-};
 use squall_report::junit::{JunitCase, properties_element, write_suites};
 use squall_report::replay::warning;
 use squall_report::untrusted::printable;
+use squall_sweep::{PropertyTally, SweepEnding, SweepSummary, SweepVerdict, VerdictCounts, label};
 
 use super::{print, properties, replay};
 

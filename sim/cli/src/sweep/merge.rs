@@ -5,9 +5,9 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
 use serde_json::Value;
-use squall_explore::sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTally};
 use squall_host::{Diagnostic, Origin};
 use squall_report::untrusted::printable;
+use squall_sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTally};
 
 use super::args::SweepArgs;
 use super::print;

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
-use squall_explore::sweep::{
-    ExampleSeed, FindingKind, PropertyTally, SweepEnding, SweepOutcome, SweepSummary, label,
-};
 use squall_record::RunRecord;
 use squall_report::page::NamedRun;
 use squall_report::page::sweep::{
     self, FailureCause, PropertyRow, ScenarioRow, SeedLink, SweepOverview,
+};
+use squall_sweep::{
+    ExampleSeed, FindingKind, PropertyTally, SweepEnding, SweepOutcome, SweepSummary, label,
 };
 
 use super::args::SweepArgs;

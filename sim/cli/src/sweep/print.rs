@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use anstyle::{AnsiColor, Style};
 use serde_json::json;
-use squall_explore::sweep::{
-    AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
-    SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
-};
 use squall_report::page::sweep::run_count;
 use squall_report::replay::{checked, warning};
 use squall_report::text::TextTable;
 use squall_report::untrusted::{one_line, printable};
+use squall_sweep::{
+    AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
+    SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
+};
 
 use super::progress::per_minute;
 use super::properties;
@@ -332,7 +332,7 @@ fn style(verdict: SweepVerdict) -> Style {
 
 #[cfg(test)]
 mod tests {
-    use squall_explore::sweep::SweepTally;
+    use squall_sweep::SweepTally;
 
     use super::*;
 

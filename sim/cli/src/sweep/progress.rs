@@ -5,7 +5,7 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use squall_explore::sweep::VerdictCounts;
+use squall_sweep::VerdictCounts;
 
 use crate::exit::print_stderr;
 

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use anstyle::Style;
-use squall_explore::sweep::{ExampleSeed, PropertyTally, SweepSummary};
 use squall_record::PropertyKind;
 use squall_report::page::sweep::{run_count, share};
 use squall_report::text::TextTable;
 use squall_report::untrusted::one_line;
+use squall_sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
 use super::print::{BAD, GOOD, OPEN, QUIET, STRONG};
 use crate::explore::command;

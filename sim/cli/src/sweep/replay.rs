@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use squall_explore::isolated::ChildLimits;
-use squall_explore::sweep::{DivergedRun, SampledReplays, SweepOutcome, SweepSummary, label};
 use squall_report::page::sweep::run_count;
 use squall_report::untrusted::printable;
+use squall_sweep::{DivergedRun, SampledReplays, SweepOutcome, SweepSummary, label};
 
 use super::Scenario;
 use super::args::SweepArgs;

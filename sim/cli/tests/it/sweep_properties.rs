@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_explore::isolated::ChildOutcome;
-use squall_explore::sweep::{ChildRunResult, SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_sweep::{ChildRunResult, SweepEnding, SweepOutcome, SweepSummary, SweepTally};
 
 use crate::common::{self, out, squall};
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use squall_explore::isolated::{ChildOutcome, PoolEvent};
-use squall_explore::sweep::{ChildRunResult, RunEvent, RunPool, SweepRun};
+use squall_sweep::{ChildRunResult, RunEvent, RunPool, SweepRun};
 
 use super::connection::Connection;
 use super::environment::Expected;

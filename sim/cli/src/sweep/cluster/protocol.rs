@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::isolated::ChildOutcome;
-use squall_explore::sweep::ChildRunResult;
+use squall_sweep::ChildRunResult;
 
 use crate::fingerprint::Fingerprint;
 

@@ -4,9 +4,9 @@
 use serde::{Deserialize, Serialize};
 use squall_scenario::file::KnownFailure;
 
-use super::confidence::FailureRateInterval;
-use super::outcome::ChildRunResult;
-use crate::isolated::ChildOutcome;
+use crate::confidence::FailureRateInterval;
+use crate::outcome::ChildRunResult;
+use squall_explore::isolated::ChildOutcome;
 
 /// A scenario's `allow_failure` setting. It is copied into each outcome that it covers, so that
 /// merging sweep results does not need the scenario file.

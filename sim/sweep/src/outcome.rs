@@ -8,10 +8,10 @@ use squall_record::{FailedCheck, ReplacedContainers, Summary};
 use squall_runner::RunError;
 use squall_scenario::file::ComposeSelection;
 
-use super::allowance::FailureAllowance;
-use super::distribution::run_metrics;
-use super::property::{SweepProperty, run_properties};
-use crate::isolated::{ChildFailure, ChildOutcome};
+use crate::allowance::FailureAllowance;
+use crate::distribution::run_metrics;
+use crate::property::{SweepProperty, run_properties};
+use squall_explore::isolated::{ChildFailure, ChildOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -238,7 +238,7 @@ pub fn label(file: &str, variant: Option<&str>) -> String {
 }
 
 /// Returns true if this result stops an `--until-failure` sweep.
-pub(super) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
+pub(crate) fn is_failure(ended: &ChildOutcome<ChildRunResult>) -> bool {
     match ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
             sweep_verdict(summary) == SweepVerdict::Failed

@@ -72,7 +72,7 @@ fn histogram(sorted: &[f64], min: f64, max: f64) -> Vec<HistogramBin> {
 
 /// Returns a run's metrics: invariant counters as `INVARIANT.METRIC`, and `longest_outage_ms.PHASE`
 /// for each phase with requests.
-pub(super) fn run_metrics(summary: &Summary) -> BTreeMap<String, f64> {
+pub(crate) fn run_metrics(summary: &Summary) -> BTreeMap<String, f64> {
     let invariants = summary.invariants.iter().flat_map(|invariant| {
         let metrics = invariant.metrics.iter();
         metrics.map(|(name, value)| (format!("{}.{name}", invariant.name), *value as f64))

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use squall_record::{PropertyKind, Summary};
 use squall_scenario::file::ComposeSelection;
 
-use super::outcome::{SweepOutcome, label};
+use crate::outcome::{SweepOutcome, label};
 
 /// The result of a property in one run. A later variant takes precedence if a run has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,7 +83,7 @@ impl PropertyTally {
         self.failed + self.inconclusive + self.unmet == 0
     }
 
-    pub(super) fn new(outcome: &SweepOutcome, name: &str, kind: PropertyKind) -> Self {
+    pub(crate) fn new(outcome: &SweepOutcome, name: &str, kind: PropertyKind) -> Self {
         Self {
             file: outcome.file.clone(),
             variant: outcome.variant.clone(),
@@ -102,7 +102,7 @@ impl PropertyTally {
     }
 
     /// Counts one run. The result does not depend on the order of the runs.
-    pub(super) fn add(&mut self, outcome: &SweepOutcome, property: &SweepProperty) {
+    pub(crate) fn add(&mut self, outcome: &SweepOutcome, property: &SweepProperty) {
         self.kind = self.kind.min(property.kind);
         self.location = self.location.take().into_iter().chain(property.location.clone()).min();
         let example = ExampleSeed { seed: outcome.seed, explored: outcome.explored };
@@ -122,13 +122,13 @@ impl PropertyTally {
     }
 
     /// Returns a key that sorts the worst property first.
-    pub(super) fn severity(&self) -> impl Ord + use<> {
+    pub(crate) fn severity(&self) -> impl Ord + use<> {
         Reverse((self.failed, self.is_never_satisfied(), self.inconclusive, self.unmet))
     }
 }
 
 /// Returns the properties of a run by name.
-pub(super) fn run_properties(summary: &Summary) -> BTreeMap<String, SweepProperty> {
+pub(crate) fn run_properties(summary: &Summary) -> BTreeMap<String, SweepProperty> {
     let checked = summary.invariants.iter().filter_map(|one| {
         let property = one.property.as_ref()?;
         let result = match one.passed.filter(|_| summary.unsupported.is_empty()) {

@@ -4,8 +4,8 @@ use std::num::NonZeroUsize;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use super::{ChildRunResult, SweepRun};
-use crate::isolated::{ChildPool, ForkError, PoolEvent};
+use crate::{ChildRunResult, SweepRun};
+use squall_explore::isolated::{ChildPool, ForkError, PoolEvent};
 
 /// An event of a [`RunPool`]. The key of an ended run is its number and its real duration.
 pub type RunEvent = PoolEvent<(u128, Duration), ChildRunResult>;
@@ -32,10 +32,10 @@ pub trait RunPool {
 }
 
 /// Executes each run in a child process.
-pub(super) struct LocalPool<F> {
-    pub(super) children: ChildPool<(u128, Instant), ChildRunResult>,
-    pub(super) jobs: NonZeroUsize,
-    pub(super) execute: F,
+pub(crate) struct LocalPool<F> {
+    pub(crate) children: ChildPool<(u128, Instant), ChildRunResult>,
+    pub(crate) jobs: NonZeroUsize,
+    pub(crate) execute: F,
 }
 
 impl<F: Fn(&SweepRun) -> ChildRunResult> RunPool for LocalPool<F> {

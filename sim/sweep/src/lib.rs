@@ -34,8 +34,8 @@ use std::ops::{ControlFlow, Range};
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use crate::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
 use pool::LocalPool;
+use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
 
 pub use allowance::{AllowedRuns, FailureAllowance};
 pub use confidence::FailureRateInterval;

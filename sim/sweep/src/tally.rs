@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use squall_record::ReplacedContainers;
 use squall_scenario::file::ComposeSelection;
 
-use super::allowance::AllowedRuns;
-use super::distribution::MetricDistribution;
-use super::grid::SweepShard;
-use super::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
-use super::property::PropertyTally;
-use super::replay::SampledReplays;
+use crate::allowance::AllowedRuns;
+use crate::distribution::MetricDistribution;
+use crate::grid::SweepShard;
+use crate::outcome::{FindingKind, SweepOutcome, SweepVerdict, label};
+use crate::property::PropertyTally;
+use crate::replay::SampledReplays;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use squall_scenario::file::ComposeSelection;
 
-use super::outcome::{SweepOutcome, SweepVerdict};
+use crate::outcome::{SweepOutcome, SweepVerdict};
 
 /// The number of runs of a scenario from which at least one is sampled.
 const RUNS_MIN: u64 = 10;
