@@ -238,7 +238,33 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             ],
         ),
         ("squall-report", &["squall-record"]),
-        ("squall-sweep", &["squall-explore", "squall-record", "squall-runner", "squall-scenario"]),
+        (
+            "squall-sweep",
+            &[
+                "squall-explore",
+                "squall-record",
+                "squall-runner",
+                "squall-scenario",
+                "squall-testbed",
+            ],
+        ),
+        (
+            "squall-testbed",
+            &[
+                "squall-compose",
+                "squall-container",
+                "squall-discovery",
+                "squall-explore",
+                "squall-host",
+                "squall-image",
+                "squall-platform-simulated",
+                "squall-record",
+                "squall-runner",
+                "squall-scenario",
+                "squall-service",
+                "squall-yaml",
+            ],
+        ),
         (
             "squall-explore",
             &[

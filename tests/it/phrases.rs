@@ -15,7 +15,7 @@ const BANNED: &[(&str, &str)] = &[
     ("story|stories", "scenario"),
     ("director", "runner"),
     ("worlds?|the real stack", "platform, Docker or Kubernetes"),
-    ("testbed", "simulator"),
+    ("broken testbed", "simulator error"),
     ("judge[sd]?|judging|judge?ments?", "check, result"),
     ("shows nothing|nothing shown", "inconclusive"),
     ("figures?", "metric"),

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use squall_testbed::Selection;
+use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
 use crate::init::InitArgs;
 use crate::matrix::args::MatrixArgs;
-use crate::options::{Format, RunSelection, duration};
+use crate::options::{Format, duration};
 use crate::output::OutputArgs;
 use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun, ReplayArgs};
@@ -146,6 +148,18 @@ impl CliCommand {
         )
     }
 
+    pub(crate) fn pull_mode(&self) -> PullMode {
+        match self {
+            _ if !self.may_build() => PullMode::Disabled,
+            Self::Run(run)
+                if run.expected.is_some() || run.expect_trace.is_some() || run.parent.is_some() =>
+            {
+                PullMode::MissingOnly
+            }
+            _ => PullMode::Enabled,
+        }
+    }
+
     /// Returns true if the command simulates containers or removes their files.
     pub(crate) fn has_containers(&self) -> bool {
         match self {
@@ -183,7 +197,10 @@ pub(crate) struct RunArgs {
     #[arg(value_name = "FILE", value_parser = scenarios::resolve)]
     pub(crate) file: ResolvedFile,
     #[command(flatten)]
-    pub(crate) selection: RunSelection,
+    pub(crate) selection: Selection,
+    /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
+    #[arg(long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
     /// The platform to run on
@@ -245,12 +262,8 @@ pub(crate) struct GenerateArgs {
     /// A scenario with `explore` or a test template
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
-    /// Use this variant of the scenario
-    #[arg(long, value_name = "NAME")]
-    pub(crate) variant: Option<String>,
-    /// Run a command in a service as the workload, such as 'tests: pytest -x'
-    #[arg(long, value_name = "SERVICE: COMMAND", value_parser = crate::options::test)]
-    pub(crate) test: Option<String>,
+    #[command(flatten)]
+    pub(crate) selection: Selection,
     /// The seed to generate faults and test commands from
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
@@ -262,7 +275,10 @@ pub(crate) struct ShrinkArgs {
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
     #[command(flatten)]
-    pub(crate) selection: RunSelection,
+    pub(crate) selection: Selection,
+    /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
+    #[arg(long, value_name = "N")]
+    pub(crate) seed: Option<u64>,
     /// The output file [default: NAME-shrunk.yaml next to FILE]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,

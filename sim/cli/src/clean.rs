@@ -1,8 +1,10 @@
 //! `squall clean`: removes Docker and Kubernetes resources left behind by killed runs and sweeps.
 
+use squall_image::Cleaned;
 use squall_platform_kubernetes::ClusterContext;
+use squall_testbed::images;
 
-use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
+use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr, setup_error};
 use crate::{docker, sweep};
 
 pub(crate) fn clean(context: Option<&str>) -> CommandResult {
@@ -46,6 +48,17 @@ fn print_reports<const N: usize>(
     }
     if is_clean {
         print_stderr("nothing to remove");
+    }
+    Ok(CommandExit::Passed)
+}
+
+/// Runs `squall clean --images`, which removes the unpacked images.
+pub(crate) fn images() -> CommandResult {
+    let Cleaned { freed_bytes, in_use } =
+        images::store().and_then(|it| it.clean()).map_err(setup_error)?;
+    print_stderr(format_args!("removed: unpacked images, {} MB", freed_bytes / 1_000_000));
+    for image in in_use {
+        print_stderr(format_args!("kept: {image}, which is in use"));
     }
     Ok(CommandExit::Passed)
 }

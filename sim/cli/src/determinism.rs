@@ -63,7 +63,7 @@ fn start(args: &RunArgs, seed: u64, trace: &File) -> io::Result<Child> {
     Command::new(std::env::current_exe()?)
         .arg("run")
         .arg(&args.file.path)
-        .args(explore::options(&args.selection.with_seed(seed)))
+        .args(explore::options(&args.selection, Some(seed)))
         .args(["--parent", &std::process::id().to_string()])
         // The child gets the trace file as its stdin, which it does not otherwise use.
         .args(["--format", "json", "--trace", "/proc/self/fd/0"])

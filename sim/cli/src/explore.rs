@@ -12,22 +12,23 @@ use squall_runner::{RunError, RunOptions};
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 use squall_sweep::ChildRunResult;
+use squall_testbed::Selection;
 
 use crate::args::GenerateArgs;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::open;
-use crate::options::RunSelection;
 
 /// The default seed.
 pub(crate) const SEED: u64 = 1;
 
 /// Runs `squall generate`.
 pub(crate) fn generate(args: &GenerateArgs, programs: &ProgramRegistry) -> CommandResult {
-    let mut selection = RunSelection::new(&args.variant, args.seed, true).with_test(&args.test);
+    let mut selection = Selection { explore: true, ..args.selection.clone() };
     let generator = open::simulated(&args.file, &selection, programs)
         .map_err(|error| error.print(&args.file, programs))?;
     selection.explore = generator.has_budget() || generator.harness().templates.is_empty();
-    let (plan, seed) = open::select(&generator, &selection).map_err(reject_input)?;
+    let (plan, seed) =
+        open::select(&generator, &selection, Some(args.seed)).map_err(reject_input)?;
     generator.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
     print_scenario(&args.file, &selection, &plan, seed)
 }
@@ -35,7 +36,7 @@ pub(crate) fn generate(args: &GenerateArgs, programs: &ProgramRegistry) -> Comma
 /// Prints a standalone scenario that reproduces the selected run.
 fn print_scenario(
     path: &Path,
-    chance: &RunSelection,
+    selection: &Selection,
     plan: &ScenarioPlan,
     seed: u64,
 ) -> CommandResult {
@@ -46,8 +47,8 @@ fn print_scenario(
     scenario.expected_failures.clear();
     scenario.allow_failure = None;
     let file = path.display();
-    let command = command("run", path, chance);
-    let from = if chance.explore {
+    let command = command("run", path, selection, Some(seed));
+    let from = if selection.explore {
         format!("Generated with seed {seed} from {file}")
     } else {
         format!("From {file}")
@@ -61,12 +62,13 @@ fn print_scenario(
 /// Returns the plan and the seed of the selected run in the simulation. Prints any errors.
 pub(crate) fn open(
     file: &Path,
-    chance: &RunSelection,
+    selection: &Selection,
+    seed: Option<u64>,
     programs: &ProgramRegistry,
 ) -> Result<(ScenarioPlan, u64), CommandExit> {
     let generator =
-        open::simulated(file, chance, programs).map_err(|error| error.print(file, programs))?;
-    open::select(&generator, chance).map_err(reject_input)
+        open::simulated(file, selection, programs).map_err(|error| error.print(file, programs))?;
+    open::select(&generator, selection, seed).map_err(reject_input)
 }
 
 /// Plans a scenario, resolving its paths relative to `file`.
@@ -151,13 +153,13 @@ pub(crate) fn file_stem(name: &str, variant: Option<&str>) -> String {
 
 /// Returns the `squall` command line that runs the subcommand `what` with this file and run
 /// selection.
-pub(crate) fn command(what: &str, file: &Path, chance: &RunSelection) -> String {
-    replay(file, chance).command(what)
+pub(crate) fn command(what: &str, file: &Path, selection: &Selection, seed: Option<u64>) -> String {
+    replay(file, selection, seed).command(what)
 }
 
 /// Returns the program and arguments that reproduce this run.
-pub(crate) fn replay(file: &Path, chance: &RunSelection) -> Replay {
-    let words = std::iter::once(file.display().to_string()).chain(options(chance));
+pub(crate) fn replay(file: &Path, selection: &Selection, seed: Option<u64>) -> Replay {
+    let words = std::iter::once(file.display().to_string()).chain(options(selection, seed));
     // Use `argv[0]`, which is `squall` or the name of a custom binary.
     let path = std::env::args_os().next().map(PathBuf::from);
     let name = path.as_deref().and_then(Path::file_name);
@@ -176,30 +178,9 @@ pub(crate) fn quote(word: String) -> String {
 }
 
 /// Converts a run selection back to command-line options.
-pub(crate) fn options(chance: &RunSelection) -> Vec<String> {
-    let mut options = Vec::new();
-    for file in &chance.compose.files {
-        options.extend(["-f".to_owned(), file.clone()]);
-    }
-    for profile in &chance.compose.profiles {
-        options.extend(["--profile".to_owned(), profile.clone()]);
-    }
-    if let Some(program) = &chance.default_program {
-        options.extend(["--default-program".to_owned(), program.clone()]);
-    }
-    for name in &chance.real {
-        options.extend(["--real".to_owned(), name.clone()]);
-    }
-    if let Some(variant) = &chance.variant {
-        options.extend(["--variant".to_owned(), variant.clone()]);
-    }
-    if let Some(test) = &chance.test {
-        options.extend(["--test".to_owned(), test.clone()]);
-    }
-    if chance.explore {
-        options.push("--explore".to_owned());
-    }
-    if let Some(seed) = chance.seed {
+pub(crate) fn options(selection: &Selection, seed: Option<u64>) -> Vec<String> {
+    let mut options = selection.to_args();
+    if let Some(seed) = seed {
         options.extend(["--seed".to_owned(), seed.to_string()]);
     }
     options.extend(crate::permissions::options());

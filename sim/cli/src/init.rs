@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use squall_scenario::file::SystemSpec;
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario};
+use squall_testbed::Selection;
 
 use crate::discovery::DefaultScenario;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
 use crate::open::{self, OpenError};
-use crate::options::RunSelection;
 use crate::{explore, files, relocate, scenarios};
 
 const DEFAULT_NAME: &str = "scenario.yaml";
@@ -48,7 +48,7 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
             path.display()
         )));
     }
-    let generator = open::planned(file, &RunSelection::default(), programs)
+    let generator = open::planned(file, &Selection::default(), programs)
         .map_err(reject_project(file, programs))?;
     let plan = generator.base();
     if !plan.scenario.is_generated() {
@@ -84,7 +84,7 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
     };
     files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = explore::command("run", path, &RunSelection::default());
+    let command = explore::command("run", path, &Selection::default(), None);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
     Ok(exit)
 }

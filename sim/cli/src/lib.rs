@@ -24,7 +24,7 @@
 //! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
 //! | `history` | `squall report --history` |
-//! | `images` | image lookup; `squall clean --images` |
+//! | `terminal` | the progress output of a testbed |
 //! | `manual` | `squall completions`, `squall man` |
 //! | `options` | options shared by several commands |
 //! | `permissions` | `--allow-path`, `--allow-env`, `--no-build`, `--pull` |
@@ -61,7 +61,6 @@ mod explore;
 mod files;
 mod fingerprint;
 mod history;
-mod images;
 mod init;
 mod input;
 mod interrupt;
@@ -84,6 +83,7 @@ mod shell;
 mod shrink;
 mod stdin;
 mod sweep;
+mod terminal;
 mod text_stdout;
 mod usage;
 mod validate;
@@ -93,7 +93,8 @@ use std::ffi::OsString;
 use std::io::Write;
 
 use squall_host::launch::ProgramLoader;
-use squall_scenario::{ProgramRegistry, file};
+use squall_scenario::{ImageLookup, ProgramRegistry, file};
+use squall_testbed::images;
 
 use crate::args::{CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
@@ -161,8 +162,9 @@ impl Cli {
         }
         self.programs.permissions = args.permissions.into();
         self.programs.permissions.forbids_builds |= !args.command.may_build();
-        let pulls = images::PullMode::for_command(&args.command);
-        self.programs.images = Some(images::finder(self.programs.permissions.clone(), pulls));
+        let (permissions, pulls) = (self.programs.permissions.clone(), args.command.pull_mode());
+        self.programs.images =
+            Some(ImageLookup::new(images::lookup(permissions, pulls, terminal::frontend())));
         if args.command.has_containers() {
             squall_platform_simulated::become_root();
         }
@@ -183,7 +185,7 @@ impl Cli {
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),
             CliCommand::Report(args) => report::report(&args),
-            CliCommand::Clean { images: true, .. } => images::clean(),
+            CliCommand::Clean { images: true, .. } => clean::images(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
             CliCommand::List { directory } => scenarios::list(&directory),
             CliCommand::Outages { .. } => outages::list(),

@@ -64,7 +64,7 @@ fn check_expected(rows: &[TableRow]) -> CommandExit {
             print_stderr(format_args!(
                 "unexpected result: {}: {contradiction}\n  replay: {}",
                 row.label(),
-                explore::command("run", &row.file, &row.selection(run.seed))
+                explore::command("run", &row.file, &row.selection(), Some(run.seed))
             ));
         }
     }

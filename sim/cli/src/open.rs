@@ -13,13 +13,12 @@ use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventCounts, EventCountsSink};
 use squall_scenario::file::ScenarioProgram;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
+use squall_testbed::{Selection, images, test_workload};
 
 use crate::discovery::{self, DefaultScenario};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, simulator_error};
 use crate::explore::{self, SEED};
-use crate::images;
-use crate::options::{RunSelection, test_workload};
 
 /// Limits of the runs that precede the real one.
 pub(crate) const BASELINE_LIMITS: ChildLimits =
@@ -58,7 +57,7 @@ impl OpenError {
 /// Opens a scenario without running anything. A default scenario has no clients and no faults.
 pub(crate) fn planned(
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
     programs: &ProgramRegistry,
 ) -> Result<RunGenerator, Diagnostics> {
     generator(explore::plan_scenario(read(file, selection, programs)?, file, programs)?)
@@ -67,7 +66,7 @@ pub(crate) fn planned(
 /// Opens a scenario for the simulation.
 pub(crate) fn simulated(
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
     programs: &ProgramRegistry,
 ) -> Result<RunGenerator, OpenError> {
     let mut generator = planned(file, selection, programs)?;
@@ -85,7 +84,7 @@ pub(crate) fn simulated(
 /// Opens a scenario for Docker or Kubernetes. `programs` is the registry of the simulation.
 pub(crate) fn real(
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
     programs: &ProgramRegistry,
 ) -> Result<RunGenerator, OpenError> {
     let mut real = ProgramRegistry::for_real_platform();
@@ -95,8 +94,11 @@ pub(crate) fn real(
         let plan = explore::plan_scenario(scenario.clone(), file, &real)?;
         // The platform obtains its own images. Local copies are needed only to find the harness.
         let mut with_images = real.clone();
-        with_images.images =
-            Some(images::finder(real.permissions.clone(), images::PullMode::Disabled));
+        with_images.images = Some(squall_scenario::ImageLookup::new(images::lookup(
+            real.permissions.clone(),
+            images::PullMode::Disabled,
+            crate::terminal::frontend(),
+        )));
         let with_images = explore::plan_scenario(scenario.clone(), file, &with_images)?;
         RunGenerator::new(plan, TestHarness::discover(&with_images)?)
     };
@@ -130,7 +132,7 @@ pub(crate) fn real(
 /// Reads a scenario, and completes a default scenario by discovery.
 pub(crate) fn scenario(
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
     programs: &ProgramRegistry,
 ) -> Result<Scenario, OpenError> {
     let scenario = read(file, selection, programs)?;
@@ -153,7 +155,8 @@ pub(crate) fn generator(plan: ScenarioPlan) -> Result<RunGenerator, Diagnostics>
 /// Returns the plan and the seed of the selected run.
 pub(crate) fn select(
     generator: &RunGenerator,
-    selection: &RunSelection,
+    selection: &Selection,
+    seed: Option<u64>,
 ) -> Result<(ScenarioPlan, u64), Diagnostics> {
     let scenario = &generator.base().scenario;
     if selection.explore && !generator.has_budget() {
@@ -162,19 +165,25 @@ pub(crate) fn select(
         let help = "add the faults and their targets to a phase: `explore: {faults: [kill], services: [NAME]}`";
         return Err(problem.help(help).into());
     }
-    let seed = selection.seed.or(scenario.seed).unwrap_or(SEED);
+    let seed = seed.or(scenario.seed).unwrap_or(SEED);
     Ok((generator.plan(seed, selection.explore).map(Cow::into_owned)?, seed))
 }
 
 fn read(
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
     programs: &ProgramRegistry,
 ) -> Result<Scenario, Diagnostics> {
     let variant = selection.variant.as_deref();
     crate::record::reject_as_scenario(file)?;
-    let mut scenario =
-        programs.open_scenario_with(file, variant, &selection.compose.selection())?;
+    let mut scenario = programs.open_scenario_with(
+        file,
+        variant,
+        &squall_scenario::file::ComposeSelection {
+            files: selection.files.clone(),
+            profiles: selection.profiles.clone(),
+        },
+    )?;
     if let Some(program) = &selection.default_program {
         scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
     }
@@ -201,11 +210,12 @@ fn read(
 fn run_baseline(
     generator: &RunGenerator,
     file: &Path,
-    selection: &RunSelection,
+    selection: &Selection,
 ) -> Result<(RunRecord, EventCounts), Diagnostics> {
     let plan = generator.plan(BASELINE_SEED, false)?;
-    let selection = RunSelection { explore: false, ..selection.with_seed(BASELINE_SEED) };
-    let replay = format!("replay: {}", explore::command("run", file, &selection));
+    let selection = Selection { explore: false, ..selection.clone() };
+    let replay =
+        format!("replay: {}", explore::command("run", file, &selection, Some(BASELINE_SEED)));
     let outcome = isolated::run(&BASELINE_LIMITS, || {
         let event_counts = generator.has_failpoints().then(EventCountsSink::default);
         let options = RunOptions { seed: BASELINE_SEED, event_counts, ..RunOptions::default() };

@@ -10,10 +10,10 @@ use squall_host::Diagnostic;
 use squall_image::ImageStore;
 use squall_report::text::TextTable;
 use squall_scenario::file;
+use squall_testbed::images::NO_PULL_FILE;
 use squall_yaml::suggestion;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, reject_input};
-use crate::images::NO_PULL_FILE;
 
 /// The embedded outage scenarios. `outages` is a symlink to `examples/outages`, so that the
 /// published crate contains the files.

@@ -1,7 +1,7 @@
 //! `squall replay` and `--expect-trace`: checks that a run reproduces an earlier one.
 //!
 //! A record is untrusted. It selects a scenario file below the current directory or its own, and
-//! the options of [`RunSelection`], `--no-build` and `--pull never`. All other options come from the
+//! the options of [`Selection`], `--no-build` and `--pull never`. All other options come from the
 //! command line.
 
 mod recorded;
@@ -12,12 +12,12 @@ use squall_container::PullPolicy;
 use squall_record::Summary;
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
+use squall_testbed::Selection;
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{CommandExit, bad_input, print_stderr};
 use crate::explore;
 use crate::fingerprint::{self, Fingerprint};
-use crate::options::{ComposeArgs, RunSelection};
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
 
@@ -65,6 +65,7 @@ pub(crate) struct ReplayArgs {
 /// What a record says about the run that is replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct ExpectedRun {
+    pub(crate) seed: u64,
     trace_hash: String,
     /// The verdict, as [`Verdict::as_str`](squall_record::Verdict::as_str) returns it.
     verdict: &'static str,
@@ -87,33 +88,31 @@ pub(crate) fn run_args(
     {
         return Err(bad_input(RECORDED_OPTIONS));
     }
-    let (path, selection, expected) = open(&run.file.path, &run.selection, scenario, permissions)?;
-    let command = one_line(&explore::command("run", &path, &selection), TEXT_CHARS_MAX);
+    let (path, selection, expected) =
+        open(&run.file.path, &run.selection, run.seed, scenario, permissions)?;
+    let seed = Some(expected.seed);
+    let command = one_line(&explore::command("run", &path, &selection, seed), TEXT_CHARS_MAX);
     let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
-    Ok(RunArgs { file, selection, expected: Some(expected), ..run })
+    Ok(RunArgs { file, selection, seed, expected: Some(expected), ..run })
 }
 
 /// Returns the scenario file, the options and the result of a recorded run. Prints any error.
 /// Adds a recorded `--no-build` to `permissions`.
 pub(crate) fn open(
     record: &Path,
-    given: &RunSelection,
+    given: &Selection,
+    seed: Option<u64>,
     scenario: Option<PathBuf>,
     permissions: &mut PermissionArgs,
-) -> Result<(PathBuf, RunSelection, ExpectedRun), CommandExit> {
-    // Only these two select a run in a sweep's results.
-    if *given
-        != (RunSelection {
-            seed: given.seed,
-            ..RunSelection::from_variant(given.variant.as_deref())
-        })
-    {
+) -> Result<(PathBuf, Selection, ExpectedRun), CommandExit> {
+    // Only the variant and the seed select a run in a sweep's results.
+    if *given != Selection::from_variant(given.variant.as_deref()) {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
-    let recorded = recorded::read(record, given, scenario.as_deref()).map_err(reject)?;
+    let recorded = recorded::read(record, given, seed, scenario.as_deref()).map_err(reject)?;
     let path = scenario.map_or_else(|| locate(&recorded.file, record), Ok).map_err(reject)?;
-    let files = recorded.compose.files.iter().map(|file| match locate(file, record) {
+    let files = recorded.selection.files.iter().map(|file| match locate(file, record) {
         Ok(path) => Ok(path.display().to_string()),
         Err(_) => Err(reject(format!(
             "the file `{}` is not below the current directory or the record's",
@@ -123,16 +122,7 @@ pub(crate) fn open(
     let files = files.collect::<Result<_, _>>()?;
     permissions.no_build |= recorded.forbids_builds;
     permissions.pull = permissions.pull.or(recorded.forbids_pulls.then_some(PullPolicy::Never));
-    let selection = RunSelection {
-        variant: recorded.variant,
-        default_program: recorded.default_program,
-        real: recorded.real,
-        seed: Some(recorded.seed),
-        explore: recorded.explore,
-        test: recorded.test,
-        compose: ComposeArgs { files, profiles: recorded.compose.profiles },
-    };
-    Ok((path, selection, recorded.expected))
+    Ok((path, Selection { files, ..recorded.selection }, recorded.expected))
 }
 
 /// Validates the value of `--expect-trace`.
@@ -191,7 +181,7 @@ pub(crate) fn check_run(
         print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
     }
     if differences.is_empty() {
-        let command = explore::command("run", &args.file.path, &args.selection);
+        let command = explore::command("run", &args.file.path, &args.selection, args.seed);
         print_stderr(format_args!(
             "  the fingerprint is unchanged, but a change to a secret or a short file can go \
              undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",

@@ -58,7 +58,8 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         }
         generator => generator.map_err(|error| error.print(file, programs))?,
     };
-    let (plan, seed) = open::select(&generator, &args.selection).map_err(reject_input)?;
+    let (plan, seed) =
+        open::select(&generator, &args.selection, args.seed).map_err(reject_input)?;
     if let Some(host) = &args.shell {
         plan.check_machine(host).map_err(reject_input)?;
     }
@@ -108,7 +109,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     check(&record)?;
     let summary = record.summary;
     // Point out an outdated `expected`, for example after the failure has been fixed.
-    let is_as_is = args.selection.seed.is_none() && !args.selection.explore;
+    let is_as_is = args.seed.is_none() && !args.selection.explore;
     if is_as_is
         && plan.scenario.verdict != Verdict::Passed
         && let Some(contradiction) = plan.scenario.expected_mismatch(&summary)
@@ -125,7 +126,7 @@ fn print_no_baseline(
     programs: &ProgramRegistry,
     mut record: RunRecord,
 ) -> CommandResult {
-    record.origin.replay = Some(explore::replay(&args.file.path, &args.selection));
+    record.origin.replay = Some(explore::replay(&args.file.path, &args.selection, args.seed));
     record.origin.build = Some(explore::build_info());
     let printed = check_stdout(match args.format {
         Format::Json => json::write(&mut io::stdout().lock(), &record),
@@ -159,7 +160,7 @@ fn run_once(
 ) -> Result<RunRecord, CommandExit> {
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options = RunOptions { seed, trace, records_exchanges, ..RunOptions::default() };
-    let mut replay = explore::replay(&args.file.path, &args.selection.with_seed(seed));
+    let mut replay = explore::replay(&args.file.path, &args.selection, Some(seed));
     if args.on != RunPlatform::Simulation {
         replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
     }

@@ -37,7 +37,7 @@ const REPLAY_MARGIN: Duration = Duration::from_millis(200);
 pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandResult {
     let deadline = Instant::now().checked_add(args.max_time);
     let file = ShrunkFile::new(args, programs)?;
-    let (plan, seed) = explore::open(&args.file, &args.selection, programs)?;
+    let (plan, seed) = explore::open(&args.file, &args.selection, args.seed, programs)?;
     // Clear the expected failures, which would stop the search from removing the checks that they
     // name.
     let mut scenario = Scenario::clone(&plan.scenario);

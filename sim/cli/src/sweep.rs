@@ -51,7 +51,7 @@ use crate::exit::{
 use crate::files::FileMark;
 use crate::fingerprint::{self, Fingerprint};
 use crate::interrupt::InterruptSignal;
-use crate::options::{Format, RunSelection};
+use crate::options::Format;
 use crate::text_stdout::TextStdout;
 use crate::{explore, files, open, parallel, scenarios, shrink};
 use args::SweepArgs;
@@ -134,15 +134,12 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
     }
     let (mut scenarios, mut is_good): (Vec<Scenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
-    let selection = RunSelection::new(&args.variant, 0, args.explore)
-        .with_test(&args.test)
-        .with_compose(&args.compose.selection());
     for (path, is_named) in files {
         let file = path.display().to_string();
         if scenarios.iter().any(|scenario| scenario.file == file) {
             continue;
         }
-        let generator = match open::simulated(&path, &selection, programs) {
+        let generator = match open::simulated(&path, &args.selection, programs) {
             Ok(generator) => generator,
             Err(open::OpenError::Invalid(problems)) => {
                 reject_project(&path, programs)(problems);
@@ -165,7 +162,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
                 warned.push(warning.clone());
             }
         }
-        if args.explore {
+        if args.selection.explore {
             generator.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
         }
         if has_cold_start(plan) {
@@ -199,7 +196,7 @@ fn has_cold_start(plan: &ScenarioPlan) -> bool {
 
 /// Returns true if the file has the requested variant, or if no variant was requested.
 fn has_variant(args: &SweepArgs, path: &Path, text: &str) -> bool {
-    args.variant.as_ref().is_none_or(|wanted| {
+    args.selection.variant.as_ref().is_none_or(|wanted| {
         // A file that cannot be parsed counts as not having the variant.
         let title = file::title(&path.display().to_string().into(), text);
         title.is_ok_and(|title| title.variants.contains(wanted))
@@ -212,7 +209,7 @@ fn exclusion_reason(
     generator: &RunGenerator,
     is_named: bool,
 ) -> Option<&'static str> {
-    if args.explore && !generator.has_budget() {
+    if args.selection.explore && !generator.has_budget() {
         return Some("no phase has an `explore`, so there are no faults to generate");
     }
     let keeps_failure = generator.base().scenario.verdict != squall_record::Verdict::Passed;
@@ -238,7 +235,7 @@ fn run_all(
     let planned = u64::try_from(range.end - range.start).unwrap_or(u64::MAX);
     let interrupt = InterruptSignal::new()?;
     let files = scenarios.iter().map(|scenario| &scenario.file);
-    let labels = files.map(|file| squall_sweep::label(file, args.variant.as_deref()));
+    let labels = files.map(|file| squall_sweep::label(file, args.selection.variant.as_deref()));
     let mut teller = Reporter {
         args,
         output,
@@ -250,7 +247,7 @@ fn run_all(
     };
     let execute = |item: &squall_sweep::SweepRun| {
         let generator = &scenarios[item.scenario].generator;
-        explore::child_result(explore::simulate_seed(generator, item.seed, args.explore))
+        explore::child_result(explore::simulate_seed(generator, item.seed, args.selection.explore))
     };
     let on_update = |update: SweepUpdate<'_>| match update {
         SweepUpdate::Outcome(item, ended, wall) => {
@@ -258,10 +255,7 @@ fn run_all(
             let plan = generator.base();
             let mut outcome =
                 SweepOutcome::new(&printable(&plan.scenario.name), file, item.seed, ended, wall);
-            outcome.variant.clone_from(&args.variant);
-            outcome.explored = args.explore;
-            outcome.test.clone_from(&args.test);
-            outcome.compose = args.compose.selection();
+            outcome.selection.clone_from(&args.selection);
             outcome.containers = ReplacedContainers::new(&plan.outline.containers);
             // A child that crashed reports its raw output.
             outcome.findings.iter_mut().for_each(|one| plan.secrets.mask(&mut one.text));
@@ -299,14 +293,14 @@ fn run_all(
 /// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
 fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegistry) {
     for failure in &summary.failures {
-        let (file, chance) = print::first_run(failure);
-        let seed = failure.first_seed;
-        let name = explore::file_stem(&failure.scenario, failure.variant.as_deref());
+        let (file, seed) = (Path::new(&failure.file), failure.first_seed);
+        let name = explore::file_stem(&failure.scenario, failure.selection.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
         let args = ShrinkArgs {
             file: file.to_owned(),
-            selection: chance,
+            selection: failure.selection.clone(),
+            seed: Some(seed),
             output,
             max_runs: SHRINK_RUNS,
             max_time: SHRINK_TIME,
@@ -390,7 +384,7 @@ impl Reporter<'_> {
         let shard = self.args.shard.to_string();
         let mut summary = self.tally.summary(shard, planned, ended, wall_ms);
         for Scenario { file, fingerprint, .. } in scenarios {
-            let label = squall_sweep::label(file, self.args.variant.as_deref());
+            let label = squall_sweep::label(file, self.args.selection.variant.as_deref());
             summary.fingerprints.insert(label, fingerprint.clone());
         }
         if ended != squall_sweep::SweepEnding::Interrupted {

@@ -13,11 +13,11 @@ use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
 use squall_record::untrusted::one_line;
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
+use squall_testbed::Selection;
 
 use self::input_kind::{InputKind, ProgramConfig, WHOLE};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
-use crate::options::RunSelection;
 use crate::{open, scenarios};
 
 struct FileReport {
@@ -139,7 +139,7 @@ fn scenario(
     variants: &[String],
     programs: &ProgramRegistry,
 ) -> Result<FileReport, Diagnostics> {
-    let open = |variant| open::planned(path, &RunSelection::from_variant(variant), programs);
+    let open = |variant| open::planned(path, &Selection::from_variant(variant), programs);
     let generator = open(None)?;
     let plan = generator.base();
     let scenario = &plan.scenario;

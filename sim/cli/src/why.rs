@@ -10,10 +10,11 @@ use squall_record::{PlatformKind, RequestRecord, RequestTrace, RunRecord, Summar
 use squall_report::operation::is_reported;
 use squall_report::request_trace;
 use squall_scenario::ProgramRegistry;
+use squall_testbed::Selection;
 
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::files::FileMark;
-use crate::options::{Format, RunSelection};
+use crate::options::Format;
 use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun};
 use crate::{explore, files, record, scenarios};
@@ -26,7 +27,10 @@ pub(crate) struct WhyArgs {
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     file: PathBuf,
     #[command(flatten)]
-    selection: RunSelection,
+    selection: Selection,
+    /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
     /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
     /// [default: a request involved in a failed check, otherwise the first failed or the slowest]
     #[arg(long, value_name = "WHICH")]
@@ -84,7 +88,7 @@ pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(file) = &args.svg {
         files::check(file, FileMark(request_trace::MARK))?;
     }
-    let (plan, seed) = explore::open(&args.file, &args.selection, programs)?;
+    let (plan, seed) = explore::open(&args.file, &args.selection, args.seed, programs)?;
     let record = explore::simulate(&plan, seed).map_err(simulator_error)?;
     if args.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
         print_stderr(
@@ -162,7 +166,8 @@ impl WhyArgs {
     ) -> Result<(), CommandExit> {
         if record::is_record(&self.file) {
             let (file, selection, expected) =
-                replay::open(&self.file, &self.selection, None, permissions)?;
+                replay::open(&self.file, &self.selection, self.seed, None, permissions)?;
+            self.seed = Some(expected.seed);
             (self.file, self.selection, self.expected) = (file, selection, Some(expected));
         }
         Ok(())

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_record::{FailedCheck, ReplacedContainers, Summary};
 use squall_runner::RunError;
-use squall_scenario::file::ComposeSelection;
+use squall_testbed::Selection;
 
 use crate::allowance::FailureAllowance;
 use crate::distribution::run_metrics;
@@ -135,18 +135,9 @@ pub struct SweepOutcome {
     pub scenario: String,
     /// The scenario's path, as passed to the sweep.
     pub file: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variant: Option<String>,
     pub seed: u64,
-    /// Whether faults were generated from the seed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub explored: bool,
-    /// The value of `--test`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub test: Option<String>,
-    /// The values of `-f` and `--profile`.
-    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
-    pub compose: ComposeSelection,
+    #[serde(flatten)]
+    pub selection: Selection,
     pub verdict: SweepVerdict,
     /// Duration of the run in virtual time, if it completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -209,11 +200,8 @@ impl SweepOutcome {
         Self {
             scenario: scenario.to_owned(),
             file: file.to_owned(),
-            variant: None,
             seed,
-            explored: false,
-            test: None,
-            compose: ComposeSelection::default(),
+            selection: Selection::default(),
             verdict,
             virtual_ms: summary.map(|summary| summary.virtual_ms),
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use squall_record::{PropertyKind, Summary};
-use squall_scenario::file::ComposeSelection;
+use squall_testbed::Selection;
 
 use crate::outcome::{SweepOutcome, label};
 
@@ -31,12 +31,11 @@ pub struct SweepProperty {
 }
 
 /// A run that demonstrates a property's result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ExampleSeed {
     pub seed: u64,
-    /// Whether faults were generated from the seed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub explored: bool,
+    #[serde(flatten)]
+    pub selection: Selection,
 }
 
 /// The number of runs of one scenario with each result for one property.
@@ -45,12 +44,6 @@ pub struct PropertyTally {
     pub file: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
-    /// The value of `--test`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub test: Option<String>,
-    /// The values of `-f` and `--profile`.
-    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
-    pub compose: ComposeSelection,
     pub name: String,
     pub kind: PropertyKind,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,9 +79,7 @@ impl PropertyTally {
     pub(crate) fn new(outcome: &SweepOutcome, name: &str, kind: PropertyKind) -> Self {
         Self {
             file: outcome.file.clone(),
-            variant: outcome.variant.clone(),
-            test: outcome.test.clone(),
-            compose: outcome.compose.clone(),
+            variant: outcome.selection.variant.clone(),
             name: name.to_owned(),
             kind,
             location: None,
@@ -105,18 +96,18 @@ impl PropertyTally {
     pub(crate) fn add(&mut self, outcome: &SweepOutcome, property: &SweepProperty) {
         self.kind = self.kind.min(property.kind);
         self.location = self.location.take().into_iter().chain(property.location.clone()).min();
-        let example = ExampleSeed { seed: outcome.seed, explored: outcome.explored };
+        let example = ExampleSeed { seed: outcome.seed, selection: outcome.selection.clone() };
         let lowest = |known: Option<ExampleSeed>| known.into_iter().chain([example]).min();
         match property.result {
             SweepPropertyStatus::Unmet => self.unmet += 1,
             SweepPropertyStatus::Inconclusive => self.inconclusive += 1,
             SweepPropertyStatus::Passed => {
                 self.passed += 1;
-                self.passing = lowest(self.passing);
+                self.passing = lowest(self.passing.take());
             }
             SweepPropertyStatus::Failed => {
                 self.failed += 1;
-                self.failing = lowest(self.failing);
+                self.failing = lowest(self.failing.take());
             }
         }
     }

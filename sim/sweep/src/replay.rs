@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use squall_scenario::file::ComposeSelection;
+use squall_testbed::Selection;
 
 use crate::outcome::{SweepOutcome, SweepVerdict};
 
@@ -70,18 +70,9 @@ pub struct SampledReplays {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DivergedRun {
     pub file: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variant: Option<String>,
     pub seed: u64,
-    /// Whether faults were generated from the seed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub explored: bool,
-    /// The value of `--test`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub test: Option<String>,
-    /// The values of `-f` and `--profile`.
-    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
-    pub compose: ComposeSelection,
+    #[serde(flatten)]
+    pub selection: Selection,
     /// The verdict and trace hash of the first run: `passed with trace 7067f1ccfcf4a31b`.
     pub first: String,
     pub second: String,
@@ -100,18 +91,9 @@ impl SampledReplays {
             format!("{}{}", outcome.verdict.as_str(), trace.unwrap_or_default())
         });
         if results[0] != results[1] {
-            let SweepOutcome { file, variant, seed, explored, test, compose, .. } = first.clone();
+            let SweepOutcome { file, seed, selection, .. } = first.clone();
             let [first, second] = results;
-            self.diverged.push(DivergedRun {
-                file,
-                variant,
-                seed,
-                explored,
-                test,
-                compose,
-                first,
-                second,
-            });
+            self.diverged.push(DivergedRun { file, seed, selection, first, second });
         }
     }
 }

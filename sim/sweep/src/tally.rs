@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use squall_record::ReplacedContainers;
-use squall_scenario::file::ComposeSelection;
+use squall_testbed::Selection;
 
 use crate::allowance::AllowedRuns;
 use crate::distribution::MetricDistribution;
@@ -88,8 +88,6 @@ impl VerdictCounts {
 pub struct DistinctFailure {
     pub scenario: String,
     pub file: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variant: Option<String>,
     pub verdict: SweepVerdict,
     pub kind: FindingKind,
     /// The name of the invariant or expectation, or the kind of simulator error.
@@ -102,15 +100,8 @@ pub struct DistinctFailure {
     /// The sources of nondeterminism that the run with `first_seed` used.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nondeterminism: Vec<String>,
-    /// Whether faults were generated from the seed.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub explored: bool,
-    /// The value of `--test`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub test: Option<String>,
-    /// The values of `-f` and `--profile`.
-    #[serde(default, skip_serializing_if = "ComposeSelection::is_empty")]
-    pub compose: ComposeSelection,
+    #[serde(flatten)]
+    pub selection: Selection,
     pub text: String,
 }
 
@@ -190,17 +181,12 @@ impl SweepSummary {
 }
 
 /// Identifies a distinct failure. The verdict comes first so that simulator errors sort last.
-type Key = (SweepVerdict, String, bool, FindingKind, String);
+type Key = (SweepVerdict, String, Selection, FindingKind, String);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SweepRunKey {
     pub file: String,
-    pub variant: Option<String>,
-    /// Whether faults were generated from the seed.
-    pub explored: bool,
-    /// The value of `--test`.
-    pub test: Option<String>,
-    pub compose: ComposeSelection,
+    pub selection: Selection,
     pub seed: u64,
 }
 
@@ -232,7 +218,7 @@ impl SweepTally {
     pub fn add(&mut self, outcome: &SweepOutcome) {
         self.counts.add(outcome);
         self.containers.extend(&outcome.containers);
-        let label = label(&outcome.file, outcome.variant.as_deref());
+        let label = label(&outcome.file, outcome.selection.variant.as_deref());
         self.scenarios.entry(label.clone()).or_default().add(outcome);
         if let Some(allowance) = outcome.allow_failure.clone() {
             let none = AllowedRuns { runs: 0, allowance };
@@ -256,14 +242,13 @@ impl SweepTally {
             let key = (
                 outcome.verdict,
                 label.clone(),
-                outcome.explored,
+                outcome.selection.clone(),
                 finding.kind,
                 finding.name.clone(),
             );
             let failure = self.failures.entry(key).or_insert_with(|| DistinctFailure {
                 scenario: outcome.scenario.clone(),
                 file: outcome.file.clone(),
-                variant: outcome.variant.clone(),
                 verdict: outcome.verdict,
                 kind: finding.kind,
                 name: finding.name.clone(),
@@ -271,9 +256,7 @@ impl SweepTally {
                 first_seed: outcome.seed,
                 trace_hash: outcome.trace_hash.clone(),
                 nondeterminism: outcome.nondeterminism.clone(),
-                explored: outcome.explored,
-                test: outcome.test.clone(),
-                compose: outcome.compose.clone(),
+                selection: outcome.selection.clone(),
                 text: finding.text.clone(),
             });
             failure.runs += 1;
@@ -298,10 +281,7 @@ impl SweepTally {
         if let Some(hash) = &outcome.trace_hash {
             let run = SweepRunKey {
                 file: outcome.file.clone(),
-                variant: outcome.variant.clone(),
-                explored: outcome.explored,
-                test: outcome.test.clone(),
-                compose: outcome.compose.clone(),
+                selection: outcome.selection.clone(),
                 seed: outcome.seed,
             };
             let first = self.hashes.entry(run.clone()).or_insert_with(|| hash.clone());

@@ -37,7 +37,7 @@ pub(super) fn open(
     check(old, new)?;
     let scenario = open::scenario(
         &args.file,
-        &crate::options::RunSelection::from_variant(args.variant.as_deref()),
+        &squall_testbed::Selection::from_variant(args.variant.as_deref()),
         programs,
     )?;
     let directory = args.file.parent().unwrap_or(Path::new(""));

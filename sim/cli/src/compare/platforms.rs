@@ -13,12 +13,12 @@ use squall_report::metrics::{self, MetricRow, MetricTolerance, MetricUnit};
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
 use squall_scenario::{PlannedSystem, ProgramRegistry};
+use squall_testbed::Selection;
 
 use super::args::CompareArgs;
 use super::{records, runs, startup};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
-use crate::options::RunSelection;
 use crate::{docker, explore, kubernetes, open};
 
 #[derive(Serialize)]
@@ -63,7 +63,7 @@ pub(super) fn run_both(
     args: &CompareArgs,
     programs: &ProgramRegistry,
 ) -> Result<PlatformComparison, CommandExit> {
-    let chance = RunSelection::from_variant(args.variant.as_deref());
+    let chance = Selection::from_variant(args.variant.as_deref());
     let mut generator = open::planned(&args.file, &chance, programs)
         .map_err(reject_project(&args.file, programs))?;
     let real = open::real(&args.file, &chance, programs)
@@ -73,8 +73,8 @@ pub(super) fn run_both(
         let plan = explore::plan_scenario(scenario, &args.file, programs);
         generator = plan.and_then(open::generator).map_err(reject_input)?;
     }
-    let (simulated, _) = open::select(&generator, &chance).map_err(reject_input)?;
-    let (real, seed) = open::select(&real, &chance).map_err(reject_input)?;
+    let (simulated, _) = open::select(&generator, &chance, None).map_err(reject_input)?;
+    let (real, seed) = open::select(&real, &chance, None).map_err(reject_input)?;
     // Start with the real runs, so that a missing prerequisite fails early.
     let mut runs = Vec::new();
     let mut first = None;
@@ -95,7 +95,7 @@ pub(super) fn run_both(
     let (name, tolerance) = (&simulated.scenario.name, args.tolerance(&simulated.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
         real.origin.build = Some(explore::build_info());
-        let replay = explore::replay(&args.file, &chance.with_seed(seed));
+        let replay = explore::replay(&args.file, &chance, Some(seed));
         let simulated = explore::simulate_with_traces(&simulated, seed, Some(replay))
             .map_err(simulator_error)?;
         let runs = [simulated, real]

@@ -10,12 +10,12 @@ use squall_explore::{FailedCheck, RunGenerator};
 use squall_record::{RunRecord, Summary};
 use squall_scenario::{ProgramRegistry, Scenario, file};
 use squall_sweep::{ChildRunResult, SweepOutcome, SweepVerdict, label};
+use squall_testbed::Selection;
 
 use super::args::MatrixArgs;
 use super::cells::{FIRST, LONGEST};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, bad_input, reject_input};
-use crate::options::RunSelection;
 use crate::{explore, open, parallel, scenarios};
 
 /// The client whose requests are counted by default, if it exists.
@@ -39,8 +39,8 @@ impl TableRow {
         label(&self.file.display().to_string(), self.variant.as_deref())
     }
 
-    pub(super) fn selection(&self, seed: u64) -> RunSelection {
-        RunSelection::new(&self.variant, seed, false)
+    pub(super) fn selection(&self) -> Selection {
+        Selection::from_variant(self.variant.as_deref())
     }
 }
 
@@ -80,8 +80,7 @@ pub(super) fn open(
             title.map_or_else(|_| Default::default(), |title| (title.name, title.variants));
         let base = (variants.is_empty() || args.base).then_some(None);
         for variant in base.into_iter().chain(variants.into_iter().map(Some)) {
-            match open::simulated(&path, &RunSelection::from_variant(variant.as_deref()), programs)
-            {
+            match open::simulated(&path, &Selection::from_variant(variant.as_deref()), programs) {
                 Ok(generator) => {
                     let row = TableRow {
                         file: path.clone(),

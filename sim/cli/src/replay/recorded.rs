@@ -7,26 +7,19 @@ use serde::Deserialize;
 use squall_container::values::split_args;
 use squall_record::{Origin, PlatformKind, Summary};
 use squall_report::untrusted::one_line;
-use squall_scenario::file::ComposeSelection;
 use squall_sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
+use squall_testbed::Selection;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
 use crate::fingerprint::Fingerprint;
 use crate::input;
-use crate::options::RunSelection;
 
 /// A run that can be replayed. These are the only options that a record can set.
 pub(super) struct RecordedRun {
     pub(super) file: String,
-    pub(super) variant: Option<String>,
-    pub(super) default_program: Option<String>,
-    pub(super) real: Vec<String>,
-    pub(super) test: Option<String>,
-    pub(super) compose: ComposeSelection,
-    pub(super) explore: bool,
+    pub(super) selection: Selection,
     pub(super) forbids_builds: bool,
     pub(super) forbids_pulls: bool,
-    pub(super) seed: u64,
     pub(super) expected: ExpectedRun,
 }
 
@@ -43,16 +36,17 @@ struct SummaryLine {
     summary: SweepSummary,
 }
 
-/// Reads the run in `path`. `wanted` and `scenario` select among the runs of a sweep.
+/// Reads the run in `path`. `wanted`, `seed` and `scenario` select among the runs of a sweep.
 pub(super) fn read(
     path: &Path,
-    wanted: &RunSelection,
+    wanted: &Selection,
+    seed: Option<u64>,
     scenario: Option<&Path>,
 ) -> Result<RecordedRun, String> {
     let bytes = input::read(path).map_err(|error| format!("cannot read the record: {error}"))?;
     let run = match serde_json::from_slice::<RecordHeader>(&bytes) {
         Ok(record) => from_record(record)?,
-        Err(error) => from_sweep(&bytes, wanted, scenario)?.ok_or_else(|| {
+        Err(error) => from_sweep(&bytes, wanted, seed, scenario)?.ok_or_else(|| {
             format!(
                 "neither a record nor a sweep's results: {}\n  help: write one with \
                  `squall run FILE --record run.json` or `squall sweep FILE --output sweep.jsonl`",
@@ -60,8 +54,8 @@ pub(super) fn read(
             )
         })?,
     };
-    if wanted.seed.is_some_and(|seed| seed != run.seed)
-        || (wanted.variant.is_some() && wanted.variant != run.variant)
+    if seed.is_some_and(|seed| seed != run.expected.seed)
+        || (wanted.variant.is_some() && wanted.variant != run.selection.variant)
     {
         return Err("the recorded run has another seed or variant".to_owned());
     }
@@ -77,16 +71,11 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
     let mut words = words.into_iter();
     let mut run = RecordedRun {
         file: words.next().unwrap_or_default(),
-        variant: None,
-        default_program: None,
-        real: Vec::new(),
-        test: None,
-        compose: ComposeSelection::default(),
-        explore: false,
+        selection: Selection::default(),
         forbids_builds: false,
         forbids_pulls: false,
-        seed: summary.seed,
         expected: ExpectedRun {
+            seed: summary.seed,
             trace_hash: summary.trace_hash,
             verdict: summary.verdict.as_str(),
             nondeterminism: summary.nondeterminism,
@@ -95,13 +84,13 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
     };
     while let Some(option) = words.next() {
         match option.as_str() {
-            "--variant" => run.variant = words.next(),
-            "--default-program" => run.default_program = words.next(),
-            "--real" => run.real.extend(words.next()),
-            "--test" => run.test = words.next(),
-            "-f" => run.compose.files.extend(words.next()),
-            "--profile" => run.compose.profiles.extend(words.next()),
-            "--explore" => run.explore = true,
+            "--variant" => run.selection.variant = words.next(),
+            "--default-program" => run.selection.default_program = words.next(),
+            "--real" => run.selection.real.extend(words.next()),
+            "--test" => run.selection.test = words.next(),
+            "-f" => run.selection.files.extend(words.next()),
+            "--profile" => run.selection.profiles.extend(words.next()),
+            "--explore" => run.selection.explore = true,
             "--no-build" => run.forbids_builds = true,
             "--pull=never" => run.forbids_pulls = true,
             "--seed" => drop(words.next()),
@@ -121,17 +110,18 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
 /// Returns `None` if `bytes` contain no run.
 fn from_sweep(
     bytes: &[u8],
-    wanted: &RunSelection,
+    wanted: &Selection,
+    seed: Option<u64>,
     scenario: Option<&Path>,
 ) -> Result<Option<RecordedRun>, String> {
-    let label_of = |run: &SweepOutcome| label(&run.file, run.variant.as_deref());
+    let label_of = |run: &SweepOutcome| label(&run.file, run.selection.variant.as_deref());
     let mut runs: Vec<(SweepOutcome, Fingerprint)> = Vec::new();
     let mut has_runs = false;
     for line in input::lines(bytes).map_while(Result::ok) {
         if let Ok(run) = serde_json::from_str::<SweepOutcome>(&line) {
             has_runs = true;
-            let is_wanted = wanted.seed == Some(run.seed)
-                && (wanted.variant.is_none() || wanted.variant == run.variant);
+            let is_wanted = seed == Some(run.seed)
+                && (wanted.variant.is_none() || wanted.variant == run.selection.variant);
             runs.extend(is_wanted.then(|| (run, Fingerprint::new())));
         } else if let Ok(SummaryLine { mut summary }) = serde_json::from_str(&line) {
             // In concatenated shards, each summary follows its runs.
@@ -143,7 +133,7 @@ fn from_sweep(
     if !has_runs {
         return Ok(None);
     }
-    let seed = wanted.seed.ok_or("select one of the sweep's runs with `--seed N`")?;
+    let seed = seed.ok_or("select one of the sweep's runs with `--seed N`")?;
     runs.dedup_by_key(|(run, _)| label_of(run));
     // Prefer the same path. In a moved checkout, only the file name may match.
     let parts: [fn(&Path) -> Option<&OsStr>; 2] = [|path| Some(path.as_os_str()), Path::file_name];
@@ -171,15 +161,9 @@ fn from_sweep(
     let nondeterminism = run.nondeterminism;
     Ok(Some(RecordedRun {
         file: run.file,
-        variant: run.variant,
-        default_program: None,
-        real: Vec::new(),
-        test: run.test,
-        compose: run.compose,
-        explore: run.explored,
+        selection: run.selection,
         forbids_builds: false,
         forbids_pulls: false,
-        seed,
-        expected: ExpectedRun { trace_hash, verdict, nondeterminism, fingerprint },
+        expected: ExpectedRun { seed, trace_hash, verdict, nondeterminism, fingerprint },
     }))
 }

@@ -25,7 +25,7 @@ pub(super) fn plan(
     let mut args = args.clone();
     args.selection.real = names.into_iter().map(str::to_owned).collect();
     let generator = open::simulated(&args.file.path, &args.selection, programs).ok()?;
-    let (plan, _) = open::select(&generator, &args.selection).ok()?;
+    let (plan, _) = open::select(&generator, &args.selection, args.seed).ok()?;
     if plan.outline.containers == first.outline.containers {
         return None;
     }

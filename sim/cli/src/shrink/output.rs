@@ -9,12 +9,12 @@ use squall_record::Verdict;
 use squall_scenario::file::Located;
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario};
+use squall_testbed::Selection;
 
 use super::INTERRUPTED;
 use super::runs::{RunResult, Stop};
 use crate::args::ShrinkArgs;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
-use crate::options::RunSelection;
 use crate::{explore, files, open, relocate};
 
 /// The output file.
@@ -35,7 +35,7 @@ impl<'a> ShrunkFile<'a> {
     ) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, files::SHRUNK)?;
-        let mut command = explore::command("run", &path, &RunSelection::default());
+        let mut command = explore::command("run", &path, &Selection::default(), None);
         let mut programs = programs.clone();
         if let Some(root) = relocate::required_permission(&args.file, &path) {
             command += &format!(" --allow-path {}", explore::quote(root.display().to_string()));
@@ -85,7 +85,7 @@ impl<'a> ShrunkFile<'a> {
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
              Replay: {}\nTrace when this was written: {trace_hash}",
-            explore::command("shrink", file, &selection.with_seed(seed)),
+            explore::command("shrink", file, selection, Some(seed)),
             statistics.size_before,
             statistics.runs,
             statistics.size,
@@ -97,9 +97,9 @@ impl<'a> ShrunkFile<'a> {
 
     /// Runs the file as `squall run` does.
     pub(super) fn replay(&self) -> RunResult {
-        let selection = RunSelection::default();
+        let selection = Selection::default();
         open::planned(&self.path, &selection, &self.programs)
-            .and_then(|generator| open::select(&generator, &selection))
+            .and_then(|generator| open::select(&generator, &selection, None))
             .map_or_else(RunResult::not_run, |(plan, seed)| RunResult::simulate(&plan, seed))
     }
 

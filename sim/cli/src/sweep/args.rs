@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use squall_sweep::{SeedRange, SweepShard};
+use squall_testbed::Selection;
 
 use super::cluster::ClusterArgs;
-use crate::options::{ComposeArgs, Format};
+use crate::options::Format;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -35,7 +36,7 @@ Exit status, the first that applies:
 /// hangs, aborts or runs out of memory is reported like any other result. Results are ordered by
 /// seed and then by scenario, regardless of the number of jobs.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, mut_args(conflict_with_merge))]
+#[command(after_help = EXAMPLES, mut_args(conflict_with_merge), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
 pub(crate) struct SweepArgs {
     /// Scenario files, or directories of them. A directory without any selects its Compose file or
     /// Kubernetes manifests, and `-` reads manifests from stdin
@@ -44,17 +45,8 @@ pub(crate) struct SweepArgs {
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed
     #[arg(long, value_name = "A..B", default_value = "0..100", allow_hyphen_values = true)]
     pub(crate) seeds: SeedRange,
-    /// Run this variant of each scenario; in directories, skip scenarios that lack it
-    #[arg(long, value_name = "NAME")]
-    pub(crate) variant: Option<String>,
-    /// Generate faults from each seed, within the scenarios' `explore` budgets
-    #[arg(long)]
-    pub(crate) explore: bool,
-    /// Run a command in a service as the workload, such as 'tests: pytest -x'
-    #[arg(long, value_name = "SERVICE: COMMAND", value_parser = crate::options::test)]
-    pub(crate) test: Option<String>,
     #[command(flatten)]
-    pub(crate) compose: ComposeArgs,
+    pub(crate) selection: Selection,
     /// Shrink the first run of each distinct failure and save it next to its scenario
     #[arg(long)]
     pub(crate) shrink: bool,

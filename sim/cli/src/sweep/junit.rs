@@ -38,7 +38,8 @@ fn scenario_case(
     let (runs, undecided) = (counts.runs, counts.not_passed() - counts.failed);
     let error = |message: &str| (Some("error"), message.to_owned());
     let diverged = summary.replays.diverged.iter();
-    let diverged = diverged.filter(|run| label(&run.file, run.variant.as_deref()) == scenario);
+    let diverged =
+        diverged.filter(|run| label(&run.file, run.selection.variant.as_deref()) == scenario);
     let diverged: Vec<String> =
         diverged.map(|run| format!("not reproduced: {}", replay::describe(run))).collect();
     let (element, message) = if has_failed {
@@ -59,7 +60,7 @@ fn scenario_case(
         (None, String::new())
     };
     let failures = summary.failures.iter().filter(|failure| {
-        label(&failure.file, failure.variant.as_deref()) == scenario
+        label(&failure.file, failure.selection.variant.as_deref()) == scenario
             && failure.verdict != SweepVerdict::NoEffect
     });
     let evidence = failures.flat_map(|failure| {
@@ -85,7 +86,7 @@ fn property_case(property: &PropertyTally, runs: u64, has_scenario_failed: bool)
         (None, String::new())
     };
     let location = property.location.iter().map(|at| format!("declared in {}", printable(at)));
-    let replay = property.failing.map(|example| properties::replay(property, example));
+    let replay = property.failing.as_ref().map(|example| properties::replay(property, example));
     let evidence = location.chain(replay.map(|command| format!("replay: {command}"))).collect();
     JunitCase { name: &property.name, element, message, evidence }
 }

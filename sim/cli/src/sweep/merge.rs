@@ -12,7 +12,7 @@ use squall_sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTal
 use super::args::SweepArgs;
 use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
-use crate::options::{Format, RunSelection};
+use crate::options::Format;
 use crate::text_stdout::TextStdout;
 use crate::{explore, fingerprint, input};
 
@@ -47,10 +47,7 @@ pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
     for (run, a, b) in tally.trace_mismatches() {
         is_repeatable = false;
         let (file, seed) = (&run.file, run.seed);
-        let chance = RunSelection::new(&run.variant, seed, run.explored)
-            .with_test(&run.test)
-            .with_compose(&run.compose);
-        let replay = explore::command("run", Path::new(file), &chance);
+        let replay = explore::command("run", Path::new(file), &run.selection, Some(seed));
         print_stderr(format_args!(
             "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: if all shards used the same build and files, try `{replay} --check-determinism`"
         ));

@@ -17,7 +17,6 @@ use squall_sweep::{
 use super::args::SweepArgs;
 use super::{Scenario, properties};
 use crate::exit::{CommandExit, print_stderr};
-use crate::options::RunSelection;
 use crate::{explore, files, parallel, why};
 
 /// Maximum number of runs included in the page. The others only get a replay command.
@@ -42,8 +41,9 @@ pub(super) fn write(
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
-        let plan = scenario.generator.plan(outcome.seed, args.explore).ok()?;
-        let replay = explore::replay(Path::new(&outcome.file), &selection(outcome));
+        let plan = scenario.generator.plan(outcome.seed, args.selection.explore).ok()?;
+        let replay =
+            explore::replay(Path::new(&outcome.file), &outcome.selection, Some(outcome.seed));
         explore::simulate_with_traces(&plan, outcome.seed, Some(replay)).ok()
     };
     let resolved =
@@ -69,12 +69,17 @@ pub(super) fn write(
             seed: not_passed[*place].seed,
             run: places.get(place).copied(),
             replay: squall_report::replay::checked(
-                explore::command("run", Path::new(&example.file), &selection(&not_passed[*place])),
+                explore::command(
+                    "run",
+                    Path::new(&example.file),
+                    &args.selection,
+                    Some(not_passed[*place].seed),
+                ),
                 not_passed[*place].trace_hash.as_deref(),
             ),
         });
         FailureCause {
-            scenario: label(&example.file, example.variant.as_deref()),
+            scenario: label(&example.file, example.selection.variant.as_deref()),
             what: findings.iter().map(|(.., name)| (*name).to_owned()).collect(),
             message: seen.map(|one| one.text.clone()).unwrap_or_default(),
             why: run.and_then(|run| {
@@ -84,7 +89,7 @@ pub(super) fn write(
             seeds: seeds.collect(),
         }
     });
-    let example = |property: &PropertyTally, example: ExampleSeed| {
+    let example = |property: &PropertyTally, example: &ExampleSeed| {
         let is_it = |one: &SweepOutcome| one.file == property.file && one.seed == example.seed;
         let run = not_passed.iter().position(is_it).and_then(|index| places.get(&index).copied());
         SeedLink { seed: example.seed, run, replay: properties::replay(property, example) }
@@ -97,8 +102,8 @@ pub(super) fn write(
             location: one.location.clone(),
             counts: [one.passed, one.failed, one.inconclusive, one.unmet],
             is_never_satisfied: one.is_never_satisfied() && !summary.is_partial(),
-            passing: one.passing.map(|seed| example(one, seed)),
-            failing: one.failing.map(|seed| example(one, seed)),
+            passing: one.passing.as_ref().map(|seed| example(one, seed)),
+            failing: one.failing.as_ref().map(|seed| example(one, seed)),
         });
         ScenarioRow {
             name: name.clone(),
@@ -125,19 +130,13 @@ pub(super) fn write(
     files::write(file, |out| sweep::write(out, &overview, &runs))
 }
 
-fn selection(outcome: &SweepOutcome) -> RunSelection {
-    RunSelection::new(&outcome.variant, outcome.seed, outcome.explored)
-        .with_test(&outcome.test)
-        .with_compose(&outcome.compose)
-}
-
 /// Groups findings that occur in exactly the same runs, because they probably share a cause.
 /// Returns each group's run indices and findings, largest group first.
 fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
     let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
     for (place, outcome) in not_passed.iter().enumerate() {
         for finding in &outcome.findings {
-            let scenario = label(&outcome.file, outcome.variant.as_deref());
+            let scenario = label(&outcome.file, outcome.selection.variant.as_deref());
             runs.entry((scenario, finding.kind, &finding.name)).or_default().insert(place);
         }
     }

@@ -20,7 +20,6 @@ use super::progress::per_minute;
 use super::properties;
 use crate::exit::CommandExit;
 use crate::explore::command;
-use crate::options::RunSelection;
 
 pub(super) const GOOD: Style = AnsiColor::Green.on_default();
 pub(super) const BAD: Style = AnsiColor::Red.on_default().bold();
@@ -72,7 +71,7 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
     }
     for (index, property) in summary.properties.iter().enumerate() {
         let value = &mut value["summary"]["properties"][index];
-        for (key, example) in [("passing", property.passing), ("failing", property.failing)] {
+        for (key, example) in [("passing", &property.passing), ("failing", &property.failing)] {
             if let Some(example) = example {
                 value[key]["replay"] = properties::replay(property, example).into();
             }
@@ -84,16 +83,9 @@ pub(super) fn summary_line(summary: &SweepSummary) -> String {
 /// Returns the `squall` command line that runs the subcommand `what` on the first run that had this
 /// failure.
 pub(super) fn replay(what: &str, failure: &DistinctFailure) -> String {
-    let (file, chance) = first_run(failure);
-    checked(command(what, file, &chance), failure.trace_hash.as_deref().filter(|_| what == "run"))
-}
-
-/// Returns the file and the options that select the first run that had this failure.
-pub(super) fn first_run(failure: &DistinctFailure) -> (&Path, RunSelection) {
-    let chance = RunSelection::new(&failure.variant, failure.first_seed, failure.explored)
-        .with_test(&failure.test)
-        .with_compose(&failure.compose);
-    (Path::new(&failure.file), chance)
+    let command =
+        command(what, Path::new(&failure.file), &failure.selection, Some(failure.first_seed));
+    checked(command, failure.trace_hash.as_deref().filter(|_| what == "run"))
 }
 
 /// Prints one line for a run that did not pass.
@@ -119,7 +111,7 @@ pub(super) fn summary(
     table(out, summary)?;
     properties::write_tables(out, summary)?;
     for failure in summary.failures.iter().take(FAILURES_MAX) {
-        let file = label(&failure.file, failure.variant.as_deref());
+        let file = label(&failure.file, failure.selection.variant.as_deref());
         let runs = summary.scenarios.get(&file).map_or(0, |counts| counts.runs);
         write_failure(out, failure, runs)?;
     }
@@ -343,11 +335,8 @@ mod tests {
                 tally.add(&SweepOutcome {
                     scenario: "s".to_owned(),
                     file: "s.yaml".to_owned(),
-                    variant: None,
                     seed,
-                    explored: false,
-                    test: None,
-                    compose: Default::default(),
+                    selection: Default::default(),
                     verdict: *verdict,
                     virtual_ms: None,
                     wall_ms: 0,

@@ -13,7 +13,6 @@ use squall_sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
 use super::print::{BAD, GOOD, OPEN, QUIET, STRONG};
 use crate::explore::command;
-use crate::options::RunSelection;
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
 const ROWS_MAX: usize = 15;
@@ -94,11 +93,8 @@ pub(super) fn write_never_satisfied(
 }
 
 /// Returns the command line that replays a property's example.
-pub(super) fn replay(property: &PropertyTally, example: ExampleSeed) -> String {
-    let selection = RunSelection::new(&property.variant, example.seed, example.explored)
-        .with_test(&property.test)
-        .with_compose(&property.compose);
-    command("run", Path::new(&property.file), &selection)
+pub(super) fn replay(property: &PropertyTally, example: &ExampleSeed) -> String {
+    command("run", Path::new(&property.file), &example.selection, Some(example.seed))
 }
 
 fn write_table(out: &mut impl Write, all: &[&PropertyTally], runs: u64) -> io::Result<()> {
@@ -117,10 +113,11 @@ fn write_table(out: &mut impl Write, all: &[&PropertyTally], runs: u64) -> io::R
         cells.extend(results.iter().map(|(name, style, count)| {
             format!("{style}{:>width$}{style:#}", share(count(one), runs), width = name.len())
         }));
-        let seed =
-            |example: Option<ExampleSeed>| example.map_or("-".to_owned(), |it| it.seed.to_string());
-        cells.push(seed(one.passing));
-        cells.extend(has_failed.then(|| seed(one.failing)));
+        let seed = |example: Option<&ExampleSeed>| {
+            example.map_or("-".to_owned(), |it| it.seed.to_string())
+        };
+        cells.push(seed(one.passing.as_ref()));
+        cells.extend(has_failed.then(|| seed(one.failing.as_ref())));
         table.add(Style::new(), cells);
     }
     table.write(out)?;
@@ -133,7 +130,7 @@ fn write_table(out: &mut impl Write, all: &[&PropertyTally], runs: u64) -> io::R
         )?;
     }
     // The list of failures has the commands for the failing seeds.
-    match shown.iter().find_map(|one| Some(replay(one, one.passing?))) {
+    match shown.iter().find_map(|one| Some(replay(one, one.passing.as_ref()?))) {
         Some(command) => writeln!(out, "  replay a passing seed: {command}"),
         None => Ok(()),
     }

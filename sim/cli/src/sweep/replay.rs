@@ -13,7 +13,6 @@ use super::Scenario;
 use super::args::SweepArgs;
 use super::print::{BAD, OPEN};
 use crate::exit::CommandExit;
-use crate::options::RunSelection;
 use crate::{explore, parallel};
 
 /// Maximum number of diverged runs in a report. JSON output includes all of them.
@@ -30,7 +29,11 @@ pub(super) fn run(
     });
     let runs: Vec<(&SweepOutcome, &Scenario)> = runs.collect();
     let repeat = |(first, scenario): &(&SweepOutcome, &Scenario)| {
-        explore::child_result(explore::simulate_seed(&scenario.generator, first.seed, args.explore))
+        explore::child_result(explore::simulate_seed(
+            &scenario.generator,
+            first.seed,
+            args.selection.explore,
+        ))
     };
     let limits = ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 };
     let results = parallel::run_all(&runs, parallel::jobs(args.jobs), limits, repeat, |_| false)?;
@@ -43,14 +46,11 @@ pub(super) fn run(
 
 /// Describes a diverged run, with the command that locates the difference on a second line.
 pub(super) fn describe(run: &DivergedRun) -> String {
-    let selection = RunSelection::new(&run.variant, run.seed, run.explored)
-        .with_test(&run.test)
-        .with_compose(&run.compose);
     let DivergedRun { seed, first, second, .. } = run;
     printable(&format!(
         "{} with seed {seed}: first {first}, then {second}\n    locate: {} --check-determinism",
-        label(&run.file, run.variant.as_deref()),
-        explore::command("run", Path::new(&run.file), &selection)
+        label(&run.file, run.selection.variant.as_deref()),
+        explore::command("run", Path::new(&run.file), &run.selection, Some(*seed))
     ))
 }
 

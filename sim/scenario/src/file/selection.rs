@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
 use squall_compose::ComposeOptions;
 use squall_container::FileSource;
 use squall_host::{Diagnostic, Diagnostics, Origin};
@@ -10,8 +9,7 @@ use squall_host::{Diagnostic, Diagnostics, Origin};
 use super::{Scenario, SystemManifests};
 
 /// Additions to a scenario's `system`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(default)]
+#[derive(Clone, Debug, Default)]
 pub struct ComposeSelection {
     /// Files to merge over the scenario's, relative to the current directory. As in Compose, any
     /// entry disables the default override file. For Kubernetes, they are further manifests.
@@ -20,10 +18,6 @@ pub struct ComposeSelection {
 }
 
 impl ComposeSelection {
-    pub fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.profiles.is_empty()
-    }
-
     /// Returns the options with which to read the Compose file at `path`.
     pub(super) fn options(
         &self,

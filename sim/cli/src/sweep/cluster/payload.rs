@@ -197,12 +197,7 @@ fn worker_args(args: &SweepArgs, scenarios: &[Scenario]) -> Vec<String> {
         format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
         format!("--memory-limit={}", args.memory_limit),
     ];
-    words.extend(args.explore.then(|| "--explore".to_owned()));
-    words.extend(args.variant.iter().map(|name| format!("--variant={name}")));
-    words.extend(args.test.iter().map(|test| format!("--test={test}")));
-    words.extend(args.compose.files.iter().map(|file| format!("--file={file}")));
-    words.extend(args.compose.profiles.iter().map(|name| format!("--profile={name}")));
-    words.extend(crate::permissions::options());
+    words.extend(crate::explore::options(&args.selection, None));
     words.push("--".to_owned());
     words.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
     words

@@ -56,7 +56,8 @@ fn execute_requests(args: &SweepArgs, scenarios: &[Scenario]) -> Result<(), Box<
                 Request::Start { number, scenario, seed } => {
                     let generator = &scenarios.get(scenario).ok_or("unknown scenario")?.generator;
                     children.start((number, Instant::now()), || {
-                        let result = explore::simulate_seed(generator, seed, args.explore);
+                        let result =
+                            explore::simulate_seed(generator, seed, args.selection.explore);
                         let result =
                             serde_json::value::to_raw_value(&explore::child_result(result));
                         result.expect("a run's result is serializable")

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use squall_host::Origin;
 
 use crate::dockerfile::DockerfileImage;
@@ -65,7 +65,7 @@ pub struct ComposeBuild {
 }
 
 /// An image that is unpacked on the local machine.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalImage {
     /// The directory that holds the image's root file system.
     pub root: PathBuf,
@@ -74,7 +74,7 @@ pub struct LocalImage {
 }
 
 /// Why an image lookup returned no image.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageUnavailable {
     /// The image is not on the local machine. Contains a hint on how to obtain it.
     Absent(String),

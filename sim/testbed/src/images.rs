@@ -1,52 +1,60 @@
-//! Finds, builds or pulls a run's images and caches them unpacked. Also `squall clean --images`.
+//! Finds, builds or pulls a run's images and caches them unpacked.
 
 mod pull;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
-use squall_image::{Cleaned, ImageError, ImageFinder, ImageStore};
+use squall_host::Mutex;
+use squall_image::{ImageError, ImageFinder, ImageStore};
 use squall_scenario::ProjectPermissions;
 
-use crate::exit::{CommandExit, CommandResult, print_stderr, setup_error};
-pub(crate) use pull::{NO_PULL_FILE, PullMode};
+use crate::Frontend;
+pub use pull::{NO_PULL_FILE, PullMode};
 
 /// Environment variable with the comma-separated container engines to query for images. Default:
 /// `docker,podman`. Empty disables them.
 const ENGINES: &str = "SQUALL_ENGINES";
 
-/// Returns the image lookup for a run. It builds missing images only if `permissions` allow it.
-pub(crate) fn finder(
+/// Returns the function for an [`ImageLookup`](squall_scenario::ImageLookup). It builds missing
+/// images only if `permissions` allow it.
+pub fn lookup(
     permissions: ProjectPermissions,
     mode: PullMode,
-) -> squall_scenario::ImageLookup {
-    squall_scenario::ImageLookup::new(lookup(permissions, mode))
-}
-
-/// Returns the function of [`finder`], whose arguments are the archives to search and the image.
-pub(crate) fn lookup(
-    permissions: ProjectPermissions,
-    mode: PullMode,
+    frontend: Arc<dyn Frontend>,
 ) -> impl Fn(&[PathBuf], &WantedImage) -> Result<LocalImage, ImageUnavailable> + Send + Sync {
-    let warnings = pull::Warnings::default();
+    let failed_pulls: Mutex<BTreeSet<String>> = Mutex::default();
     // Each finder caches its images and prevents other processes from removing them.
     let finders: Mutex<BTreeMap<Vec<PathBuf>, Arc<ImageFinder>>> = Mutex::default();
     move |archives: &[PathBuf], image: &WantedImage| {
-        let mut finders = finders.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut finders = finders.lock();
         let finder = match finders.get(archives) {
             Some(finder) => finder.clone(),
             None => {
-                let finder = Arc::new(open(archives).map_err(unavailable)?);
+                let finder = Arc::new(open(archives, frontend.clone()).map_err(unavailable)?);
                 finders.insert(archives.to_vec(), finder.clone());
                 finder
             }
         };
         drop(finders);
-        let found = find(&finder, image, &permissions, mode, &warnings);
+        // A run can continue without the image, so a failed pull may not become an error.
+        let warn = |error: &ImageError| {
+            if matches!(error, ImageError::Pull { .. })
+                && failed_pulls.lock().insert(error.to_string())
+            {
+                frontend.print(&format!("warning: {error}"));
+            }
+        };
+        let found = find(&finder, image, &permissions, mode, warn);
         found.map_err(unavailable)?.map_err(ImageUnavailable::Absent)
     }
+}
+
+/// Opens the cache of unpacked images.
+pub fn store() -> Result<ImageStore, ImageError> {
+    ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)
 }
 
 fn unavailable(error: ImageError) -> ImageUnavailable {
@@ -58,24 +66,11 @@ fn unavailable(error: ImageError) -> ImageUnavailable {
     }
 }
 
-/// Runs `squall clean --images`, which removes the unpacked images.
-pub(crate) fn clean() -> CommandResult {
-    let Cleaned { freed_bytes, in_use } = store().and_then(|it| it.clean()).map_err(setup_error)?;
-    print_stderr(format_args!("removed: unpacked images, {} MB", freed_bytes / 1_000_000));
-    for image in in_use {
-        print_stderr(format_args!("kept: {image}, which is in use"));
-    }
-    Ok(CommandExit::Passed)
-}
-
-fn store() -> Result<ImageStore, ImageError> {
-    ImageStore::open(ImageStore::default_directory(), ImageStore::SIZE_MAX_BYTES)
-}
-
-fn open(archives: &[PathBuf]) -> Result<ImageFinder, ImageError> {
-    let finder =
-        ImageFinder::new(store()?, archives.to_vec()).with_progress(|line| print_stderr(line));
-    let finder = finder.with_download_progress(pull::progress_bar());
+fn open(archives: &[PathBuf], frontend: Arc<dyn Frontend>) -> Result<ImageFinder, ImageError> {
+    let printer = frontend.clone();
+    let finder = ImageFinder::new(store()?, archives.to_vec())
+        .with_progress(move |line| printer.print(line))
+        .with_download_progress(move |progress| frontend.show_download(progress));
     let finder = finder.with_build_env(squall_compose::inherited_environment().collect());
     Ok(match std::env::var(ENGINES) {
         Ok(engines) => {
@@ -113,7 +108,7 @@ fn find(
     image: &WantedImage,
     permissions: &ProjectPermissions,
     mode: PullMode,
-    warnings: &pull::Warnings,
+    on_pull_error: impl FnOnce(&ImageError),
 ) -> Result<Result<LocalImage, String>, ImageError> {
     let look = || match (finder.find(&image.reference)?, image.older_reference()) {
         (None, Some(older)) => finder.find(&older),
@@ -126,7 +121,7 @@ fn find(
     let policy = if build.is_some() { PullPolicy::Never } else { mode.policy(image, permissions) };
     if policy == PullPolicy::Always || (policy == PullPolicy::Missing && found.is_none()) {
         let pulled = finder.pull(&image.reference, policy == PullPolicy::Always);
-        match pulled.inspect_err(|error| warnings.report(error)) {
+        match pulled.inspect_err(on_pull_error) {
             Ok(pulled) => found = Some(pulled),
             // A manifest's `always` must not prevent offline use.
             Err(ImageError::Pull { .. }) if found.is_some() && permissions.pull.is_none() => {}

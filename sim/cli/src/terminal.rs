@@ -1,0 +1,35 @@
+//! Shows the progress of a testbed on stderr.
+
+use std::sync::Arc;
+
+use indicatif::ProgressBar;
+use squall_host::Mutex;
+use squall_testbed::Frontend;
+
+use crate::exit::print_stderr;
+use crate::sweep::progress::bar;
+
+pub(crate) fn frontend() -> Arc<dyn Frontend> {
+    Arc::new(Terminal { download: Mutex::default() })
+}
+
+struct Terminal {
+    download: Mutex<Option<ProgressBar>>,
+}
+
+impl Frontend for Terminal {
+    fn print(&self, line: &str) {
+        print_stderr(line);
+    }
+
+    fn show_download(&self, progress: Option<(u64, u64)>) {
+        const TEMPLATE: &str = "[{bar:30}] {decimal_bytes} of {decimal_total_bytes}, {eta} left";
+        let mut download = self.download.lock();
+        match progress {
+            Some((done_bytes, total_bytes)) => {
+                download.get_or_insert_with(|| bar(total_bytes, TEMPLATE)).set_position(done_bytes);
+            }
+            None => download.take().iter().for_each(ProgressBar::finish_and_clear),
+        }
+    }
+}

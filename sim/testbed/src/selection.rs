@@ -1,0 +1,84 @@
+//! The options that, together with the files and the seed, determine a run.
+
+use serde::{Deserialize, Serialize};
+use squall_scenario::file::{ExecStep, parse_command};
+
+/// Selects a variant, the system and the workload of a scenario file.
+///
+/// The fields are the command-line options of every command that runs a scenario, and are saved in
+/// the results of sweeps.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "clap", derive(clap::Args))]
+#[serde(default)]
+pub struct Selection {
+    /// Run this variant from the scenario's `variants`
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub variant: Option<String>,
+    /// The program to run for images that have no emulator or `programs` entry [default: stub]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_program: Option<String>,
+    /// Run the real program for this service, image or emulator, like `real` in a scenario
+    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub real: Vec<String>,
+    /// Generate faults from the seed, within the scenario's `explore` budgets
+    #[cfg_attr(feature = "clap", arg(long))]
+    #[serde(rename = "explored", skip_serializing_if = "std::ops::Not::not")]
+    pub explore: bool,
+    /// Run a command in a service as the workload, such as 'tests: pytest -x'
+    #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND", value_parser = |text: &str| test_workload(text).map(|_| text.to_owned())))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub test: Option<String>,
+    /// Merge this Compose file over the others (repeatable); the first one is the default FILE
+    #[cfg_attr(feature = "clap", arg(short = 'f', long = "file", value_name = "FILE"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<String>,
+    /// Enable this Compose profile (repeatable)
+    #[cfg_attr(feature = "clap", arg(long = "profile", value_name = "NAME"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub profiles: Vec<String>,
+}
+
+impl Selection {
+    /// Selects the base scenario or one of its variants.
+    pub fn from_variant(variant: Option<&str>) -> Self {
+        Self { variant: variant.map(str::to_owned), ..Self::default() }
+    }
+
+    /// Returns the equivalent command-line arguments, without quoting.
+    pub fn to_args(&self) -> Vec<String> {
+        let Self { variant, default_program, real, explore, test, files, profiles } = self;
+        let options = [
+            ("-f", files.as_slice()),
+            ("--profile", profiles.as_slice()),
+            ("--default-program", default_program.as_slice()),
+            ("--real", real.as_slice()),
+            ("--variant", variant.as_slice()),
+            ("--test", test.as_slice()),
+        ];
+        let mut args = Vec::new();
+        for (name, values) in options {
+            for value in values {
+                if value.starts_with('-') {
+                    args.push(format!("{name}={value}"));
+                } else {
+                    args.extend([name.to_owned(), value.clone()]);
+                }
+            }
+        }
+        args.extend(explore.then(|| "--explore".to_owned()));
+        args
+    }
+}
+
+/// Parses `SERVICE: COMMAND`. The command is split as in Compose.
+pub fn test_workload(text: &str) -> Result<ExecStep, String> {
+    let (service, command) = text.split_once(':').unwrap_or_default();
+    let (service, command) = (service.trim(), parse_command(command)?);
+    if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {
+        return Err("expected a service and a command, such as 'tests: pytest -x'".to_owned());
+    }
+    Ok(ExecStep::new(service.to_owned().into(), command))
+}
