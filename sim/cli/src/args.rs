@@ -44,7 +44,7 @@ Examples:
   squall run FILE --seed 7 --format json             print the result as JSON
   squall run FILE --variant kvstore                  run one of the scenario's variants
   squall run FILE --explore --seed 7                 generate faults from the seed
-  squall generate FILE --seed 7                      print the scenario with those faults
+  squall init FILE --explore --seed 7                print the scenario with those faults
   squall shrink FILE --explore --seed 7              minimize a failing run
   squall run FILE --check-determinism                verify that the run is reproducible
   squall replay run.json                             repeat a recorded run and check it
@@ -80,9 +80,7 @@ pub(crate) enum CliCommand {
     Compare(CompareArgs),
     /// Write HTML, JUnit, Markdown or Perfetto reports from a recorded run, or print its history
     Report(ReportArgs),
-    /// Print a scenario with the faults that `--explore` generates for a seed
-    Generate(GenerateArgs),
-    /// Find requests that work, and write a project's default scenario to a file
+    /// Write a project's default scenario, or the scenario that a seed generates
     Init(InitArgs),
     /// Reduce a failing scenario to a minimal one that fails in the same way
     Shrink(ShrinkArgs),
@@ -165,10 +163,9 @@ impl CliCommand {
         match self {
             Self::Run(args) => args.on == RunPlatform::Simulation,
             Self::Clean { images, .. } => *images,
-            // Generating faults for a workload requires a run.
-            Self::Generate(_) | Self::Init(_) => true,
             Self::Sweep(args) => !args.merge,
-            Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
+            Self::Compare(args) => !args.configs.is_empty(),
+            Self::Init(_) | Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
             _ => false,
         }
     }
@@ -255,18 +252,6 @@ pub(crate) enum RunPlatform {
     /// A Kubernetes cluster, with the images of the manifests
     #[value(alias = "k8s")]
     Kubernetes,
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct GenerateArgs {
-    /// A scenario with `explore` or a test template
-    #[arg(value_name = "FILE", value_parser = scenarios::file)]
-    pub(crate) file: PathBuf,
-    #[command(flatten)]
-    pub(crate) selection: Selection,
-    /// The seed to generate faults and test commands from
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(crate) seed: u64,
 }
 
 #[derive(Debug, clap::Args)]

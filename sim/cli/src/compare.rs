@@ -28,6 +28,7 @@ use squall_scenario::ProgramRegistry;
 
 use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::files::{self, FileMark};
+use crate::open;
 use args::CompareArgs;
 use significance::VersionDifferences;
 
@@ -44,13 +45,12 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
         check_stdout(side_by_side::print(&comparison, args.format))?;
         comparison.is_match()
     } else {
-        let versions =
-            configs::open(args, programs).map_err(|error| error.print(&args.file, programs))?;
+        let versions = configs::open(args, programs).map_err(open::reject(&args.file, programs))?;
         let plans = versions.each_ref();
-        let plans = plans.map(|version| (&*version.name, &version.generator));
+        let plans = plans.map(|version| (&*version.name, &version.testbed));
         let mut runs = runs::run_all(args, &plans)?.into_iter();
         let runs = versions.each_ref().map(|_| runs.next().unwrap_or_default());
-        let tolerance = args.tolerance(&versions[0].generator.base().scenario);
+        let tolerance = args.tolerance(&versions[0].testbed.base().scenario);
         let differences = VersionDifferences::new(&runs, &tolerance);
         check_stdout(print::print(args, &versions, &differences))?;
         if args.html.is_some() {

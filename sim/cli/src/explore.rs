@@ -1,134 +1,26 @@
-//! `squall generate` and `--explore`, plus the helpers that all commands use to run a scenario.
+//! Replay commands, and the details that reports add to a record.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_explore::RunGenerator;
-use squall_host::Diagnostics;
-use squall_record::{BuildInfo, Replay, RunRecord, Verdict};
+use squall_record::{BuildInfo, Replay, RunRecord};
 use squall_report::page;
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::file::write::write;
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
-use squall_sweep::ChildRunResult;
-use squall_testbed::Selection;
-
-use crate::args::GenerateArgs;
-use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
-use crate::open;
-
-/// The default seed.
-pub(crate) const SEED: u64 = 1;
-
-/// Runs `squall generate`.
-pub(crate) fn generate(args: &GenerateArgs, programs: &ProgramRegistry) -> CommandResult {
-    let mut selection = Selection { explore: true, ..args.selection.clone() };
-    let generator = open::simulated(&args.file, &selection, programs)
-        .map_err(|error| error.print(&args.file, programs))?;
-    selection.explore = generator.has_budget() || generator.harness().templates.is_empty();
-    let (plan, seed) =
-        open::select(&generator, &selection, Some(args.seed)).map_err(reject_input)?;
-    generator.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
-    print_scenario(&args.file, &selection, &plan, seed)
-}
-
-/// Prints a standalone scenario that reproduces the selected run.
-fn print_scenario(
-    path: &Path,
-    selection: &Selection,
-    plan: &ScenarioPlan,
-    seed: u64,
-) -> CommandResult {
-    let mut scenario = Scenario::clone(&plan.scenario);
-    scenario.seed = Some(seed);
-    // The file's `expected` and `allow_failure` do not apply to generated faults.
-    scenario.verdict = Verdict::Passed;
-    scenario.expected_failures.clear();
-    scenario.allow_failure = None;
-    let file = path.display();
-    let command = command("run", path, selection, Some(seed));
-    let from = if selection.explore {
-        format!("Generated with seed {seed} from {file}")
-    } else {
-        format!("From {file}")
-    };
-    let comment = format!("{from}: the same run as\n{command}");
-    let text = write(&scenario, &squall_record::untrusted::printable(&comment));
-    check_stdout(std::io::stdout().lock().write_all(text.as_bytes()))?;
-    Ok(CommandExit::Passed)
-}
-
-/// Returns the plan and the seed of the selected run in the simulation. Prints any errors.
-pub(crate) fn open(
-    file: &Path,
-    selection: &Selection,
-    seed: Option<u64>,
-    programs: &ProgramRegistry,
-) -> Result<(ScenarioPlan, u64), CommandExit> {
-    let generator =
-        open::simulated(file, selection, programs).map_err(|error| error.print(file, programs))?;
-    open::select(&generator, selection, seed).map_err(reject_input)
-}
-
-/// Plans a scenario, resolving its paths relative to `file`.
-pub(crate) fn plan_scenario(
-    scenario: Scenario,
-    file: &Path,
-    programs: &ProgramRegistry,
-) -> Result<ScenarioPlan, Diagnostics> {
-    let directory = file.parent().unwrap_or(Path::new(""));
-    ScenarioPlan::new(scenario, directory, programs)
-}
-
-/// Runs a plan in the simulation without printing anything.
-pub(crate) fn simulate(plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, RunError> {
-    simulate_with(plan, &RunOptions { seed, ..RunOptions::default() })
-}
-
-pub(crate) fn simulate_with(
-    plan: &ScenarioPlan,
-    options: &RunOptions,
-) -> Result<RunRecord, RunError> {
-    let mut record =
-        squall_platform_simulated::run(plan, squall_service::exec, options, Arc::new(()))?;
-    plan.add_unmet_commands(&mut record.summary);
-    Ok(record)
-}
-
-/// Generates the run of one seed and runs it in the simulation.
-pub(crate) fn simulate_seed(
-    generator: &RunGenerator,
-    seed: u64,
-    explore: bool,
-) -> Result<RunRecord, Box<ChildRunResult>> {
-    let plan = generator.plan(seed, explore).map_err(|error| ChildRunResult::SimulatorError {
-        what: "cannot plan the generated steps".to_owned(),
-        text: error.to_string(),
-    })?;
-    simulate(&plan, seed).map_err(|error| Box::new(Err(error).into()))
-}
-
-/// Reduces the result of [`simulate_seed`] to what a child process returns.
-pub(crate) fn child_result(result: Result<RunRecord, Box<ChildRunResult>>) -> ChildRunResult {
-    result.map_or_else(|error| *error, |record| ChildRunResult::Completed(record.summary))
-}
+use squall_testbed::{PlannedRun, Selection};
 
 /// Runs a plan for an HTML report, adding the container implementations, the replay command,
 /// headers and bodies, and traces of the notable requests.
 pub(crate) fn simulate_with_traces(
-    plan: &ScenarioPlan,
-    seed: u64,
+    run: &PlannedRun,
     replay: Option<Replay>,
 ) -> Result<RunRecord, RunError> {
-    let options = RunOptions { seed, records_exchanges: true, ..RunOptions::default() };
-    let mut record = simulate_with(plan, &options)?;
+    let options = RunOptions { records_exchanges: true, ..run.options() };
+    let mut record = run.simulate_with(&options, Arc::new(()), None)?;
     record.origin.replay = replay;
-    record.origin.containers = squall_platform_simulated::with_versions(&plan.outline.containers);
+    record.origin.containers =
+        squall_platform_simulated::with_versions(&run.plan.outline.containers);
     record.origin.build = Some(build_info());
-    let requests = page::notable(&record);
-    record.request_traces =
-        squall_platform_simulated::trace_requests(plan, squall_service::exec, &record, requests)?;
+    record.request_traces = run.trace_requests(&record, page::notable(&record))?;
     Ok(record)
 }
 

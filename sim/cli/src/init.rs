@@ -1,18 +1,20 @@
-//! `squall init`: writes a project's default scenario to a file.
+//! `squall init`: writes a project's default scenario to a file, or the scenario of one seed.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use squall_record::Verdict;
+use squall_record::untrusted::printable;
 use squall_scenario::file::SystemSpec;
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario};
-use squall_testbed::Selection;
+use squall_testbed::{DefaultScenario, OpenError, Selection};
 
-use crate::discovery::DefaultScenario;
 use crate::excerpt::reject_project;
-use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
-use crate::open::{self, OpenError};
-use crate::{explore, files, relocate, scenarios};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
+};
+use crate::{explore, files, open, relocate, scenarios};
 
 const DEFAULT_NAME: &str = "scenario.yaml";
 
@@ -24,10 +26,17 @@ const HEADER: &str = "\
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
-    /// A Compose file, Kubernetes manifests, or the directory that contains them
-    #[arg(value_name = "FILE", default_value = ".", value_parser = manifests)]
-    file: PathBuf,
-    /// The file to write, or `-` for stdout [default: scenario.yaml next to FILE]
+    /// A Compose file, Kubernetes manifests, or the directory that contains them. With `--seed` or
+    /// `--explore`, also a scenario file
+    #[arg(value_name = "FILE", default_value = ".")]
+    file: String,
+    #[command(flatten)]
+    selection: Selection,
+    /// Write the scenario of this seed's run, with its test commands and generated faults as steps
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// The file to write, or `-` for stdout [default: stdout with `--seed` or `--explore`, otherwise
+    /// scenario.yaml next to FILE]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Overwrite an existing file
@@ -35,11 +44,20 @@ pub(crate) struct InitArgs {
     force: bool,
 }
 
-/// Runs `squall init`. If no request works, it still writes a scenario, and is inconclusive.
+/// Runs `squall init`.
 pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult {
-    let file = &args.file;
+    let is_of_run = args.seed.is_some() || args.selection.explore;
+    // The directory may contain the scenario that an earlier `squall init` wrote.
+    let compose = scenarios::compose_file(Path::new(&args.file)).filter(|_| !is_of_run);
+    let file = &compose
+        .map_or_else(|| scenarios::file(&args.file), Ok)
+        .map_err(|error| bad_input(format_args!("{}: {error}", args.file)))?;
     let default_output = file.parent().unwrap_or(Path::new("")).join(DEFAULT_NAME);
-    let output = Some(args.output.as_ref().unwrap_or(&default_output)).filter(|path| *path != "-");
+    let output = args
+        .output
+        .as_ref()
+        .or((!is_of_run).then_some(&default_output))
+        .filter(|path| *path != "-");
     // A shell creates an empty file for `squall init > scenario.yaml`.
     let exists = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.len() > 0);
     if let Some(path) = output.filter(exists).filter(|_| !args.force) {
@@ -48,27 +66,49 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
             path.display()
         )));
     }
-    let generator = open::planned(file, &Selection::default(), programs)
-        .map_err(reject_project(file, programs))?;
-    let plan = generator.base();
+    let target = output.unwrap_or(&default_output);
+    let (text, exit) = if is_of_run {
+        (scenario_of_run(args, file, target, programs)?, CommandExit::Passed)
+    } else {
+        default_scenario(args, file, target, programs)?
+    };
+    let Some(path) = output else {
+        return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
+    };
+    files::write(path, |out| out.write_all(text.as_bytes()))?;
+    let command = explore::command("run", path, &Selection::default(), None);
+    print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
+    Ok(exit)
+}
+
+/// Returns the default scenario, with paths relative to `target`. If no request works, the scenario
+/// is unverified and the status is inconclusive.
+fn default_scenario(
+    args: &InitArgs,
+    file: &Path,
+    target: &Path,
+    programs: &ProgramRegistry,
+) -> Result<(String, CommandExit), CommandExit> {
+    let project =
+        open::project(file, &args.selection, programs).map_err(reject_project(file, programs))?;
+    let plan = project.base();
     if !plan.scenario.is_generated() {
         let file = file.display();
         return Err(bad_input(format_args!(
-            "{file} is already a scenario\n  help: name a Compose file or Kubernetes manifests"
+            "{file} is already a scenario\n  help: name a Compose file or Kubernetes manifests, or select a run with `--seed N`"
         )));
     }
-    let (default, exit) = match DefaultScenario::discover(&generator, file, programs) {
+    let (default, exit) = match DefaultScenario::discover(&project) {
         Ok(default) => (default, CommandExit::Passed),
         Err(error @ OpenError::NoBaseline(_)) => {
-            (Some(DefaultScenario::unverified(plan)), error.print(file, programs))
+            (Some(DefaultScenario::unverified(plan)), open::reject(file, programs)(error))
         }
-        Err(error) => return Err(error.print(file, programs)),
+        Err(error) => return Err(open::reject(file, programs)(error)),
     };
     let rebase = |system: &SystemSpec| {
         let mut system = system.clone();
         for path in system.manifests.paths_mut() {
-            path.value =
-                relocate::rebase_path(&path.value, file, output.unwrap_or(&default_output));
+            path.value = relocate::rebase_path(&path.value, file, target);
         }
         system
     };
@@ -79,17 +119,27 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
             write(&Scenario { system, ..Scenario::clone(&plan.scenario) }, "")
         }
     };
-    let text = format!("{HEADER}{text}");
-    let Some(path) = output else {
-        return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
-    };
-    files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = explore::command("run", path, &Selection::default(), None);
-    print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
-    Ok(exit)
+    Ok((format!("{HEADER}{text}"), exit))
 }
 
-/// Resolves the FILE argument. Unlike other commands, prefers a Compose file to a scenario.
-fn manifests(named: &str) -> Result<PathBuf, String> {
-    scenarios::compose_file(Path::new(named)).map_or_else(|| scenarios::file(named), Ok)
+/// Returns a scenario that reproduces the selected run, with paths relative to `target`.
+fn scenario_of_run(
+    args: &InitArgs,
+    file: &Path,
+    target: &Path,
+    programs: &ProgramRegistry,
+) -> Result<String, CommandExit> {
+    let testbed =
+        open::simulated(file, &args.selection, programs).map_err(open::reject(file, programs))?;
+    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
+    let mut scenario = Scenario::clone(&run.plan.scenario);
+    scenario.seed = Some(run.seed);
+    // The file's `expected` and `allow_failure` do not apply to generated steps.
+    scenario.verdict = Verdict::Passed;
+    scenario.expected_failures.clear();
+    scenario.allow_failure = None;
+    relocate::relocate(&mut scenario, file, target);
+    let command = explore::command("run", file, &args.selection, scenario.seed);
+    Ok(write(&scenario, &printable(&format!("The same run as\n{command}"))))
 }

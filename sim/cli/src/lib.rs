@@ -16,10 +16,9 @@
 //! | `matrix` | `squall matrix` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
-//! | `explore` | `--explore`, `squall generate` |
-//! | `discovery` | the default scenario of a project |
+//! | `explore` | replay commands, and the details that reports add to a record |
 //! | `init` | `squall init` |
-//! | `open` | opens a scenario with its options and its test harness |
+//! | `open` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
 //! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
@@ -49,7 +48,6 @@ mod args;
 mod clean;
 mod compare;
 mod determinism;
-mod discovery;
 #[cfg(feature = "docker")]
 mod docker;
 #[cfg(not(feature = "docker"))]
@@ -180,7 +178,6 @@ impl Cli {
             CliCommand::Sweep(args) => sweep::sweep(&args, programs),
             CliCommand::Matrix(args) => matrix::matrix(&args, programs),
             CliCommand::Compare(args) => compare::compare(&args, programs),
-            CliCommand::Generate(args) => explore::generate(&args, programs),
             CliCommand::Init(args) => init::init(&args, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),
             CliCommand::Why(args) => why::why(&args, programs),

@@ -1,6 +1,5 @@
 //! `squall run`: runs a scenario and prints its report.
 
-pub(crate) mod fallback;
 mod live;
 mod log_filter;
 mod partial_log;
@@ -15,7 +14,8 @@ use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::untrusted::printable;
 use squall_report::{json, page};
 use squall_runner::{ProgressListener, RunError, RunOptions};
-use squall_scenario::{ProgramRegistry, ScenarioPlan};
+use squall_scenario::ProgramRegistry;
+use squall_testbed::{OpenError, PlannedRun};
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{
@@ -42,7 +42,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         files::check(trace, files::TRACE)?;
     }
     shell::check(args)?;
-    let generator = match args.on {
+    let testbed = match args.on {
         RunPlatform::Simulation => open::simulated(file, &args.selection, programs),
         _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
@@ -52,14 +52,14 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
             open::real(file, &args.selection, programs)
         }
     };
-    let generator = match generator {
-        Err(open::OpenError::NoBaseline(record)) => {
+    let testbed = match testbed {
+        Err(OpenError::NoBaseline(record)) => {
             return print_no_baseline(args, programs, *record);
         }
-        generator => generator.map_err(|error| error.print(file, programs))?,
+        testbed => testbed.map_err(open::reject(file, programs))?,
     };
-    let (plan, seed) =
-        open::select(&generator, &args.selection, args.seed).map_err(reject_input)?;
+    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let (plan, seed) = (&run.plan, run.seed);
     if let Some(host) = &args.shell {
         plan.check_machine(host).map_err(reject_input)?;
     }
@@ -73,8 +73,8 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     }
     let is_generated = plan.scenario.is_generated();
     if args.selection.explore {
-        generator.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
-    } else if generator.has_budget() {
+        testbed.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
+    } else if testbed.has_budget() {
         // Default phases have no line in the file.
         let mut phases = plan.scenario.phases.iter();
         let has_key = phases.any(|phase| phase.explore.is_some() && phase.name.line > 0);
@@ -95,8 +95,8 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
             "note: this is a generated scenario; to edit it, run `squall init {file}`"
         ));
     }
-    let fingerprint = replay::check_fingerprint(args, &plan);
-    let run = |trace| run_once(args, programs, &plan, seed, trace, &fingerprint);
+    let fingerprint = replay::check_fingerprint(args, plan);
+    let run = |trace| run_once(args, &run, trace, &fingerprint);
     let check = |record: &RunRecord| replay::check_run(args, &record.summary, &fingerprint);
     if args.check_determinism {
         let mut checked = Ok(());
@@ -133,7 +133,7 @@ fn print_no_baseline(
         Format::Text => args.output.report().record(&record),
     });
     if let Some(names) = &args.logs {
-        let planned = open::planned(&args.file.path, &args.selection, programs);
+        let planned = open::project(&args.file.path, &args.selection, programs);
         let filter = planned.and_then(|planned| LogFilter::new(names, planned.base()));
         filter.map_err(reject_input)?.print(&record.log);
     }
@@ -152,14 +152,13 @@ fn print_no_baseline(
 /// Runs a plan once and prints its report.
 fn run_once(
     args: &RunArgs,
-    programs: &ProgramRegistry,
-    plan: &ScenarioPlan,
-    seed: u64,
+    run: &PlannedRun,
     trace: Option<PathBuf>,
     fingerprint: &Fingerprint,
 ) -> Result<RunRecord, CommandExit> {
+    let (plan, seed) = (&run.plan, run.seed);
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
-    let options = RunOptions { seed, trace, records_exchanges, ..RunOptions::default() };
+    let options = RunOptions { trace, records_exchanges, ..run.options() };
     let mut replay = explore::replay(&args.file.path, &args.selection, Some(seed));
     if args.on != RunPlatform::Simulation {
         replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
@@ -215,35 +214,25 @@ fn run_once(
             RunError::Trace { .. } => CommandExit::BadInput,
         }
     };
-    let exec = squall_service::exec;
     // Shell input cannot be replayed.
     let is_repeatable = args.on == RunPlatform::Simulation && args.shell.is_none();
-    let mut record = match (args.on, shell) {
-        (RunPlatform::Docker, _) => {
+    let mut record = match args.on {
+        RunPlatform::Docker => {
             docker::run(plan, &options, progress).inspect_err(|_| print_partial_log())?
         }
-        (RunPlatform::Kubernetes, _) => {
+        RunPlatform::Kubernetes => {
             kubernetes::run(plan, args.context.as_deref(), &options, progress)
                 .inspect_err(|_| print_partial_log())?
         }
-        (RunPlatform::Simulation, Some(shell)) => {
-            squall_platform_simulated::run_with_shell(plan, exec, &options, progress, shell)
-                .map_err(stopped)?
-        }
-        (RunPlatform::Simulation, None) => {
-            squall_platform_simulated::run(plan, exec, &options, progress).map_err(stopped)?
-        }
+        RunPlatform::Simulation => run.simulate_with(&options, progress, shell).map_err(stopped)?,
     };
     drop(on_signal);
     finish_status();
-    if is_repeatable && let Some((args, plan)) = fallback::plan(args, programs, plan, &record) {
-        let fingerprint = replay::check_fingerprint(&args, &plan);
-        return run_once(&args, programs, &plan, seed, options.trace, &fingerprint);
-    }
-    plan.add_unmet_commands(&mut record.summary);
     record.origin.replay = Some(replay.clone());
     if args.on == RunPlatform::Simulation {
         record.origin.containers = containers;
+    } else {
+        plan.add_unmet_commands(&mut record.summary);
     }
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(explore::build_info());
@@ -269,10 +258,8 @@ fn run_once(
     });
     logs.iter().for_each(|logs| logs.print(&record.log));
     if is_repeatable && args.reports.need_traces() {
-        let requests = page::notable(&record);
         record.request_traces =
-            squall_platform_simulated::trace_requests(plan, exec, &record, requests)
-                .map_err(stopped)?;
+            run.trace_requests(&record, page::notable(&record)).map_err(stopped)?;
     }
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;

@@ -15,10 +15,11 @@ use std::time::{Duration, Instant};
 use squall_explore::SystemLayout;
 use squall_explore::shrink::{RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario};
 use squall_scenario::{ProgramRegistry, Scenario};
+use squall_testbed::Testbed;
 
 use crate::args::ShrinkArgs;
-use crate::exit::{CommandExit, CommandResult, print_stderr};
-use crate::{explore, parallel};
+use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
+use crate::{open, parallel};
 use output::ShrunkFile;
 use runs::{RunPool, RunResult, Stop};
 
@@ -37,7 +38,10 @@ const REPLAY_MARGIN: Duration = Duration::from_millis(200);
 pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandResult {
     let deadline = Instant::now().checked_add(args.max_time);
     let file = ShrunkFile::new(args, programs)?;
-    let (plan, seed) = explore::open(&args.file, &args.selection, args.seed, programs)?;
+    let testbed = open::simulated(&args.file, &args.selection, programs)
+        .map_err(open::reject(&args.file, programs))?;
+    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let (plan, seed) = (&run.plan, run.seed);
     // Clear the expected failures, which would stop the search from removing the checks that they
     // name.
     let mut scenario = Scenario::clone(&plan.scenario);
@@ -46,7 +50,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;
     let mut pool = RunPool::new(args.run_timeout, deadline, plan.secrets.clone())?;
-    let first = pool.run_one(|| RunResult::simulate(&plan, seed))?.map_err(|stop| {
+    let first = pool.run_one(|| RunResult::simulate(&run))?.map_err(|stop| {
         print_stderr(format_args!("{stop} before the first run ended: nothing was shrunk"));
         CommandExit::Inconclusive
     })?;
@@ -61,7 +65,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
         let others: Vec<String> = others.iter().map(|other| other.check.to_string()).collect();
         print_stderr(format_args!("fails as well: {}", others.join(", ")));
     }
-    let layout = SystemLayout::from_plan(&plan);
+    let layout = SystemLayout::from_plan(plan);
     let goal = ShrinkGoal { failure, layout: &layout, runs_max: args.max_runs };
     let mut shrinker = Shrinker::new(&scenario, goal);
     let save = |shrunk: &ShrunkScenario, result: &RunResult| {
@@ -70,7 +74,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
     // Guests can see the file in their directory, so it must exist during all further runs.
     save(&shrinker.best(), &first)?;
     let mut results = BTreeMap::from([(RunId::ORIGINAL, first.clone())]);
-    let stop = search(args, programs, &mut shrinker, &mut pool, &mut results)?;
+    let stop = search(args, &testbed, &mut shrinker, &mut pool, &mut results)?;
     let shrunk = shrinker.best();
     let result = &results[&shrunk.run];
     save(&shrunk, result)?;
@@ -105,7 +109,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandRe
 /// if it was stopped. Leaves enough time to replay the smallest scenario.
 fn search(
     args: &ShrinkArgs,
-    programs: &ProgramRegistry,
+    testbed: &Testbed,
     shrinker: &mut Shrinker<'_>,
     pool: &mut RunPool,
     results: &mut BTreeMap<RunId, RunResult>,
@@ -117,9 +121,8 @@ fn search(
         // This also cancels the obsolete runs.
         pool.set_runs(&requests, |candidate| {
             // A candidate that cannot be planned counts as not failing.
-            let plan = explore::plan_scenario(candidate.clone(), &args.file, programs);
-            let seed = candidate.seed.unwrap_or(explore::SEED);
-            plan.map_or_else(RunResult::not_run, |plan| RunResult::simulate(&plan, seed))
+            let run = testbed.plan_scenario(candidate.clone());
+            run.map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
         })?;
         if requests.is_empty() {
             return Ok(None);

@@ -31,16 +31,16 @@ use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
-use squall_explore::RunGenerator;
 use squall_explore::isolated::ChildLimits;
 use squall_record::untrusted::printable;
 use squall_record::{Implementation, ReplacedContainers};
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
 use squall_sweep::{
-    FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome, SweepSettings,
-    SweepSummary, SweepTally, SweepUpdate,
+    ChildRunResult, FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome,
+    SweepSettings, SweepSummary, SweepTally, SweepUpdate,
 };
+use squall_testbed::{OpenError, Testbed};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
 use crate::excerpt::reject_project;
@@ -101,7 +101,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
 /// A planned scenario and its path as given on the command line.
 struct Scenario {
     file: String,
-    generator: RunGenerator,
+    testbed: Testbed,
     /// Empty if no output of the sweep includes it.
     fingerprint: Fingerprint,
 }
@@ -139,17 +139,17 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         if scenarios.iter().any(|scenario| scenario.file == file) {
             continue;
         }
-        let generator = match open::simulated(&path, &args.selection, programs) {
-            Ok(generator) => generator,
-            Err(open::OpenError::Invalid(problems)) => {
+        let testbed = match open::simulated(&path, &args.selection, programs) {
+            Ok(testbed) => testbed,
+            Err(OpenError::Invalid(problems)) => {
                 reject_project(&path, programs)(problems);
                 is_good = false;
                 continue;
             }
-            Err(error) => return Err(error.print(&path, programs)),
+            Err(error) => return Err(open::reject(&path, programs)(error)),
         };
-        let plan = generator.base();
-        if let Some(why) = exclusion_reason(args, &generator, is_named) {
+        let plan = testbed.base();
+        if let Some(why) = exclusion_reason(args, &testbed, is_named) {
             let word = if is_named { "error" } else { "skipped" };
             print_stderr(format_args!("{word}: {file}: {why}"));
             is_good &= !is_named;
@@ -162,9 +162,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
                 warned.push(warning.clone());
             }
         }
-        if args.selection.explore {
-            generator.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
-        }
+        testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
         if has_cold_start(plan) {
             print_stderr(format_args!(
                 "note: every run of {file} starts its guests from scratch. Set `start: warm` under `system` to do \
@@ -174,7 +172,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         let is_saved =
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
         let fingerprint = if is_saved { fingerprint::compute(plan) } else { Fingerprint::new() };
-        scenarios.push(Scenario { file, generator, fingerprint });
+        scenarios.push(Scenario { file, testbed, fingerprint });
     }
     match (is_good, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
@@ -204,15 +202,11 @@ fn has_variant(args: &SweepArgs, path: &Path, text: &str) -> bool {
 }
 
 /// Returns the reason to exclude a scenario from this sweep, if any.
-fn exclusion_reason(
-    args: &SweepArgs,
-    generator: &RunGenerator,
-    is_named: bool,
-) -> Option<&'static str> {
-    if args.selection.explore && !generator.has_budget() {
+fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Option<&'static str> {
+    if args.selection.explore && !testbed.has_budget() {
         return Some("no phase has an `explore`, so there are no faults to generate");
     }
-    let keeps_failure = generator.base().scenario.verdict != squall_record::Verdict::Passed;
+    let keeps_failure = testbed.base().scenario.verdict != squall_record::Verdict::Passed;
     (keeps_failure && !is_named)
         .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
@@ -246,13 +240,12 @@ fn run_all(
         error: None,
     };
     let execute = |item: &squall_sweep::SweepRun| {
-        let generator = &scenarios[item.scenario].generator;
-        explore::child_result(explore::simulate_seed(generator, item.seed, args.selection.explore))
+        ChildRunResult::simulate(&scenarios[item.scenario].testbed, item.seed)
     };
     let on_update = |update: SweepUpdate<'_>| match update {
         SweepUpdate::Outcome(item, ended, wall) => {
-            let Scenario { file, generator, .. } = &scenarios[item.scenario];
-            let plan = generator.base();
+            let Scenario { file, testbed, .. } = &scenarios[item.scenario];
+            let plan = testbed.base();
             let mut outcome =
                 SweepOutcome::new(&printable(&plan.scenario.name), file, item.seed, ended, wall);
             outcome.selection.clone_from(&args.selection);

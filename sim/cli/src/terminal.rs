@@ -1,12 +1,15 @@
 //! Shows the progress of a testbed on stderr.
 
+use std::io::IsTerminal;
+use std::path::Path;
 use std::sync::Arc;
 
 use indicatif::ProgressBar;
 use squall_host::Mutex;
-use squall_testbed::Frontend;
+use squall_testbed::{Frontend, Selection};
 
 use crate::exit::print_stderr;
+use crate::explore;
 use crate::sweep::progress::bar;
 
 pub(crate) fn frontend() -> Arc<dyn Frontend> {
@@ -20,6 +23,16 @@ struct Terminal {
 impl Frontend for Terminal {
     fn print(&self, line: &str) {
         print_stderr(line);
+    }
+
+    fn show_status(&self, status: &str) {
+        if std::io::stderr().is_terminal() {
+            print_stderr(status);
+        }
+    }
+
+    fn replay_command(&self, file: &Path, selection: &Selection, seed: u64) -> Option<String> {
+        Some(explore::command("run", file, selection, Some(seed)))
     }
 
     fn show_download(&self, progress: Option<(u64, u64)>) {

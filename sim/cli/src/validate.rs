@@ -7,17 +7,17 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use squall_compose::{self as compose, plan};
-use squall_explore::RunGenerator;
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
 use squall_record::untrusted::one_line;
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
-use squall_testbed::Selection;
+use squall_testbed::{Project, Selection};
 
 use self::input_kind::{InputKind, ProgramConfig, WHOLE};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
+use crate::terminal::frontend;
 use crate::{open, scenarios};
 
 struct FileReport {
@@ -139,9 +139,9 @@ fn scenario(
     variants: &[String],
     programs: &ProgramRegistry,
 ) -> Result<FileReport, Diagnostics> {
-    let open = |variant| open::planned(path, &Selection::from_variant(variant), programs);
-    let generator = open(None)?;
-    let plan = generator.base();
+    let open = |variant| open::project(path, &Selection::from_variant(variant), programs);
+    let project = open(None)?;
+    let plan = project.base();
     let scenario = &plan.scenario;
     let count = |n: usize, noun: &str| format!("{n} {noun}{}", if n == 1 { "" } else { "s" });
     let mut good = FileReport {
@@ -158,13 +158,13 @@ fn scenario(
     if !variants.is_empty() {
         good.what += &format!(", variants: {}", variants.join(", "));
     }
-    good.what += &describe_templates(&generator);
+    good.what += &describe_templates(&project);
     good.what += describe_unsupported(&plan.outline.unsupported);
     good.add(plan);
     let mut problems: Vec<Diagnostic> = Vec::new();
     for variant in variants {
         match open(Some(variant)) {
-            Ok(generator) => good.add(generator.base()),
+            Ok(project) => good.add(project.base()),
             Err(Diagnostics(found)) => drop(take_unreported(found, &mut problems)),
         }
     }
@@ -173,8 +173,8 @@ fn scenario(
 }
 
 /// Returns the names of the test templates as a suffix for [`FileReport::what`].
-fn describe_templates(generator: &RunGenerator) -> String {
-    let templates = generator.harness().templates.iter();
+fn describe_templates(project: &Project) -> String {
+    let templates = project.harness().templates.iter();
     let names: Vec<&str> = templates.filter_map(|template| template.name.as_deref()).collect();
     if names.is_empty() { String::new() } else { format!(", test templates: {}", names.join(", ")) }
 }
@@ -240,7 +240,12 @@ fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Di
         programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
     // A Compose file can be valid even if its default scenario is not.
     let templates = match ScenarioPlan::open(Path::new(path), programs) {
-        Ok(plan) => describe_templates(&open::generator(plan)?),
+        Ok(plan) => describe_templates(&Project::from_plan(
+            plan,
+            &Selection::default(),
+            programs,
+            frontend(),
+        )?),
         Err(_) => String::new(),
     };
     Ok(FileReport {

@@ -12,12 +12,14 @@ use squall_report::request_trace;
 use squall_scenario::ProgramRegistry;
 use squall_testbed::Selection;
 
-use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
+use crate::exit::{
+    CommandExit, CommandResult, check_stdout, print_stderr, reject_input, simulator_error,
+};
 use crate::files::FileMark;
 use crate::options::Format;
 use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun};
-use crate::{explore, files, record, scenarios};
+use crate::{files, open, record, scenarios};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
@@ -88,8 +90,10 @@ pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(file) = &args.svg {
         files::check(file, FileMark(request_trace::MARK))?;
     }
-    let (plan, seed) = explore::open(&args.file, &args.selection, args.seed, programs)?;
-    let record = explore::simulate(&plan, seed).map_err(simulator_error)?;
+    let testbed = open::simulated(&args.file, &args.selection, programs)
+        .map_err(open::reject(&args.file, programs))?;
+    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let record = run.simulate().map_err(simulator_error)?;
     if args.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
         print_stderr(
             "not reproduced: the run differs from the record, so its requests may differ too\n  \
@@ -98,9 +102,7 @@ pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
         return Err(CommandExit::NotReproduced);
     }
     let request = args.choose(&record)?;
-    let request_traces =
-        squall_platform_simulated::trace_requests(&plan, squall_service::exec, &record, [request]);
-    let request_traces = request_traces.map_err(simulator_error)?;
+    let request_traces = run.trace_requests(&record, [request]).map_err(simulator_error)?;
     let Some(trace) = request_traces.get(&request) else {
         let sent = record.requests.len();
         print_stderr(format_args!(

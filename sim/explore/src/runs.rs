@@ -1,6 +1,4 @@
 //! Turns a planned scenario into the plan of one seed, with its test commands and generated faults.
-//!
-//! Every front end runs scenarios through a [`RunGenerator`], so that none omits the commands.
 
 use std::borrow::Cow;
 use std::time::Duration;

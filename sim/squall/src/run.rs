@@ -172,6 +172,7 @@ impl Test {
             squall_service::exec,
             &options,
             Arc::new(()),
+            None,
         );
         let record = record.map_err(|error| chain(&error))?;
         let values: Option<Vec<WorkloadValue>> = slots.iter().map(WorkloadSlot::take).collect();

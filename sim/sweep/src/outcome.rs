@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{FailedCheck, ReplacedContainers, Summary};
+use squall_record::{FailedCheck, ReplacedContainers, RunRecord, Summary};
 use squall_runner::RunError;
-use squall_testbed::Selection;
+use squall_testbed::{Selection, Testbed};
 
 use crate::allowance::FailureAllowance;
 use crate::distribution::run_metrics;
@@ -25,6 +25,24 @@ pub enum ChildRunResult {
         /// The full error message, including the time.
         text: String,
     },
+}
+
+impl ChildRunResult {
+    /// Simulates one seed in this process.
+    pub fn simulate(testbed: &Testbed, seed: u64) -> Self {
+        Self::simulate_with(testbed, seed, |_| ())
+    }
+
+    /// Like [`Self::simulate`], and passes the record of a completed run to `inspect`.
+    pub fn simulate_with(testbed: &Testbed, seed: u64, inspect: impl FnOnce(&RunRecord)) -> Self {
+        match testbed.plan(Some(seed)) {
+            Ok(run) => run.simulate().inspect(inspect).map(|record| record.summary).into(),
+            Err(error) => Self::SimulatorError {
+                what: "cannot plan the generated steps".to_owned(),
+                text: error.to_string(),
+            },
+        }
+    }
 }
 
 impl From<Result<Summary, RunError>> for ChildRunResult {

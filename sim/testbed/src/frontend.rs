@@ -1,5 +1,9 @@
 //! The interface through which a testbed reports its progress.
 
+use std::path::Path;
+
+use crate::Selection;
+
 /// The command line or the test library. A testbed prints nothing itself.
 pub trait Frontend: Send + Sync {
     /// Prints a note, a warning or a line of progress.
@@ -7,4 +11,12 @@ pub trait Frontend: Send + Sync {
 
     /// Shows the received and the total bytes of a download. `None` means that it has ended.
     fn show_download(&self, _progress: Option<(u64, u64)>) {}
+
+    /// Shows what a slow step is doing.
+    fn show_status(&self, _status: &str) {}
+
+    /// Returns the command that repeats a run, if there is one.
+    fn replay_command(&self, _file: &Path, _selection: &Selection, _seed: u64) -> Option<String> {
+        None
+    }
 }

@@ -1,8 +1,37 @@
-//! What the command line and the test library share to run a scenario.
+//! Opens a project, and turns a seed into a run record. Every command and `squall::Test` simulate
+//! through this crate, so the same files, options and seed give the same run in all of them.
+//!
+//! ```text
+//! files, Selection → Project → Testbed → PlannedRun → RunRecord
+//! ```
+//!
+//! | module | contents |
+//! |---|---|
+//! | `selection` | the options that select a variant, the system and the workload |
+//! | `project` | reads and plans a scenario, without running it |
+//! | `testbed` | completes a project with the runs that all seeds depend on |
+//! | `discovery` | the run that generates a default scenario |
+//! | `baseline` | the run from which generated faults are derived |
+//! | `run` | the run of one seed |
+//! | `child` | executes discovery and the baseline in a child process |
+//! | [`images`] | finds, builds and pulls images |
+//! | `frontend` | progress output |
+//!
+//! Out of scope: reports, running many seeds, and executing a plan on Docker or Kubernetes.
 
+mod baseline;
+mod child;
+mod discovery;
 mod frontend;
 pub mod images;
+mod project;
+mod run;
 mod selection;
+mod testbed;
 
+pub use discovery::DefaultScenario;
 pub use frontend::Frontend;
-pub use selection::{Selection, test_workload};
+pub use project::Project;
+pub use run::PlannedRun;
+pub use selection::Selection;
+pub use testbed::{OpenError, Testbed};

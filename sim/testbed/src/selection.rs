@@ -74,7 +74,7 @@ impl Selection {
 }
 
 /// Parses `SERVICE: COMMAND`. The command is split as in Compose.
-pub fn test_workload(text: &str) -> Result<ExecStep, String> {
+pub(crate) fn test_workload(text: &str) -> Result<ExecStep, String> {
     let (service, command) = text.split_once(':').unwrap_or_default();
     let (service, command) = (service.trim(), parse_command(command)?);
     if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {

@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use squall_report::metrics::MetricTolerance;
 use squall_scenario::Scenario;
 use squall_sweep::SeedRange;
+use squall_testbed::Selection;
 
 use super::significance::SEEDS_MIN;
 use crate::options::duration;
@@ -60,14 +61,13 @@ pub(crate) struct CompareArgs {
     #[arg(value_name = "FILE", value_parser = scenarios::file)]
     pub(crate) file: PathBuf,
     /// The second record
-    #[arg(value_name = "RECORD", conflicts_with_all = ["configs", "runs", "variant", "seeds", "format"])]
+    #[arg(value_name = "RECORD", conflicts_with_all = ["configs", "runs", "Selection", "seeds", "format"])]
     pub(crate) other: Option<PathBuf>,
     /// Write an HTML report of both records, or of both runs of the first seed
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
-    /// Run this variant of the scenario
-    #[arg(long, value_name = "NAME")]
-    pub(crate) variant: Option<String>,
+    #[command(flatten)]
+    pub(crate) selection: Selection,
     /// The seeds to run, at least 11: A..B (excluding B) or A..=B
     #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = seeds)]
     pub(crate) seeds: SeedRange,

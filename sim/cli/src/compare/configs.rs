@@ -7,14 +7,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use squall_container::{ContainerImplementation, FileSource, ProjectBoundary};
-use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_report::page::NamedRun;
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
+use squall_testbed::{OpenError, Project, Testbed};
 
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, reject_input, simulator_error};
-use crate::{explore, open};
+use crate::terminal::frontend;
+use crate::{explore, record};
 
 /// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
@@ -24,7 +25,7 @@ pub(super) struct ScenarioVersion {
     /// The version's path, as given on the command line.
     pub(super) name: String,
     pub(super) place: String,
-    pub(super) generator: RunGenerator,
+    pub(super) testbed: Testbed,
     source: FileSource,
 }
 
@@ -32,14 +33,11 @@ pub(super) struct ScenarioVersion {
 pub(super) fn open(
     args: &CompareArgs,
     programs: &ProgramRegistry,
-) -> Result<[ScenarioVersion; 2], open::OpenError> {
+) -> Result<[ScenarioVersion; 2], OpenError> {
     let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
-    let scenario = open::scenario(
-        &args.file,
-        &squall_testbed::Selection::from_variant(args.variant.as_deref()),
-        programs,
-    )?;
+    record::reject_as_scenario(&args.file).map_err(Diagnostics::from)?;
+    let scenario = Testbed::read_scenario(&args.file, &args.selection, programs, frontend())?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
         let manifest = ManifestSource::In(directory, source);
@@ -55,17 +53,21 @@ pub(super) fn open(
     };
     let version = |path: &PathBuf| {
         let source = FileSource::with_substitute(&place, path)
-            .map_err(|error| at(&place, error.to_string()))?
+            .map_err(|error| Diagnostics::from(at(&place, error.to_string())))?
             .confined(boundary.clone());
         let plan = plan(&source).map_err(|Diagnostics(mut problems)| {
             let origins = problems.iter_mut().filter_map(|one| one.origin.as_mut());
             origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
-        Ok::<_, Diagnostics>(ScenarioVersion {
+        let testbed =
+            Testbed::open(Project::from_plan(plan, &args.selection, programs, frontend())?)?;
+        // Report `--explore` without a budget before any run starts.
+        testbed.plan(None)?;
+        Ok::<_, OpenError>(ScenarioVersion {
             name: path.display().to_string(),
             place: place.display().to_string(),
-            generator: open::generator(plan)?,
+            testbed,
             source,
         })
     };
@@ -157,9 +159,8 @@ fn place<'a>(
 impl ScenarioVersion {
     /// Runs the first seed for the HTML report.
     pub(super) fn run(&self, args: &CompareArgs) -> Result<NamedRun, CommandExit> {
-        let seed = args.seeds.range().next().unwrap_or_default();
-        let plan = self.generator.plan(seed, false).map_err(reject_input)?;
-        let record = explore::simulate_with_traces(&plan, seed, None).map_err(simulator_error)?;
+        let run = self.testbed.plan(args.seeds.range().next()).map_err(reject_input)?;
+        let record = explore::simulate_with_traces(&run, None).map_err(simulator_error)?;
         Ok(NamedRun { name: self.name.clone(), record })
     }
 
@@ -167,7 +168,7 @@ impl ScenarioVersion {
     /// contains the unmodified files on disk, so they see the compared version only where it is
     /// mounted or copied.
     pub(super) fn real_programs(&self) -> Vec<&str> {
-        let units = self.generator.base().outline.units.iter();
+        let units = self.testbed.base().outline.units.iter();
         let is_real = |program: &String| ContainerImplementation::from_name(program).is_real();
         let real = units.filter(|unit| unit.programs.iter().any(is_real));
         real.map(|unit| unit.name.as_str()).collect()
@@ -176,7 +177,7 @@ impl ScenarioVersion {
     /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
     pub(super) fn ignored_settings(&self, other: &Self) -> Vec<String> {
         let (own, others) = (self.source.files_read(), other.source.files_read());
-        let entries = self.generator.base().outline.without_effect.iter();
+        let entries = self.testbed.base().outline.without_effect.iter();
         let entries = entries.filter(|(_, origin)| {
             let file: &str = &origin.file;
             let number = (origin.line as usize).checked_sub(1);

@@ -12,13 +12,13 @@ use squall_record::{FailedCheck, PlatformKind, Summary};
 use squall_report::metrics::{self, MetricRow, MetricTolerance, MetricUnit};
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
-use squall_scenario::{PlannedSystem, ProgramRegistry};
-use squall_testbed::Selection;
+use squall_scenario::{PlannedSystem, ProgramRegistry, Scenario};
+use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
 use super::{records, runs, startup};
 use crate::excerpt::reject_project;
-use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
+use crate::exit::{CommandExit, bad_input, print_stderr, reject_input, simulator_error};
 use crate::{docker, explore, kubernetes, open};
 
 #[derive(Serialize)]
@@ -63,18 +63,23 @@ pub(super) fn run_both(
     args: &CompareArgs,
     programs: &ProgramRegistry,
 ) -> Result<PlatformComparison, CommandExit> {
-    let chance = Selection::from_variant(args.variant.as_deref());
-    let mut generator = open::planned(&args.file, &chance, programs)
-        .map_err(reject_project(&args.file, programs))?;
-    let real = open::real(&args.file, &chance, programs)
-        .map_err(|error| error.print(&args.file, programs))?;
-    if crate::discovery::is_needed(&generator) {
-        let scenario = squall_scenario::Scenario::clone(&real.base().scenario);
-        let plan = explore::plan_scenario(scenario, &args.file, programs);
-        generator = plan.and_then(open::generator).map_err(reject_input)?;
+    if args.selection.explore {
+        return Err(bad_input(
+            "`--explore` gives each seed other faults, so its runs cannot be compared with a real run\n  help: save the faults of one seed with `squall init FILE --explore --seed N`",
+        ));
     }
-    let (simulated, _) = open::select(&generator, &chance, None).map_err(reject_input)?;
-    let (real, seed) = open::select(&real, &chance, None).map_err(reject_input)?;
+    let reject = open::reject(&args.file, programs);
+    let mut project = open::project(&args.file, &args.selection, programs)
+        .map_err(reject_project(&args.file, programs))?;
+    let real = open::real(&args.file, &args.selection, programs).map_err(reject)?;
+    if project.needs_discovery() {
+        // The default scenario of a real platform may omit writes.
+        project =
+            project.with_scenario(Scenario::clone(&real.base().scenario)).map_err(reject_input)?;
+    }
+    let testbed = Testbed::open(project).map_err(reject)?;
+    let simulated = testbed.plan(None).map_err(reject_input)?;
+    let (real, seed) = (real.plan(None).map_err(reject_input)?.plan, simulated.seed);
     // Start with the real runs, so that a missing prerequisite fails early.
     let mut runs = Vec::new();
     let mut first = None;
@@ -91,13 +96,14 @@ pub(super) fn run_both(
         runs.push(record.summary.clone());
         first.get_or_insert(record);
     }
-    let seeds = runs::run_all(args, &[("the simulation", &generator)])?.concat();
-    let (name, tolerance) = (&simulated.scenario.name, args.tolerance(&simulated.scenario));
+    let seeds = runs::run_all(args, &[("the simulation", &testbed)])?.concat();
+    let (name, tolerance) =
+        (&simulated.plan.scenario.name, args.tolerance(&simulated.plan.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
         real.origin.build = Some(explore::build_info());
-        let replay = explore::replay(&args.file, &chance, Some(seed));
-        let simulated = explore::simulate_with_traces(&simulated, seed, Some(replay))
-            .map_err(simulator_error)?;
+        let replay = explore::replay(&args.file, &args.selection, Some(seed));
+        let simulated =
+            explore::simulate_with_traces(&simulated, Some(replay)).map_err(simulator_error)?;
         let runs = [simulated, real]
             .map(|record| NamedRun { name: record.summary.platform.to_string(), record });
         records::write_page(args, runs, tolerance)?;

@@ -22,7 +22,7 @@ pub(super) fn print(
 ) -> io::Result<()> {
     let [old, new] = versions;
     let ignored = [old.ignored_settings(new), new.ignored_settings(old)].concat();
-    let scenario = &old.generator.base().scenario.name;
+    let scenario = &old.testbed.base().scenario.name;
     let seeds = args.seeds.count();
     let mut out = TextStdout::default();
     if args.format == CompareFormat::Json {
@@ -51,7 +51,7 @@ pub(super) fn print(
     } else {
         writeln!(out, "{scenario}: no significant difference over {seeds} seeds")?;
         let MetricTolerance { relative: part, time_ms } =
-            args.tolerance(&old.generator.base().scenario);
+            args.tolerance(&old.testbed.base().scenario);
         let percent = part * 100.0;
         if differences.runs_are_identical {
             writeln!(

@@ -2,25 +2,25 @@
 
 use std::time::Duration;
 
-use squall_explore::RunGenerator;
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
 use squall_record::Summary;
 use squall_sweep::{ChildRunResult, SweepOutcome};
+use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, simulator_error};
-use crate::{explore, parallel};
+use crate::parallel;
 
 /// Returns each plan's summaries in seed order. The plans' names are used in error messages.
 pub(super) fn run_all(
     args: &CompareArgs,
-    plans: &[(&str, &RunGenerator)],
+    plans: &[(&str, &Testbed)],
 ) -> Result<Vec<Vec<Summary>>, CommandExit> {
     let of_seed = |seed| (0..plans.len()).map(move |plan| (plan, seed));
     let work: Vec<(usize, u64)> = args.seeds.range().flat_map(of_seed).collect();
     let limits = ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() };
     let run = |(plan, seed): &(usize, u64)| -> ChildRunResult {
-        explore::child_result(explore::simulate_seed(plans[*plan].1, *seed, false))
+        ChildRunResult::simulate(plans[*plan].1, *seed)
     };
     let is_broken = |ended: &ChildOutcome<ChildRunResult>| {
         !matches!(ended, ChildOutcome::Value(ChildRunResult::Completed(_)))

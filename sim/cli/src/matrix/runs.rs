@@ -5,25 +5,25 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use squall_explore::FailedCheck;
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
-use squall_explore::{FailedCheck, RunGenerator};
 use squall_record::{RunRecord, Summary};
 use squall_scenario::{ProgramRegistry, Scenario, file};
 use squall_sweep::{ChildRunResult, SweepOutcome, SweepVerdict, label};
-use squall_testbed::Selection;
+use squall_testbed::{OpenError, Selection, Testbed};
 
 use super::args::MatrixArgs;
 use super::cells::{FIRST, LONGEST};
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, bad_input, reject_input};
-use crate::{explore, open, parallel, scenarios};
+use crate::{open, parallel, scenarios};
 
 /// The client whose requests are counted by default, if it exists.
 const CLIENT: &str = "transfers";
 
 pub(super) struct Case {
     row: TableRow,
-    generator: RunGenerator,
+    testbed: Testbed,
 }
 
 /// One scenario or variant, with the results of its runs.
@@ -81,20 +81,20 @@ pub(super) fn open(
         let base = (variants.is_empty() || args.base).then_some(None);
         for variant in base.into_iter().chain(variants.into_iter().map(Some)) {
             match open::simulated(&path, &Selection::from_variant(variant.as_deref()), programs) {
-                Ok(generator) => {
+                Ok(testbed) => {
                     let row = TableRow {
                         file: path.clone(),
                         scenario: scenario.clone(),
                         variant,
                         runs: Vec::new(),
                     };
-                    cases.push(Case { row, generator });
+                    cases.push(Case { row, testbed });
                 }
-                Err(open::OpenError::Invalid(problems)) => {
+                Err(OpenError::Invalid(problems)) => {
                     reject_project(&path, programs)(problems);
                     is_good = false;
                 }
-                Err(error) => return Err(error.print(&path, programs)),
+                Err(error) => return Err(open::reject(&path, programs)(error)),
             }
         }
     }
@@ -117,26 +117,27 @@ struct Measured {
 impl Case {
     /// Returns the seeds to run, and whether the scenario's `expected` applies to each.
     fn seeds(&self, args: &MatrixArgs) -> Vec<(u64, bool)> {
-        let own = self.generator.base().scenario.seed;
+        let own = self.testbed.base().scenario.seed;
         match args.seeds {
             Some(seeds) => {
                 let speaks_of = |seed| own.is_none_or(|own| own == seed);
                 seeds.range().map(|seed| (seed, speaks_of(seed))).collect()
             }
-            None => vec![(own.unwrap_or(explore::SEED), true)],
+            None => vec![(self.testbed.default_seed(), true)],
         }
     }
 
     fn run(&self, seed: u64, client: Option<&str>) -> Measured {
-        let resolved = explore::simulate_seed(&self.generator, seed, false);
-        let record = resolved.as_ref().ok();
-        let counts = record.map(|record| measure(record, self.client(client)));
-        Measured { counts: counts.unwrap_or_default(), result: explore::child_result(resolved) }
+        let mut counts = BTreeMap::new();
+        let result = ChildRunResult::simulate_with(&self.testbed, seed, |record| {
+            counts = measure(record, self.client(client))
+        });
+        Measured { counts, result }
     }
 
     /// Returns the client whose requests are counted, or `None` for all clients.
     fn client<'a>(&self, asked: Option<&'a str>) -> Option<&'a str> {
-        let mut clients = self.generator.base().scenario.clients.iter();
+        let mut clients = self.testbed.base().scenario.clients.iter();
         let has_usual = clients.any(|client| client.name.value == CLIENT);
         asked.or(has_usual.then_some(CLIENT))
     }
@@ -173,8 +174,8 @@ pub(super) fn run_all(
     let limits = ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() };
     let ended = parallel::run_all(&work, jobs, limits, run_one, |_| false)?;
     for ((number, seed, is_declared), ended) in work.into_iter().zip(ended) {
-        let Case { row, generator } = &mut cases[number];
-        let run = run(&generator.base().scenario, seed, is_declared, ended);
+        let Case { row, testbed } = &mut cases[number];
+        let run = run(&testbed.base().scenario, seed, is_declared, ended);
         row.runs.push(run);
     }
     Ok(cases.into_iter().map(|case| case.row).collect())

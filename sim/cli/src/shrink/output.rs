@@ -1,14 +1,14 @@
 //! Writes the output file of `squall shrink`, and reports whether it replays.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use squall_explore::FailedCheck;
 use squall_explore::shrink::ShrunkScenario;
 use squall_record::Verdict;
 use squall_scenario::file::Located;
 use squall_scenario::file::write::write;
-use squall_scenario::{ProgramRegistry, Scenario};
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 use squall_testbed::Selection;
 
 use super::INTERRUPTED;
@@ -51,7 +51,13 @@ impl<'a> ShrunkFile<'a> {
         }
         let (shown, text) = (self.path.display().to_string(), self.text(scenario.clone(), ""));
         Scenario::read_as(shown.as_str().into(), &text, None, &self.programs.invariants)
-            .and_then(|scenario| explore::plan_scenario(scenario, &self.path, &self.programs))
+            .and_then(|scenario| {
+                ScenarioPlan::new(
+                    scenario,
+                    self.path.parent().unwrap_or(Path::new("")),
+                    &self.programs,
+                )
+            })
             .map(drop)
             .map_err(|errors| {
                 bad_input(format_args!(
@@ -97,10 +103,9 @@ impl<'a> ShrunkFile<'a> {
 
     /// Runs the file as `squall run` does.
     pub(super) fn replay(&self) -> RunResult {
-        let selection = Selection::default();
-        open::planned(&self.path, &selection, &self.programs)
-            .and_then(|generator| open::select(&generator, &selection, None))
-            .map_or_else(RunResult::not_run, |(plan, seed)| RunResult::simulate(&plan, seed))
+        open::simulated(&self.path, &Selection::default(), &self.programs)
+            .and_then(|testbed| Ok(testbed.plan(None)?))
+            .map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
     }
 
     pub(super) fn report_verified(&self, result: &RunResult) -> CommandResult {

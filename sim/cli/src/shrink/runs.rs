@@ -13,10 +13,10 @@ use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
 use squall_explore::shrink::{CheckFailure, RunId, RunRequest};
 use squall_record::Verdict;
 use squall_runner::RunError;
-use squall_scenario::{Scenario, ScenarioPlan, Secrets};
+use squall_scenario::{Scenario, Secrets};
+use squall_testbed::PlannedRun;
 
 use crate::exit::{CommandExit, print_stderr, simulator_error};
-use crate::explore;
 use crate::interrupt::InterruptSignal;
 
 /// The parts of a run's result that shrinking needs.
@@ -33,8 +33,8 @@ pub(super) struct RunResult {
 }
 
 impl RunResult {
-    pub(super) fn simulate(plan: &ScenarioPlan, seed: u64) -> Self {
-        match explore::simulate(plan, seed) {
+    pub(super) fn simulate(run: &PlannedRun) -> Self {
+        match run.simulate() {
             Ok(record) => Self {
                 failures: CheckFailure::from_record(&record),
                 trace_hash: record.summary.trace_hash,

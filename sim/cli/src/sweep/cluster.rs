@@ -130,7 +130,7 @@ impl ClusterSweep {
             workers: args.cluster.workers,
             jobs: jobs(args).get(),
             run_memory_mib: args.memory_limit,
-            has_guests: scenarios.iter().any(|it| !it.generator.base().inputs.guests.is_empty()),
+            has_guests: scenarios.iter().any(|it| !it.testbed.base().inputs.guests.is_empty()),
         };
         job::preflight(&kubectl, &spec).map_err(on_cluster)?;
         let cannot_pack = |error| bad_input(format_args!("cannot pack the project: {error}"));

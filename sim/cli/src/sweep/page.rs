@@ -41,10 +41,10 @@ pub(super) fn write(
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
-        let plan = scenario.generator.plan(outcome.seed, args.selection.explore).ok()?;
+        let run = scenario.testbed.plan(Some(outcome.seed)).ok()?;
         let replay =
             explore::replay(Path::new(&outcome.file), &outcome.selection, Some(outcome.seed));
-        explore::simulate_with_traces(&plan, outcome.seed, Some(replay)).ok()
+        explore::simulate_with_traces(&run, Some(replay)).ok()
     };
     let resolved =
         parallel::run_all(&chosen, parallel::jobs(args.jobs), limits, run_one, |_| false)?;

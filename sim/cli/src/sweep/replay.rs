@@ -7,7 +7,9 @@ use std::time::Duration;
 use squall_explore::isolated::ChildLimits;
 use squall_report::page::sweep::run_count;
 use squall_report::untrusted::printable;
-use squall_sweep::{DivergedRun, SampledReplays, SweepOutcome, SweepSummary, label};
+use squall_sweep::{
+    ChildRunResult, DivergedRun, SampledReplays, SweepOutcome, SweepSummary, label,
+};
 
 use super::Scenario;
 use super::args::SweepArgs;
@@ -29,11 +31,7 @@ pub(super) fn run(
     });
     let runs: Vec<(&SweepOutcome, &Scenario)> = runs.collect();
     let repeat = |(first, scenario): &(&SweepOutcome, &Scenario)| {
-        explore::child_result(explore::simulate_seed(
-            &scenario.generator,
-            first.seed,
-            args.selection.explore,
-        ))
+        ChildRunResult::simulate(&scenario.testbed, first.seed)
     };
     let limits = ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 };
     let results = parallel::run_all(&runs, parallel::jobs(args.jobs), limits, repeat, |_| false)?;

@@ -9,7 +9,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 12] = [
+const COMMANDS: [(&str, &str); 13] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -28,6 +28,7 @@ const COMMANDS: [(&str, &str); 12] = [
     ("new create", "use `squall init FILE`"),
     ("build pull", "`squall run FILE` obtains the images that it needs"),
     ("watch", "use `squall run FILE --html run.html`"),
+    ("generate", "use `squall init FILE --explore --seed N`"),
     ("history", "use `squall report RECORD --history jsonl`"),
     ("merge", "use `squall sweep --merge FILE...`"),
     ("version", "use `squall --version`"),

@@ -337,7 +337,6 @@ fn only_commands_that_run_a_system_build() {
     let project = Project::new("confine-builds").with_build();
     for args in [
         "init compose.yaml --no-build --output -",
-        "generate compose.yaml",
         "validate compose.yaml s.yaml",
         "list .",
         "run s.yaml --no-build",

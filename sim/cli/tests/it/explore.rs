@@ -1,4 +1,4 @@
-//! End-to-end tests of `--explore`, `squall init`, `squall generate` and `squall shrink`.
+//! End-to-end tests of `--explore`, `squall init` and `squall shrink`.
 
 use std::path::PathBuf;
 use std::process::Output;
@@ -41,7 +41,7 @@ fn scenario_printed_by_generate_gives_the_same_trace_as_run_with_explore() {
     assert_eq!(explored.status.code(), Some(1), "{}", out(&explored));
     let replay = "replay: squall run scenario.yaml --explore --seed 3";
     assert!(out(&explored).contains(replay), "{}", out(&explored));
-    let generated = squall(&directory, &["generate", "scenario.yaml", "--seed", "3"]);
+    let generated = squall(&directory, &["init", "scenario.yaml", "--explore", "--seed", "3"]);
     assert_eq!(generated.status.code(), Some(0), "{}", err(&generated));
     std::fs::write(directory.join("generated.yaml"), out(&generated)).unwrap();
     let again = squall(&directory, &["run", "generated.yaml"]);
@@ -320,7 +320,7 @@ fn user_defined_fault_gets_its_target_and_is_undone() {
 fn partition_needs_observed_traffic_between_containers() {
     let phases = "  - {phase: p, for: 9s, explore: {faults: partition}, expect: {success: 100%}}\n";
     let directory = web("observed-peers", phases);
-    let generate = || squall(&directory, &["generate", "scenario.yaml"]);
+    let generate = || squall(&directory, &["init", "scenario.yaml", "--explore"]);
     let alone = generate();
     assert!(err(&alone).contains("`partition` is never generated"), "{}", err(&alone));
     assert!(!out(&alone).contains("steps:"), "{}", out(&alone));

@@ -47,8 +47,7 @@ fn antithesis_test_commands_run_after_setup_and_shrink_to_those_that_fail() {
         fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let generate =
-        |seed: &str| squall(&project, &["generate", "x.yaml", "--seed", seed]).unwrap().1;
+    let generate = |seed: &str| squall(&project, &["init", "x.yaml", "--seed", seed]).unwrap().1;
     let mut seeds = (0..20).map(|seed| seed.to_string());
     let seed = seeds.find(|seed| generate(seed).contains("finally_empty")).unwrap();
     let args = ["run", "x.yaml", "--seed", &seed, "--format", "json"];

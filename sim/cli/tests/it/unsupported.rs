@@ -58,16 +58,23 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
 }
 
 #[test]
-fn run_falls_back_to_the_real_program_after_unsupported_behaviour() {
-    let project = project("unsupported-fallback", ACCEL, "", "", CLIENT);
+fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program_is_selected() {
+    let project = project("unsupported-real", ACCEL, "", "", CLIENT);
     if !has_program("nginx")
         || !had_real_programs(&squall(&project, &["run", "x.yaml", "--real", "web"]))
     {
         return;
     }
-    let text = run(&project, "run x.yaml", 0);
-    assert!(text.starts_with("note: running again with `--real nginx`: "), "{text}");
-    assert!(text.ends_with("replay: squall run x.yaml --real nginx --seed 1"), "{text}");
+    for command in [
+        "run x.yaml",
+        "sweep x.yaml --seeds 1 --output sweep.jsonl",
+        "replay sweep.jsonl --seed 1",
+        "shrink x.yaml",
+    ] {
+        run(&project, command, 2);
+    }
+    run(&project, "sweep x.yaml --real web --seeds 1 --output sweep.jsonl", 0);
+    assert!(run(&project, "replay sweep.jsonl --seed 1", 0).contains("reproduced: passed"));
 }
 
 #[test]

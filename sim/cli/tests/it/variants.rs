@@ -156,8 +156,10 @@ fn sweep_shrink_and_generate_commands_use_the_selected_variant() {
     let output = squall(&directory, &["run", "web-killed-shrunk.yaml"]);
     assert_eq!((output.status.code(), err(&output)), (Some(1), EXPLORE_NOTE.to_owned()));
 
-    let output =
-        squall(&directory, &["generate", "web.yaml", "--variant", "killed", "--seed", "2"]);
+    let output = squall(
+        &directory,
+        &["init", "web.yaml", "--explore", "--variant", "killed", "--seed", "2"],
+    );
     let text = out(&output);
     assert!(text.contains("squall run web.yaml --variant killed --explore --seed 2"), "{text}");
     assert!(!text.contains("\nexpected"), "generated faults have no expected failures: {text}");

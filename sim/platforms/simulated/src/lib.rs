@@ -110,33 +110,21 @@ pub fn run(
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
 ) -> Result<RunRecord, RunError> {
-    let mut record = run_unmasked(plan, exec, options, progress)?;
+    let mut record = run_unmasked(plan, exec, options, progress, None)?;
     plan.secrets.mask(&mut record);
     Ok(record)
 }
 
-/// Like [`run`], for a caller that has further checks. It must mask the record after them.
+/// Like [`run`], but the caller must mask the record. A `shell` may stay open indefinitely, so it
+/// disables the watchdog that detects blocking programs.
 pub fn run_unmasked(
     plan: &ScenarioPlan,
     exec: ContainerExec,
     options: &RunOptions,
     progress: Arc<dyn ProgressListener>,
+    shell: Option<ShellSession>,
 ) -> Result<RunRecord, RunError> {
-    run_plan(plan, exec, options, progress, None, None)
-}
-
-/// Like [`run`], with a shell on one of the hosts. The shell may stay open indefinitely, so the
-/// watchdog does not detect blocking programs.
-pub fn run_with_shell(
-    plan: &ScenarioPlan,
-    exec: ContainerExec,
-    options: &RunOptions,
-    progress: Arc<dyn ProgressListener>,
-    shell: ShellSession,
-) -> Result<RunRecord, RunError> {
-    let mut record = run_plan(plan, exec, options, progress, None, Some(shell))?;
-    plan.secrets.mask(&mut record);
-    Ok(record)
+    run_plan(plan, exec, options, progress, None, shell)
 }
 
 /// Runs a plan with an optional shell and an optional network observer. The observer does not

@@ -61,10 +61,10 @@ impl Payload {
         files.add_path(Path::new("."))?;
         for scenario in scenarios {
             files.add_path(Path::new(&scenario.file))?;
-            files.add_project(scenario.generator.base())?;
+            files.add_project(scenario.testbed.base())?;
         }
         // `--allow-path` can name a symlink, which the worker must resolve in the same way.
-        for path in scenarios.iter().flat_map(|it| &it.generator.base().permissions.paths) {
+        for path in scenarios.iter().flat_map(|it| &it.testbed.base().permissions.paths) {
             files.add_path(path)?;
         }
         let libraries = libraries()?;
@@ -164,7 +164,7 @@ fn launcher(
 ) -> io::Result<String> {
     let directory = std::env::current_dir()?;
     let mut script = format!("set -e\ncd {}\n", quote(&directory.to_string_lossy()));
-    let plans = || scenarios.iter().map(|scenario| scenario.generator.base());
+    let plans = || scenarios.iter().map(|scenario| scenario.testbed.base());
     // Planning requires the archives to exist, but the image table replaces their contents.
     for archive in plans().flat_map(image_archives) {
         script += &format!("[ -e {0} ] || mkdir -p -- {0}\n", quote(&archive.to_string_lossy()));

@@ -10,11 +10,11 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde_json::value::RawValue;
 use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
 use squall_scenario::ProgramRegistry;
+use squall_sweep::ChildRunResult;
 
 use super::ImageTable;
 use super::protocol::{EndedRun, HEARTBEAT_INTERVAL, LineReader, Request, Response, send};
 use crate::exit::{CommandExit, CommandResult, setup_error, simulator_error};
-use crate::explore;
 use crate::sweep::args::SweepArgs;
 use crate::sweep::{Scenario, open};
 
@@ -54,12 +54,11 @@ fn execute_requests(args: &SweepArgs, scenarios: &[Scenario]) -> Result<(), Box<
         for line in lines {
             match serde_json::from_slice(&line)? {
                 Request::Start { number, scenario, seed } => {
-                    let generator = &scenarios.get(scenario).ok_or("unknown scenario")?.generator;
+                    let testbed = &scenarios.get(scenario).ok_or("unknown scenario")?.testbed;
                     children.start((number, Instant::now()), || {
-                        let result =
-                            explore::simulate_seed(generator, seed, args.selection.explore);
-                        let result =
-                            serde_json::value::to_raw_value(&explore::child_result(result));
+                        let result = serde_json::value::to_raw_value(&ChildRunResult::simulate(
+                            testbed, seed,
+                        ));
                         result.expect("a run's result is serializable")
                     })?;
                 }

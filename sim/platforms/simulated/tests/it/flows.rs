@@ -88,7 +88,7 @@ fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnost
     std::fs::write(directory.join(".env"), format!("PASSWORD='{PASSWORD}'\nMODE={mode}")).unwrap();
     let head = "scenario: x\nsystem: {compose: compose.yaml, programs: {test/shop: shop}}";
     let scenario = Scenario::read("x.yaml".into(), &format!("{head}\n{scenario}"))?;
-    // Run the serialized form, which `shrink` and `generate` write.
+    // Run the serialized form, which `shrink` and `init` write.
     let written = squall_scenario::file::write::write(&scenario, "");
     let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
     ScenarioPlan::new(scenario, &directory, &ProgramRegistry::new([("shop", load)], |_| Ok(())))

@@ -30,7 +30,7 @@ fn run(mode: &str) -> (Verdict, String) {
         let programs = ProgramRegistry::new([("api", fake_api::load)], |_| Ok(()));
         let scenario =
             Scenario::read("x.yaml".into(), text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-        // Run the serialized form, which `shrink` and `generate` write.
+        // Run the serialized form, which `shrink` and `init` write.
         let written = squall_scenario::file::write::write(&scenario, "");
         let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
         ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()

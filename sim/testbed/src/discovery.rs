@@ -1,0 +1,122 @@
+//! The default scenario of a project: runs discovery in a child process, and parses the result.
+
+use squall_discovery::{Discovery, DiscoveryOutcome, StartupRace};
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_scenario::file::{ScenarioProgram, SystemManifests, SystemSpec};
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
+
+use crate::{OpenError, Project, child, project};
+
+/// A system, and the requests that work against it.
+pub struct DefaultScenario {
+    plan: ScenarioPlan,
+    discovery: Discovery,
+}
+
+impl DefaultScenario {
+    /// Runs discovery if the scenario needs it. If an emulator lacks a feature that the system
+    /// uses, repeats it with the real program. After a startup race, repeats it with a delay.
+    pub fn discover(project: &Project) -> Result<Option<Self>, OpenError> {
+        if !project.needs_discovery() {
+            return Ok(None);
+        }
+        let (mut plan, programs) = (project.base().clone(), &project.programs);
+        let mut outcome = run(&plan, project)?;
+        let unsupported = match &outcome {
+            DiscoveryOutcome::Found(discovery) => &discovery.unsupported,
+            DiscoveryOutcome::NoBaseline(record) => &record.summary.unsupported,
+        };
+        if let Some(with_real) = with_real_programs(&plan, unsupported, programs) {
+            plan = with_real;
+            outcome = run(&plan, project)?;
+        }
+        if let DiscoveryOutcome::NoBaseline(record) = &outcome
+            && let Some(race) = StartupRace::find(record)
+            && let Ok(plan) = project::plan(race.avoid(&plan), programs)
+            && let DiscoveryOutcome::Found(mut discovery) = run(&plan, project)?
+        {
+            race.report(&mut discovery);
+            return Ok(Some(Self { plan, discovery: *discovery }));
+        }
+        match outcome {
+            DiscoveryOutcome::Found(discovery) => Ok(Some(Self { plan, discovery: *discovery })),
+            DiscoveryOutcome::NoBaseline(record) => Err(OpenError::NoBaseline(record)),
+        }
+    }
+
+    /// Returns a scenario whose request is not known to work.
+    pub fn unverified(plan: &ScenarioPlan) -> Self {
+        Self { plan: plan.clone(), discovery: Discovery::unverified(plan) }
+    }
+
+    pub fn system(&self) -> &SystemSpec {
+        &self.plan.scenario.system
+    }
+
+    /// Returns the scenario as YAML, with this `system`.
+    pub fn text(&self, system: &SystemSpec, allows_writes: bool) -> String {
+        self.discovery.scenario_text(&self.plan, system, allows_writes)
+    }
+
+    pub(crate) fn scenario(
+        &self,
+        programs: &ProgramRegistry,
+        allows_writes: bool,
+    ) -> Result<Scenario, Diagnostics> {
+        let (file, text) =
+            (self.plan.scenario.file.clone(), self.text(self.system(), allows_writes));
+        Scenario::read_as(file, &text, None, &programs.invariants)
+            .map_err(|errors| self.plan.secrets.masked_errors(errors))
+    }
+}
+
+/// Fails if a client uses a name that resolves only inside a cluster.
+pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
+    let mut urls = scenario.clients.iter().flat_map(|one| one.requests()).map(|one| &one.url.value);
+    match (&scenario.system.manifests, urls.find(|url| url.host != "localhost")) {
+        (SystemManifests::Kubernetes(_), Some(url)) => {
+            let message = format!("clients cannot reach {} from outside a real cluster", url.host);
+            let help = "run `squall init`, add `forward: {8080: svc/NAME:PORT}` under `system`, and \
+                        request http://localhost:8080";
+            Err(Diagnostic::at(Origin::new(scenario.file.clone(), 0), message).help(help).into())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns a plan with the real programs that `unsupported` suggests, if they are available.
+fn with_real_programs(
+    plan: &ScenarioPlan,
+    unsupported: &[String],
+    programs: &ProgramRegistry,
+) -> Option<ScenarioPlan> {
+    let names = unsupported.iter().filter_map(|message| remedy(message));
+    // The scenario's own choice takes precedence.
+    let mut names =
+        names.filter(|name| !plan.scenario.system.programs.contains_key(*name)).peekable();
+    names.peek()?;
+    let mut scenario = Scenario::clone(&plan.scenario);
+    for name in names {
+        let real = ScenarioProgram::named(0, squall_container::REAL);
+        scenario.system.programs.insert(name.to_owned(), real);
+    }
+    let with_real = project::plan(scenario, programs).ok()?;
+    (with_real.outline.containers != plan.outline.containers).then_some(with_real)
+}
+
+/// Returns the name in a message that ends with "set `real: [NAME]` under `system`".
+fn remedy(message: &str) -> Option<&str> {
+    Some(message.rsplit_once("`real: [")?.1.split_once("]`")?.0)
+}
+
+fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {
+    let status = "starting the system without faults, to find requests that work";
+    child::run(&*project.frontend, status, || {
+        let variables = plan.client_variables(&plan.inputs.directory);
+        squall_discovery::discover(plan, variables, squall_service::exec)
+    })
+    .map_err(|error| {
+        let error = plan.secrets.masked(&error);
+        OpenError::Simulator(format!("the run that looks for working requests failed: {error}"))
+    })
+}

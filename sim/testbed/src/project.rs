@@ -1,0 +1,130 @@
+//! Reads and plans a scenario, without running it.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use squall_container::REAL;
+use squall_explore::RunGenerator;
+use squall_host::{Diagnostic, Diagnostics};
+use squall_scenario::file::{ComposeSelection, ScenarioProgram};
+use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
+
+use crate::selection::test_workload;
+use crate::{Frontend, Selection};
+
+/// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
+#[derive(Clone)]
+pub struct Project {
+    pub(crate) generator: RunGenerator,
+    pub(crate) selection: Selection,
+    pub(crate) programs: ProgramRegistry,
+    pub(crate) frontend: Arc<dyn Frontend>,
+}
+
+impl Project {
+    /// Reads a scenario, a Compose file or Kubernetes manifests, and applies `selection`.
+    ///
+    /// # Errors
+    ///
+    /// Returns all errors in the files, with secrets masked.
+    pub fn read(
+        file: &Path,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+        frontend: Arc<dyn Frontend>,
+    ) -> Result<Self, Diagnostics> {
+        let scenario = read_scenario(file, selection, programs, &*frontend)?;
+        Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)
+    }
+
+    /// Creates a project from a plan that was made with `programs`. Only `selection.explore` still
+    /// has an effect on it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the test harness in the plan's containers is invalid.
+    pub fn from_plan(
+        plan: ScenarioPlan,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+        frontend: Arc<dyn Frontend>,
+    ) -> Result<Self, Diagnostics> {
+        let harness = harness(&plan)?;
+        let generator = RunGenerator::new(plan, harness)?;
+        Ok(Self { generator, selection: selection.clone(), programs: programs.clone(), frontend })
+    }
+
+    /// Returns this project with another scenario.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the scenario is invalid.
+    pub fn with_scenario(&self, scenario: Scenario) -> Result<Self, Diagnostics> {
+        let plan = plan(scenario, &self.programs)?;
+        Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())
+    }
+
+    /// Returns the plan without generated commands and faults.
+    pub fn base(&self) -> &ScenarioPlan {
+        self.generator.base()
+    }
+
+    pub fn harness(&self) -> &TestHarness {
+        self.generator.harness()
+    }
+
+    /// Returns true for a generated scenario that has a port for HTTP, and neither clients nor a
+    /// test of its own.
+    pub fn needs_discovery(&self) -> bool {
+        let plan = self.base();
+        let has_load = !plan.scenario.clients.is_empty() || !plan.workloads.is_empty();
+        plan.scenario.is_generated()
+            && !has_load
+            && !plan.provides_sdk()
+            && squall_discovery::has_entry_points(plan)
+    }
+}
+
+pub(crate) fn read_scenario(
+    file: &Path,
+    selection: &Selection,
+    programs: &ProgramRegistry,
+    frontend: &dyn Frontend,
+) -> Result<Scenario, Diagnostics> {
+    let Selection { variant, default_program, real, test, files, profiles, explore: _ } = selection;
+    let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
+    let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
+    if let Some(program) = default_program {
+        scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
+    }
+    for name in real {
+        scenario.system.programs.insert(name.clone(), ScenarioProgram::named(0, REAL));
+    }
+    if let Some(test) = test {
+        let workload = test_workload(test).map_err(Diagnostic::new)?;
+        let (service, directory) = (workload.target.value.clone(), directory(file));
+        if scenario.use_test(workload, directory, &programs.source(directory))? {
+            frontend.print(&format!(
+                "note: service `{service}` runs only the `--test` command, not its own command"
+            ));
+        }
+    }
+    Ok(scenario)
+}
+
+/// Plans a scenario, and resolves its paths relative to its file.
+pub(crate) fn plan(
+    scenario: Scenario,
+    programs: &ProgramRegistry,
+) -> Result<ScenarioPlan, Diagnostics> {
+    let file = scenario.file.clone();
+    ScenarioPlan::new(scenario, directory(Path::new(&*file)), programs)
+}
+
+pub(crate) fn harness(plan: &ScenarioPlan) -> Result<TestHarness, Diagnostics> {
+    TestHarness::discover(plan).map_err(|errors| plan.secrets.masked_errors(errors))
+}
+
+fn directory(file: &Path) -> &Path {
+    file.parent().unwrap_or(Path::new(""))
+}

@@ -1,0 +1,178 @@
+//! Completes a project with discovery and the baseline, and plans the run of each seed.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use squall_explore::RunGenerator;
+use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::RunRecord;
+use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
+
+use crate::images::{self, PullMode};
+use crate::project::{harness, plan, read_scenario};
+use crate::{DefaultScenario, Frontend, PlannedRun, Project, Selection, baseline, discovery};
+
+/// The seed of a run if neither the user nor the scenario sets one.
+const DEFAULT_SEED: u64 = 1;
+
+/// A project from which each seed gives a run.
+pub struct Testbed(Project);
+
+/// The reason why a project cannot run.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error(transparent)]
+    Invalid(#[from] Diagnostics),
+    /// The record of a discovery run in which no request worked.
+    #[error("{}: {}", .0.summary.scenario, .0.summary.unsupported.join("; "))]
+    NoBaseline(Box<RunRecord>),
+    /// The discovery run has no result.
+    #[error("{0}")]
+    Simulator(String),
+}
+
+impl Testbed {
+    /// Prepares a project for the simulation. Runs discovery if the project has no scenario file,
+    /// and the baseline if generated faults depend on it.
+    pub fn open(mut project: Project) -> Result<Self, OpenError> {
+        if let Some(default) = DefaultScenario::discover(&project)? {
+            project = project.with_scenario(default.scenario(&project.programs, true)?)?;
+        }
+        if project.selection.explore && project.generator.needs_baseline() {
+            let (record, events) = baseline::run(&project)?;
+            project.generator.set_baseline(&record, events);
+        }
+        Ok(Self(project))
+    }
+
+    /// Reads a scenario for a caller that plans it with other files. Unless the scenario requires
+    /// discovery, the current files need not be valid.
+    pub fn read_scenario(
+        file: &Path,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+        frontend: Arc<dyn Frontend>,
+    ) -> Result<Scenario, OpenError> {
+        let scenario = read_scenario(file, selection, programs, &*frontend)?;
+        if scenario.is_generated() {
+            let project = Project::from_plan(
+                plan(scenario.clone(), programs)?,
+                selection,
+                programs,
+                frontend,
+            )?;
+            if let Some(default) = DefaultScenario::discover(&project)? {
+                return Ok(default.scenario(programs, true)?);
+            }
+        }
+        Ok(scenario)
+    }
+
+    /// Reads and prepares a project for Docker or Kubernetes. Its runs must not be simulated.
+    ///
+    /// Discovery and the baseline use the simulation with `programs`, because a measurement on a
+    /// real platform would give the same seed different faults each time.
+    pub fn open_real(
+        file: &Path,
+        selection: &Selection,
+        programs: &ProgramRegistry,
+        frontend: Arc<dyn Frontend>,
+    ) -> Result<Self, OpenError> {
+        let mut registry = ProgramRegistry::for_real_platform();
+        registry.invariants = programs.invariants.clone();
+        registry.permissions = programs.permissions.clone();
+        // The platform obtains its own images. Local copies are needed only to find the harness.
+        let mut with_images = registry.clone();
+        let lookup =
+            images::lookup(registry.permissions.clone(), PullMode::Disabled, frontend.clone());
+        with_images.images = Some(ImageLookup::new(lookup));
+        let real = |scenario: &Scenario| {
+            let base = plan(scenario.clone(), &registry)?;
+            Ok::<_, Diagnostics>(Project {
+                generator: RunGenerator::new(
+                    base,
+                    harness(&plan(scenario.clone(), &with_images)?)?,
+                )?,
+                selection: selection.clone(),
+                programs: registry.clone(),
+                frontend: frontend.clone(),
+            })
+        };
+        let mut scenario = read_scenario(file, selection, &registry, &*frontend)?;
+        let mut project = real(&scenario)?;
+        if project.needs_discovery() {
+            let default = match Project::read(file, selection, programs, frontend.clone()) {
+                Ok(simulated) => DefaultScenario::discover(&simulated)?,
+                // The real platform may accept what the simulation rejects.
+                Err(_) => None,
+            };
+            let default = default.unwrap_or_else(|| DefaultScenario::unverified(project.base()));
+            scenario = default.scenario(programs, programs.permissions.allows_writes)?;
+            discovery::check_reachable(&scenario)?;
+            project = real(&scenario)?;
+        }
+        if selection.explore && project.generator.needs_baseline() {
+            let result = plan(scenario, programs)
+                .and_then(|plan| Project::from_plan(plan, selection, programs, frontend.clone()))
+                .and_then(|simulated| baseline::run(&simulated));
+            match result {
+                Ok((record, events)) => project.generator.set_baseline(&record, events),
+                Err(errors) if project.generator.measures_workload() => return Err(errors.into()),
+                Err(_) => frontend.print(
+                    "note: the system cannot be simulated, so peers are derived only from its manifests",
+                ),
+            }
+        }
+        Ok(Self(project))
+    }
+
+    /// Returns the run of a seed, by default of [`Self::default_seed`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if faults are to be generated and no phase has a budget for them, or if the generated
+    /// steps are invalid.
+    pub fn plan(&self, seed: Option<u64>) -> Result<PlannedRun, Diagnostics> {
+        let Project { generator, selection, .. } = &self.0;
+        if selection.explore && !generator.has_budget() {
+            let origin = Origin::new(self.base().scenario.file.clone(), 0);
+            let error = Diagnostic::at(origin, "nothing to explore: no phase has an `explore`");
+            let help = "add the faults and their targets to a phase: `explore: {faults: [kill], services: [NAME]}`";
+            return Err(error.help(help).into());
+        }
+        let seed = seed.unwrap_or(self.default_seed());
+        Ok(PlannedRun { plan: generator.plan(seed, selection.explore)?.into_owned(), seed })
+    }
+
+    /// Returns the run of a scenario with its own seed, and generates nothing. Shrinking uses this
+    /// for scenarios that it derives from a run of [`Self::plan`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if the scenario is invalid.
+    pub fn plan_scenario(&self, scenario: Scenario) -> Result<PlannedRun, Diagnostics> {
+        let seed = scenario.seed.unwrap_or(DEFAULT_SEED);
+        Ok(PlannedRun { plan: plan(scenario, &self.0.programs)?, seed })
+    }
+
+    /// Returns the scenario's `seed`, or 1.
+    pub fn default_seed(&self) -> u64 {
+        self.base().scenario.seed.unwrap_or(DEFAULT_SEED)
+    }
+
+    /// Returns the plan without generated commands and faults.
+    pub fn base(&self) -> &ScenarioPlan {
+        self.0.base()
+    }
+
+    /// Returns true if any phase has an `explore` budget.
+    pub fn has_budget(&self) -> bool {
+        self.0.generator.has_budget()
+    }
+
+    /// Describes the fault kinds and services that are never part of a generated fault. Empty if no
+    /// faults are generated.
+    pub fn notes(&self) -> Vec<String> {
+        if self.0.selection.explore { self.0.generator.notes() } else { Vec::new() }
+    }
+}
