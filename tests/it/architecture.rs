@@ -297,6 +297,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-platform-simulated",
                 "squall-runner",
                 "squall-scenario",
+                "squall-testbed",
             ],
         ),
     ]);

@@ -166,7 +166,6 @@ impl Cli {
         if args.command.has_containers() {
             squall_platform_simulated::become_root();
         }
-        // Entering a user namespace resets the parent-death signal.
         if let CliCommand::Run(RunArgs { parent: Some(pid), .. }) = args.command {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }

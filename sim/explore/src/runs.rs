@@ -6,12 +6,12 @@ use std::time::Duration;
 use squall_host::Diagnostics;
 use squall_record::RunRecord;
 use squall_runner::event_counts::EventCounts;
-use squall_scenario::file::PhaseLength;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
+use squall_scenario::file::{PhaseLength, ScenarioStep};
 use squall_scenario::{Scenario, ScenarioPlan, TestHarness};
 
 use crate::commands::{self, DRIVER_PHASE, generate_commands};
-use crate::generate::{generate, impossible_faults};
+use crate::generate::{generate, impossible_faults, steps};
 use crate::layout::SystemLayout;
 
 /// The seed of the run without faults that measures the workloads and finds the peers.
@@ -67,10 +67,6 @@ impl RunGenerator {
         &self.harness
     }
 
-    pub fn layout(&self) -> &SystemLayout {
-        &self.layout
-    }
-
     /// Returns true if any phase has an `explore` budget.
     pub fn has_budget(&self) -> bool {
         self.plan.scenario.phases.iter().any(|phase| phase.explore.is_some())
@@ -123,6 +119,15 @@ impl RunGenerator {
             ));
         }
         notes
+    }
+
+    /// Returns the generated faults of one seed, for each phase of [`Self::base`]. Empty if there is a
+    /// test template, because its commands add phases.
+    pub fn faults(&self, seed: u64) -> Vec<Vec<ScenarioStep>> {
+        if !self.harness.templates.is_empty() {
+            return Vec::new();
+        }
+        steps(&self.plan.scenario, &self.layout, seed)
     }
 
     /// Returns the plan of one seed. It has generated faults only if `explore` is true.

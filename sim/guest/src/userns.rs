@@ -11,7 +11,10 @@ use std::os::fd::AsFd;
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
-use rustix::process::{DumpableBehavior, getegid, geteuid, set_dumpable_behavior};
+use rustix::process::{
+    DumpableBehavior, getegid, geteuid, parent_process_death_signal, set_dumpable_behavior,
+    set_parent_process_death_signal,
+};
 
 use crate::settings::UserAccounts;
 use crate::sys;
@@ -25,7 +28,10 @@ pub fn become_root() {
         return;
     }
     let (uid, gid) = (geteuid().as_raw(), getegid().as_raw());
+    let death_signal = parent_process_death_signal();
     let _ = enter_with_subordinate_ids(uid, gid).or_else(|_| enter_with_own_ids(uid, gid));
+    // Entering a user namespace resets the parent-death signal.
+    let _ = death_signal.and_then(set_parent_process_death_signal);
 }
 
 static IS_INITIAL_USERNS: LazyLock<bool> = LazyLock::new(is_initial_userns); // process-wide: so is the user namespace

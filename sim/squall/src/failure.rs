@@ -14,7 +14,8 @@ use crate::seeds::{ONE, TRACE};
 /// The reason that a test failed. Its `Display` output is a complete report.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    /// The test or one of its files is invalid. Nothing has run.
+    /// The test or one of its files is invalid, or discovery or the baseline run has no usable
+    /// result. No seed has run.
     #[error("this test cannot be run\n{0}")]
     Input(#[from] Diagnostics),
     /// The simulator does not work with this build's dependencies. Nothing has run.
@@ -40,7 +41,7 @@ pub struct Failed {
     pub(crate) declared: Option<String>,
     /// The faults of the run, excluding the steps of a scenario file. After proptest's shrinking,
     /// and in the output of [`crate::Test::run`], this is reduced to the faults needed for the
-    /// failure.
+    /// failure. With a test template, generated faults are only in the record.
     pub faults: Vec<Fault>,
     /// The command that replays the run.
     pub replay: Replay,

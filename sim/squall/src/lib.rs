@@ -67,19 +67,21 @@
 //! | `service`, `client`, `phase` | builders for the parts of a test |
 //! | [`fault`] | fault constructors |
 //! | `workload` | clients written in Rust, and their return values |
-//! | `plan` | converts a test to a scenario plan |
+//! | `plan` | converts a test to a testbed |
+//! | `images` | image lookup |
 //! | `run` | runs a test for each seed |
 //! | `seeds` | selects the seeds from the test or the environment |
 //! | [`failure`] | the failure report and replay command |
 //!
 //! Out of scope: a separate runner. Like a scenario file, a test becomes a
-//! `squall_scenario::ScenarioPlan` and is run by the same code.
+//! `squall_testbed::Testbed` and is run by the same code.
 // This crate is a public API.
 #![warn(missing_docs)]
 
 mod client;
 pub mod failure;
 pub mod fault;
+mod images;
 pub mod invariant;
 mod phase;
 mod plan;

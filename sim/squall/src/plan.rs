@@ -1,26 +1,28 @@
-//! Converts a test to a scenario plan, and reports all of its errors together.
+//! Converts a test to a testbed, and reports all of its errors together.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use squall_compose::ComposeProject;
 use squall_container::FileSource;
-use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_scenario::file::Scenario;
-use squall_scenario::{ManifestSource, ScenarioPlan, TestHarness};
+use squall_scenario::file::{Scenario, ScenarioStep};
+use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
+use squall_testbed::{OpenError, Project, Selection, Testbed};
 
 use crate::failure::Failure;
 use crate::fault::Fault;
+use crate::run::TestOutput;
 use crate::workload::WorkloadSlot;
-use crate::{Test, phase};
+use crate::{Test, images, phase};
 
 /// For a test without phases, the time that the scenario continues after the last fault.
 const QUIET: Duration = Duration::from_secs(10);
 
 impl Test {
-    /// Validates the test and builds its plan with these faults.
-    pub(crate) fn plan(&self, faults: &[(Origin, Fault)]) -> Result<RunGenerator, Failure> {
+    /// Returns the programs and the images that the test can run.
+    pub(crate) fn registry(&self) -> Result<ProgramRegistry, Failure> {
         let mut programs = squall_platform_simulated::programs(
             squall_service::programs(),
             squall_service::validate_command,
@@ -29,7 +31,24 @@ impl Test {
             programs.add(name, squall_platform_simulated::user_program(loader.clone()));
         }
         programs.permissions = self.permissions.clone();
+        programs.images =
+            Some(images::lookup(self.permissions.clone()).map_err(Diagnostics::from)?);
+        Ok(programs)
+    }
+
+    /// Validates the test and opens it with these faults. If `explore` is true, seeds generate further
+    /// faults within the budgets of a scenario file.
+    pub(crate) fn testbed(
+        &self,
+        programs: &ProgramRegistry,
+        faults: &[(Origin, Fault)],
+        explore: bool,
+    ) -> Result<Testbed, Failure> {
         let (scenario, mut problems) = self.scenario(faults);
+        // Discovery replaces everything except the system.
+        let has_additions = self.from_file.as_ref().is_some_and(|read| {
+            scenario != Scenario { system: scenario.system.clone(), ..read.clone() }
+        });
         let project = self.project();
         let files =
             self.directory.as_ref().map(|directory| (directory, programs.source(directory)));
@@ -42,10 +61,12 @@ impl Test {
         // An unreadable file has already been reported. Planning the empty scenario would only add
         // a duplicate error.
         if self.directory.is_some() || !self.services.is_empty() {
-            match ScenarioPlan::with(scenario, manifest, workloads, &programs) {
+            match ScenarioPlan::with(scenario, manifest, workloads, programs) {
                 Ok(made) => {
                     self.check_programs(&made, &mut problems);
-                    plan = Some(ScenarioPlan { allow_ineffective_faults: true, ..made });
+                    // Faults in code may come from a strategy. The setting applies to the whole plan.
+                    plan =
+                        Some(ScenarioPlan { allow_ineffective_faults: !faults.is_empty(), ..made });
                 }
                 Err(Diagnostics(more)) => problems.extend(more),
             }
@@ -58,29 +79,26 @@ impl Test {
             let help = "add one: `test.service(\"api\", run)`";
             Failure::Input(problem.help(help).into())
         })?;
-        let harness = TestHarness::discover(&plan)?;
-        Ok(RunGenerator::new(plan, harness)?)
-    }
-
-    /// Returns the faults that `seed` generates within the `explore` budgets of a scenario file.
-    pub(crate) fn generated_faults(
-        &self,
-        generator: &RunGenerator,
-        seed: u64,
-    ) -> Vec<(Origin, Fault)> {
-        let scenario = &generator.base().scenario;
-        let steps = squall_explore::generate::steps(scenario, generator.layout(), seed);
-        let mut start = Duration::ZERO;
-        let mut drawn = Vec::new();
-        for (steps, lasts) in steps.into_iter().zip(scenario.max_phase_durations()) {
-            drawn.extend(steps.into_iter().map(|step| {
-                let origin = Origin::new(scenario.file.clone(), step.line);
-                let at = start + step.at;
-                (origin, Fault::from(step).at(at))
-            }));
-            start += lasts;
+        let mut project =
+            Project::from_plan(plan, &Selection::default(), programs, Arc::new(TestOutput))?;
+        if project.needs_discovery() {
+            if has_additions {
+                let error = Diagnostic::at(
+                    Origin::new(self.scenario.file.clone(), 0),
+                    "cannot add faults, phases, invariants or settings to a default scenario",
+                );
+                return Err(Failure::Input(
+                    error.help("add a client, or write a scenario file with `squall init`").into(),
+                ));
+            }
+        } else if explore {
+            project = project.exploring();
         }
-        drawn
+        squall_engine::prepare()?;
+        Testbed::open(project).map_err(|error| match error {
+            OpenError::Invalid(errors) => Failure::Input(errors),
+            error => Failure::Input(Diagnostic::new(error.to_string()).into()),
+        })
     }
 
     /// Returns the scenario with the test's additions, and any errors in them.
@@ -184,4 +202,17 @@ impl Test {
             }
         }
     }
+}
+
+/// Returns the faults that `seed` generates within the `explore` budgets of a scenario file.
+pub(crate) fn generated_faults(testbed: &Testbed, seed: u64) -> Vec<Fault> {
+    let (mut faults, mut start) = (Vec::new(), Duration::ZERO);
+    let durations = testbed.base().scenario.max_phase_durations();
+    for (steps, duration) in testbed.generated_faults(seed).into_iter().zip(durations) {
+        faults.extend(
+            steps.into_iter().map(|step| Fault::from(ScenarioStep { at: start + step.at, ..step })),
+        );
+        start += duration;
+    }
+    faults
 }

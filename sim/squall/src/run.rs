@@ -5,18 +5,18 @@
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use squall_explore::isolated::{self, ChildLimits, ChildOutcome};
-use squall_explore::{BASELINE_SEED, RunGenerator};
 use squall_host::launch::chain;
 use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::untrusted::printable;
 use squall_record::{FailedCheck, Invariant, RunRecord, Summary, Verdict};
-use squall_runner::RunOptions;
-use squall_scenario::ScenarioPlan;
+use squall_scenario::ProgramRegistry;
+use squall_testbed::{Frontend, PlannedRun, Testbed};
 
 use crate::failure::{Failed, Failure, Replay};
+use crate::plan::generated_faults;
 use crate::workload::{Workload, WorkloadSlot, WorkloadValue};
 use crate::{Fault, Test, seeds};
 
@@ -65,10 +65,12 @@ impl Test {
     /// run's report and a reduced set of faults that still causes the failure.
     #[track_caller]
     pub fn run(&self) {
-        match self.try_run() {
-            Ok(_) => {}
-            Err(Failure::Seed(failed)) => panic!("{}", self.shrink_faults(failed)),
-            Err(failure) => panic!("{failure}"),
+        let result = self.registry().and_then(|programs| match self.run_seeds(&programs) {
+            Err(Failure::Seed(failed)) => Err(Failure::Seed(self.shrink_faults(&programs, failed))),
+            result => result,
+        });
+        if let Err(failure) = result {
+            panic!("{failure}");
         }
     }
 
@@ -77,36 +79,22 @@ impl Test {
     ///
     /// # Errors
     ///
-    /// - [`Failure::Input`] if the test or its files are invalid. Nothing has run.
+    /// - [`Failure::Input`] if the test or its files are invalid, or if discovery or the baseline run
+    ///   has no usable result.
     /// - [`Failure::Simulator`] if the engine's self-test fails.
     /// - [`Failure::Seed`] with the details of the first failed run.
     pub fn try_run(&self) -> Result<RunRecord, Failure> {
-        let mut plan = self.plan(&self.faults)?;
-        if plan.needs_baseline() {
-            let result = self.run_seed(&plan, &self.faults, BASELINE_SEED);
-            // Checks may require faults, and the connections are known whatever the verdict is.
-            if let Err(Failure::Seed(failed)) = &result
-                && let Ok(record) = &failed.cause
-                && !plan.measures_workload()
-            {
-                plan.set_baseline(record, Default::default());
-            } else {
-                plan.set_baseline(&result?, Default::default());
-            }
-        }
-        plan.notes().iter().for_each(|note| println!("note: {note}"));
+        self.run_seeds(&self.registry()?)
+    }
+
+    fn run_seeds(&self, programs: &ProgramRegistry) -> Result<RunRecord, Failure> {
         let env = |key: &str| std::env::var(key).ok();
         let seeds = seeds::select(self.seeds.clone(), env).map_err(Diagnostics::from)?;
+        let testbed = self.testbed(programs, &self.faults, true)?;
+        testbed.notes().iter().for_each(|note| println!("note: {note}"));
         let mut last = None;
         for seed in seeds {
-            let drawn = self.generated_faults(&plan, seed);
-            let result = if drawn.is_empty() {
-                self.run_seed(&plan, &self.faults, seed)
-            } else {
-                let faults = [self.faults.clone(), drawn].concat();
-                self.run_seed(&self.plan(&faults)?, &faults, seed)
-            };
-            last = Some(check_replay(result)?);
+            last = Some(check_replay(self.run_seed(&testbed, &self.faults, seed))?);
         }
         last.ok_or_else(|| Failure::Input(Diagnostic::new("no seed was run").into()))
     }
@@ -114,18 +102,17 @@ impl Test {
     /// Runs one seed in a child process.
     fn run_seed(
         &self,
-        generator: &RunGenerator,
+        testbed: &Testbed,
         faults: &[(Origin, Fault)],
         seed: u64,
     ) -> Result<RunRecord, Failure> {
-        squall_engine::prepare()?;
-        let plan = &generator.plan(seed, false)?;
+        let run = testbed.plan(Some(seed))?;
         let limits = ChildLimits { real_time: REAL_TIME_MAX, ..ChildLimits::default() };
-        let result = isolated::run_in_test(&limits, || self.run_in_process(plan, seed));
+        let result = isolated::run_in_test(&limits, || self.run_in_process(run.clone()));
         let cause = match result.map(ChildOutcome::value) {
             Ok(Ok(result)) => result,
             Ok(Err((failure_summary, details))) => {
-                Err(plan.secrets.masked(format!("{failure_summary}\n{details}").trim_end()))
+                Err(run.plan.secrets.masked(format!("{failure_summary}\n{details}").trim_end()))
             }
             Err(error) => Err(chain(&error)),
         };
@@ -144,7 +131,11 @@ impl Test {
                 seed,
                 cause,
                 declared: contradiction.filter(|_| self.scenario.verdict != Verdict::Passed),
-                faults: faults.iter().map(|(_, fault)| fault.clone()).collect(),
+                faults: faults
+                    .iter()
+                    .map(|(_, fault)| fault.clone())
+                    .chain(generated_faults(testbed, seed))
+                    .collect(),
                 replay: Replay::for_current_test(Some(seed)),
             }))),
         }
@@ -162,21 +153,20 @@ impl Test {
     }
 
     /// Runs one seed in the current process and evaluates the checks.
-    fn run_in_process(&self, plan: &ScenarioPlan, seed: u64) -> Result<RunRecord, String> {
+    fn run_in_process(&self, mut run: PlannedRun) -> Result<RunRecord, String> {
+        if !run.plan.inputs.guests.is_empty() {
+            squall_guest::become_root();
+        }
         let slots: Vec<WorkloadSlot> =
             self.workloads.iter().map(|_| WorkloadSlot::default()).collect();
-        let plan = ScenarioPlan { workloads: self.workloads(&slots), ..plan.clone() };
-        let options = RunOptions { seed, ..RunOptions::default() };
-        let record = squall_platform_simulated::run_unmasked(
-            &plan,
-            squall_service::exec,
-            &options,
-            Arc::new(()),
-            None,
-        );
-        let record = record.map_err(|error| chain(&error))?;
+        run.plan.workloads = self.workloads(&slots);
+        run.simulate_and_check(|record| self.add_checks(record, &slots))
+            .map_err(|error| chain(&error))
+    }
+
+    fn add_checks(&self, record: RunRecord, slots: &[WorkloadSlot]) -> RunRecord {
         let values: Option<Vec<WorkloadValue>> = slots.iter().map(WorkloadSlot::take).collect();
-        let mut run = Run { seed, record, values: values.unwrap_or_default() };
+        let mut run = Run { seed: record.summary.seed, record, values: values.unwrap_or_default() };
         // If a value is missing, the record already reports which workload did not finish.
         if run.values.len() == slots.len() {
             let results: Vec<Invariant> =
@@ -185,12 +175,11 @@ impl Test {
             summary.invariants.extend(results);
             summary.verdict = summary.compute_verdict();
         }
-        plan.secrets.mask(&mut run.record);
-        Ok(run.record)
+        run.record
     }
 
     /// Shrinks a failure by removing the faults that are not needed to reproduce it.
-    fn shrink_faults(&self, failed: Box<Failed>) -> Box<Failed> {
+    fn shrink_faults(&self, programs: &ProgramRegistry, failed: Box<Failed>) -> Box<Failed> {
         let Some(breach) = breaches(&failed).into_iter().next() else {
             return failed;
         };
@@ -204,8 +193,9 @@ impl Test {
                 (origin, fault)
             };
             let faults: Vec<_> = faults.into_iter().map(located).collect();
-            let plan = self.plan(&faults);
-            let result = plan.and_then(|plan| self.run_seed(&plan, &faults, smallest.seed));
+            let testbed = self.testbed(programs, &faults, false);
+            let result =
+                testbed.and_then(|testbed| self.run_seed(&testbed, &faults, smallest.seed));
             if let Err(Failure::Seed(failed)) = result
                 && breaches(&failed).contains(&breach)
             {
@@ -217,6 +207,15 @@ impl Test {
             }
         }
         smallest
+    }
+}
+
+/// Prints the progress of a testbed to the output of the test.
+pub(crate) struct TestOutput;
+
+impl Frontend for TestOutput {
+    fn print(&self, line: &str) {
+        println!("{}", printable(line));
     }
 }
 

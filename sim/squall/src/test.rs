@@ -41,6 +41,8 @@ pub struct Test {
     /// The scenario built so far. It does not yet include `faults` or, for a test without phases,
     /// the duration.
     pub(crate) scenario: Scenario,
+    /// The scenario as it was read, if it is from a file.
+    pub(crate) from_file: Option<Scenario>,
     /// The base directory of the files that the scenario refers to, or `None` if the system is
     /// defined by `services`.
     pub(crate) directory: Option<PathBuf>,
@@ -97,8 +99,8 @@ impl Test {
     }
 
     /// Creates a test of the system in a Compose file. `path` is relative to the package directory,
-    /// where `cargo test` runs tests. Use [`Test::program`] to provide programs for your own
-    /// images.
+    /// where `cargo test` runs tests. Your own images run unmodified, unless [`Test::program`]
+    /// replaces them.
     #[track_caller]
     pub fn compose(path: impl AsRef<Path>) -> Self {
         let path = path.as_ref();
@@ -119,8 +121,8 @@ impl Test {
     /// Creates a test from a scenario file and its manifests. `path` is relative to the package
     /// directory.
     ///
-    /// Further calls add to the file's contents. If the file has `explore`, each seed generates
-    /// faults. The result must match the file's `expected` verdict and failures.
+    /// Further calls add to the file's contents. Each seed generates the faults of `--explore`, if
+    /// there are any. The result must match the file's `expected` verdict and failures.
     #[track_caller]
     pub fn from_file(path: impl AsRef<Path>) -> Self {
         Self::open(path.as_ref(), None)
@@ -138,6 +140,7 @@ impl Test {
         crate::invariant::register(&mut invariants);
         match Scenario::open_as(path, variant, &invariants) {
             Ok(scenario) => Self {
+                from_file: Some(scenario.clone()),
                 directory: Some(directory(path)),
                 seeds: scenario.seed.map_or(seeds::DEFAULT, SeedSource::range),
                 ..Self::from_scenario(scenario)
@@ -151,6 +154,7 @@ impl Test {
     fn from_scenario(scenario: Scenario) -> Self {
         Self {
             scenario,
+            from_file: None,
             directory: None,
             services: Vec::new(),
             programs: BTreeMap::new(),
@@ -182,6 +186,12 @@ impl Test {
         self
     }
 
+    /// Prevents builds of the project's Dockerfiles and, by default, pulls, like `--no-build`.
+    pub fn no_build(&mut self) -> &mut Self {
+        self.permissions.forbids_builds = true;
+        self
+    }
+
     /// Registers the program for a service or image of the Compose file, or for a name in the
     /// scenario's `programs:`. `load` either reads arguments, environment and files as the
     /// service's `main` does, or is a [`Guest`](crate::Guest): an unmodified program on the local
@@ -192,8 +202,8 @@ impl Test {
         self
     }
 
-    /// Runs the real program instead of an emulator for a service or image. The container's command
-    /// must be installed on the local machine.
+    /// Runs the real program instead of an emulator for a service or image. That is the image if it is
+    /// available, and otherwise the installed program.
     #[track_caller]
     pub fn real(&mut self, name: &str) -> &mut Self {
         let program = file::ScenarioProgram::named(here().line, squall_container::REAL);
@@ -215,8 +225,8 @@ impl Test {
         self.add(service::service(name, here()))
     }
 
-    /// Adds a service that runs Squall's emulator for `image`, such as `nginx`, `haproxy` or
-    /// `postgres`.
+    /// Adds a service that runs `image`, or Squall's emulator if it is an image such as `nginx`,
+    /// `haproxy` or `postgres`.
     #[track_caller]
     pub fn image(&mut self, name: &str, image: &str) -> Service<'_> {
         let mut service = service::service(name, here());

@@ -64,6 +64,13 @@ impl Project {
         Self::from_plan(plan, &self.selection, &self.programs, self.frontend.clone())
     }
 
+    /// Generates faults from each seed if any phase has an `explore` budget.
+    #[must_use]
+    pub fn exploring(mut self) -> Self {
+        self.selection.explore = self.generator.has_budget();
+        self
+    }
+
     /// Returns the plan without generated commands and faults.
     pub fn base(&self) -> &ScenarioPlan {
         self.generator.base()

@@ -36,6 +36,17 @@ impl PlannedRun {
         Ok(self.finish(simulated::run_unmasked(&self.plan, exec, options, progress, shell)?))
     }
 
+    /// Like [`Self::simulate`], with further checks. `check` receives the record before secrets are
+    /// masked, and returns it with its results.
+    pub fn simulate_and_check(
+        &self,
+        check: impl FnOnce(RunRecord) -> RunRecord,
+    ) -> Result<RunRecord, RunError> {
+        let record =
+            simulated::run_unmasked(&self.plan, exec, &self.options(), Arc::new(()), None)?;
+        Ok(self.finish(check(record)))
+    }
+
     /// Returns the default options with this run's seed.
     pub fn options(&self) -> RunOptions {
         RunOptions { seed: self.seed, ..RunOptions::default() }

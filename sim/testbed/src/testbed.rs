@@ -6,6 +6,7 @@ use std::sync::Arc;
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_record::RunRecord;
+use squall_scenario::file::ScenarioStep;
 use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::images::{self, PullMode};
@@ -130,7 +131,7 @@ impl Testbed {
     ///
     /// # Errors
     ///
-    /// Fails if faults are to be generated and no phase has a budget for them, or if the generated
+    /// Fails if `explore` is selected and no phase has a budget for faults, or if the generated
     /// steps are invalid.
     pub fn plan(&self, seed: Option<u64>) -> Result<PlannedRun, Diagnostics> {
         let Project { generator, selection, .. } = &self.0;
@@ -153,6 +154,11 @@ impl Testbed {
     pub fn plan_scenario(&self, scenario: Scenario) -> Result<PlannedRun, Diagnostics> {
         let seed = scenario.seed.unwrap_or(DEFAULT_SEED);
         Ok(PlannedRun { plan: plan(scenario, &self.0.programs)?, seed })
+    }
+
+    /// Returns the faults that [`Self::plan`] generates from a seed. See [`RunGenerator::faults`].
+    pub fn generated_faults(&self, seed: u64) -> Vec<Vec<ScenarioStep>> {
+        if self.0.selection.explore { self.0.generator.faults(seed) } else { Vec::new() }
     }
 
     /// Returns the scenario's `seed`, or 1.

@@ -11,6 +11,7 @@ mod discovery;
 mod docs;
 mod explore;
 mod files;
+mod frontends;
 mod guests;
 mod history;
 mod images;

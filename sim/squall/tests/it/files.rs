@@ -60,6 +60,14 @@ fn scenario_file_runs_with_a_user_program() {
 }
 
 #[test]
+fn compose_file_runs_its_default_scenario_and_rejects_additions() {
+    let mut test = Test::from_file("tests/files/docker-compose.yml");
+    let record = test.program("example/shop", shop).seeds(1).try_run().unwrap();
+    assert!(!record.requests.is_empty());
+    assert_contains(&fails(test.invariant(NoFailedRequest)), &["to a default scenario"]);
+}
+
+#[test]
 fn file_errors_report_their_location() {
     let missing = fails(&Test::from_file("tests/files/none.yaml"));
     assert_contains(&missing, &["tests/files/none.yaml: cannot read the scenario"]);

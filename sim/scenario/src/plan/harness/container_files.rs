@@ -55,7 +55,11 @@ impl ContainerFiles {
         let mounted = mounted.filter_map(|rest| rest.iter().next());
         let mut names: BTreeSet<String> =
             mounted.map(|name| name.to_string_lossy().into_owned()).collect();
-        if let Some(local) = self.local(&path).filter(|local| local.is_dir()) {
+        let may_be_directory = |local: &PathBuf| match local.metadata() {
+            Ok(metadata) => metadata.is_dir(),
+            Err(error) => error.kind() == io::ErrorKind::PermissionDenied,
+        };
+        if let Some(local) = self.local(&path).filter(may_be_directory) {
             for entry in fs::read_dir(local)? {
                 names.insert(entry?.file_name().to_string_lossy().into_owned());
             }

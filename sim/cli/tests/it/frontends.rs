@@ -1,0 +1,103 @@
+//! Tests that all commands and the test library give the same run for the same files and seed.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+use squall::{Failure, Test};
+use squall_container::values::split_args;
+use squall_testing::has_package;
+
+use crate::common::{directory, err, had_real_programs, isolated, out, squall};
+use crate::images::{BUSYBOX, save};
+
+/// If this variable is set, the test only runs the scenario through the library. It is then in a
+/// process with the same environment as the commands.
+const LIBRARY: &str = "FRONTENDS_LIBRARY";
+
+const COMPOSE: &str = "services:
+  web:
+    image: acme/web:1
+    entrypoint: [httpd, -f, -v, -p, '8000', -h, /data]
+    healthcheck: {disable: true}
+    ports: ['8080:8000']
+";
+
+/// An image, a test command, a failpoint and generated faults. The generated failpoints depend on
+/// the events of the baseline.
+const SCENARIO: &str = "scenario: x
+system: {compose: compose.yaml, images: [web.tar]}
+clients: [{name: load, get: 'http://localhost:8080/first', rate: 2/s, timeout: 1s}]
+commands: [{serial_driver: wait, service: web, command: sleep 1}]
+phases:
+  - phase: failpoint
+    for: 2s
+    steps: [{when: {log: 'response:200', in: web}, kill: web, for: 1s}]
+    expect: {success: 100%}
+  - {phase: generated, for: 6s, explore: {faults: [failpoint, pause], services: [web]}}
+";
+
+#[test]
+fn commands_and_library_agree_on_verdict_and_trace() {
+    if std::env::var_os(LIBRARY).is_some() {
+        let Err(Failure::Seed(failed)) = Test::from_file("x.yaml").seeds(3).try_run() else {
+            panic!("the run did not fail")
+        };
+        let summary = failed.cause.unwrap().summary;
+        return println!("{} with trace {}", summary.verdict.as_str(), summary.trace_hash);
+    }
+    if !has_package("busybox-static", BUSYBOX) {
+        return;
+    }
+    let project = &directory("frontends");
+    save(&project.join("web.tar"));
+    fs::write(project.join("compose.yaml"), COMPOSE).unwrap();
+    fs::write(project.join("other.yaml"), format!("{COMPOSE}# another version\n")).unwrap();
+    fs::write(project.join("x.yaml"), SCENARIO).unwrap();
+    if !had_real_programs(&squall(project, &["run", "x.yaml"])) {
+        return;
+    }
+    let read = |name: &str| fs::read_to_string(project.join(name)).unwrap();
+
+    let of_run = run(project, "run x.yaml --explore --seed 3 --record run.json", 1);
+    let record: Value = serde_json::from_str(&read("run.json")).unwrap();
+    let trace = record["summary"]["trace_hash"].as_str().unwrap();
+    assert!(read("run.json").contains("wait exits with 0"));
+    // Without the generated faults, the run is not reproduced.
+    run(project, &format!("run x.yaml --seed 3 --expect-trace {trace}"), 3);
+
+    let of_sweep = run(project, "sweep x.yaml --explore --seeds 3 --output sweep.jsonl", 1);
+    assert!(read("sweep.jsonl").contains(trace));
+    let of_shrink = run(project, "shrink x.yaml --explore --seed 3 --max-runs 0", 1);
+    assert!(of_shrink.contains(trace), "{of_shrink}");
+    for text in [of_run, of_sweep, of_shrink] {
+        let lines = text.lines().filter_map(|line| line.split_once("replay: squall "));
+        let replays = Vec::from_iter(lines.map(|(_, line)| run(project, line, 1)));
+        assert!(replays.iter().any(|replay| replay.contains(trace)), "{text}");
+    }
+
+    // These exit with 3 if their trace differs.
+    run(project, "why run.json --request first-failed --svg why.svg", 0);
+    run(project, "replay run.json", 1);
+    run(project, "init x.yaml --explore --seed 3 --output seed.yaml", 0);
+    run(project, &format!("run seed.yaml --expect-trace {trace}"), 1);
+
+    let compare = "compare seed.yaml --configs compose.yaml other.yaml --seeds 3..14";
+    run(project, &format!("{compare} --html compare.html"), 0);
+    // A comparison has no trace hash, but it has the packets of failed requests with their times.
+    assert!(read("compare.html").contains(&read("why.svg")));
+
+    let mut library = isolated(std::env::current_exe().unwrap().to_str().unwrap(), project);
+    let output = library.env(LIBRARY, "1").args(["frontends::", "--nocapture"]).output().unwrap();
+    let text = out(&output) + &err(&output);
+    assert!(text.contains(&format!("failed with trace {trace}")), "{text}");
+}
+
+#[track_caller]
+fn run(project: &Path, line: &str, status: i32) -> String {
+    let args = split_args(line).unwrap();
+    let output = squall(project, &Vec::from_iter(args.iter().map(String::as_str)));
+    let text = err(&output) + &out(&output);
+    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
+    text
+}

@@ -1,0 +1,64 @@
+//! Looks up the images of a test as the command line does.
+
+use std::collections::BTreeMap;
+use std::io::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_container::{ImageUnavailable, PullPolicy};
+use squall_explore::isolated::{self, ChildLimits};
+use squall_host::{Diagnostic, Mutex};
+use squall_record::untrusted::printable;
+use squall_scenario::{ImageLookup, ProjectPermissions};
+use squall_testbed::Frontend;
+use squall_testbed::images::{self, PullMode};
+
+use crate::seeds;
+
+/// Environment variable with the pull policy, like `--pull`.
+const PULL: &str = "SQUALL_PULL";
+
+/// Real-time limit for building or pulling one image.
+const OBTAIN_TIME_MAX: Duration = Duration::from_secs(3_600);
+
+/// Returns the lookup. Fails if [`PULL`] is invalid.
+pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup, Diagnostic> {
+    if let Ok(name) = std::env::var(PULL) {
+        let policy = PullPolicy::ALL.into_iter().find(|policy| policy.as_str() == name);
+        let invalid = Diagnostic::new(format!("invalid pull policy in {PULL}={name}"));
+        permissions.pull =
+            Some(policy.ok_or(invalid.help("write `missing`, `never` or `always`"))?);
+    }
+    let is_replay = std::env::var_os(seeds::TRACE).is_some();
+    let mode = if is_replay { PullMode::MissingOnly } else { PullMode::Enabled };
+    let obtain = images::lookup(permissions.clone(), mode, Arc::new(Stderr));
+    permissions.forbids_builds = true;
+    let find = images::lookup(permissions, PullMode::Disabled, Arc::new(Stderr));
+    let obtained = Mutex::new(BTreeMap::new());
+    Ok(ImageLookup::new(move |archives, image| {
+        // Unpacking preserves the owners of files only in a user namespace, which a multi-threaded
+        // process cannot enter.
+        let in_child = || {
+            let limits = ChildLimits { real_time: OBTAIN_TIME_MAX, memory_bytes: u64::MAX };
+            let outcome = isolated::run_in_test(&limits, || {
+                squall_guest::become_root();
+                obtain(archives, image)
+            });
+            let outcome = outcome.map_err(|error| ImageUnavailable::Broken(error.to_string()))?;
+            outcome.value().map_err(|(reason, _)| ImageUnavailable::Broken(reason))?
+        };
+        obtained.lock().entry(format!("{image:?}")).or_insert_with(in_child).clone()?;
+        // This lookup locks the unpacked image, so that no other process removes it.
+        find(archives, image)
+    }))
+}
+
+/// Bypasses the output capture of the test harness, whose buffer is lost with a child process.
+struct Stderr;
+
+impl Frontend for Stderr {
+    fn print(&self, line: &str) {
+        // A failure to write to stderr cannot be reported.
+        drop(writeln!(std::io::stderr(), "{}", printable(line)));
+    }
+}
