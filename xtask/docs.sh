@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Regenerates the generated parts of the documentation, or builds the book.
 #
-#     cargo xtask docs                rewrites generated pages, diagrams, `console` blocks and `squall matrix` tables
-#     cargo xtask docs --check        verifies the `squall matrix` tables; the tests in `docs` modules verify the rest
+#     cargo xtask docs                rewrites generated pages, diagrams, `console` blocks and result tables
+#     cargo xtask docs --check        verifies the result tables; the tests in `docs` modules verify the rest
 #     cargo xtask docs --book         builds the book in docs/book/build, with a screenshot of each outage's report
 #     cargo xtask docs --screenshot   rewrites docs/src/report.png, the README's screenshot
 #
@@ -18,13 +18,13 @@ cd "$(dirname "$0")/.."
 
 export SQUALL=${SQUALL:-$PWD/target/release/squall} SQUALL_PULL=never SQUALL_ENGINES=
 
-# tables [--check]: runs `squall matrix --update` on each Markdown file that has a table.
+# tables [--check]: runs `squall sweep --update` on each Markdown file that has a table.
 tables() {
     local pages page status=0
     pages=$(git grep --files-with-matches -e '^<!-- table:' -e '/table -->' -- '*.md')
     for page in $pages; do
         echo "$page"
-        "$SQUALL" matrix --run-timeout 20m --update "$page" "$@" || status=1
+        "$SQUALL" sweep --run-timeout 20m --update "$page" "$@" || status=1
     done
     return $status
 }

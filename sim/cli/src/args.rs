@@ -10,7 +10,6 @@ use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
 use crate::init::InitArgs;
-use crate::matrix::args::MatrixArgs;
 use crate::options::{Format, duration};
 use crate::output::OutputArgs;
 use crate::permissions::PermissionArgs;
@@ -55,7 +54,7 @@ Examples:
   squall run FILE --html run.html                    write an HTML report with charts
   squall report run.json --history edn               export a history for Jepsen checkers
   squall sweep scenarios --seeds 0..200              run many seeds on all cores
-  squall matrix scenarios/splitdim                   compare scenarios and variants
+  squall sweep scenarios/splitdim --table            compare scenarios and variants
   squall compare FILE                                compare the simulation with Docker
   squall compare --configs OLD NEW FILE              measure the effect of a config change
   squall validate docker-compose.yml nginx.conf      find errors and ignored settings
@@ -72,8 +71,6 @@ pub(crate) enum CliCommand {
     Replay(ReplayArgs),
     /// Run scenarios with many seeds in parallel
     Sweep(Box<SweepArgs>),
-    /// Run scenarios and their variants, and compare the results in a table
-    Matrix(MatrixArgs),
     /// Trace one request through the system and explain its outcome
     Why(WhyArgs),
     /// Compare two runs, the simulation with a real platform, or two versions of a configuration
@@ -138,7 +135,6 @@ impl CliCommand {
             self,
             Self::Run(_)
                 | Self::Sweep(_)
-                | Self::Matrix(_)
                 | Self::Why(_)
                 | Self::Compare(_)
                 | Self::Shrink(_)
@@ -165,7 +161,7 @@ impl CliCommand {
             Self::Clean { images, .. } => *images,
             Self::Sweep(args) => !args.merge,
             Self::Compare(args) => !args.configs.is_empty(),
-            Self::Init(_) | Self::Matrix(_) | Self::Why(_) | Self::Shrink(_) => true,
+            Self::Init(_) | Self::Why(_) | Self::Shrink(_) => true,
             _ => false,
         }
     }

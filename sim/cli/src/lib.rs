@@ -13,7 +13,6 @@
 //! | `docker` | `--on docker` |
 //! | `kubernetes` | `--on kubernetes` |
 //! | `clean` | `squall clean` |
-//! | `matrix` | `squall matrix` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
 //! | `explore` | replay commands, and the details that reports add to a record |
@@ -64,7 +63,6 @@ mod input;
 mod interrupt;
 mod kubernetes;
 mod manual;
-mod matrix;
 mod open;
 mod options;
 mod outages;
@@ -175,7 +173,6 @@ impl Cli {
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),
             CliCommand::Sweep(args) if args.merge => sweep::merge(&args),
             CliCommand::Sweep(args) => sweep::sweep(&args, programs),
-            CliCommand::Matrix(args) => matrix::matrix(&args, programs),
             CliCommand::Compare(args) => compare::compare(&args, programs),
             CliCommand::Init(args) => init::init(&args, programs),
             CliCommand::Shrink(args) => shrink::shrink(&args, programs),

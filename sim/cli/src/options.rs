@@ -19,12 +19,11 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     units::duration(text).map_err(|bad| format!("{}; {}", bad.message, bad.help))
 }
 
-/// Parses the seeds of a command that keeps the result of every run in memory.
-pub(crate) fn bounded_seeds(text: &str) -> Result<SeedRange, String> {
+/// Limits the seeds of a command that keeps the result of every run in memory.
+pub(crate) fn bounded_seeds(seeds: SeedRange) -> Result<SeedRange, String> {
     const SEEDS_MAX: u128 = 100_000;
-    let seeds: SeedRange = text.parse().map_err(|error| format!("{error}"))?;
     if seeds.count() > SEEDS_MAX {
-        return Err(format!("the limit is {SEEDS_MAX} seeds; use `squall sweep` for more"));
+        return Err(format!("the limit is {SEEDS_MAX} seeds; a sweep without `--table` has none"));
     }
     Ok(seeds)
 }

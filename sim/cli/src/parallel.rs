@@ -1,7 +1,7 @@
-//! Executes runs in parallel child processes with a progress bar, for `squall matrix` and `squall
-//! compare`.
+//! Executes runs in parallel child processes with a progress bar, for `squall sweep --table` and
+//! `squall compare`.
 //!
-//! Out of scope: sweeps, which stream each result as it arrives (`squall_sweep`).
+//! Out of scope: other sweeps, which stream each result as it arrives (`squall_sweep`).
 
 use std::collections::BTreeMap;
 use std::error::Error;

@@ -12,6 +12,7 @@
 //! | `properties` | the table of properties |
 //! | `replay` | repeats a sample of the runs |
 //! | `merge` | `squall sweep --merge`: combines the outputs of shards |
+//! | `table` | `--table` and `--update`: one row per scenario or variant |
 //!
 //! Out of scope: managing the child processes (`squall_explore::isolated`).
 
@@ -24,6 +25,7 @@ mod print;
 pub(crate) mod progress;
 mod properties;
 mod replay;
+mod table;
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -31,7 +33,6 @@ use std::ops::ControlFlow;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 
-use squall_explore::isolated::ChildLimits;
 use squall_record::untrusted::printable;
 use squall_record::{Implementation, ReplacedContainers};
 use squall_scenario::file::{StartMode, SystemManifests};
@@ -40,7 +41,7 @@ use squall_sweep::{
     ChildRunResult, FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome,
     SweepSettings, SweepSummary, SweepTally, SweepUpdate,
 };
-use squall_testbed::{OpenError, Testbed};
+use squall_testbed::{OpenError, Selection, Testbed};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
 use crate::excerpt::reject_project;
@@ -65,6 +66,17 @@ const PRINTED_MAX: u64 = 20;
 
 /// Runs `squall sweep`.
 pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
+    if let Some(file) = &args.update {
+        return table::update(file, args, programs);
+    }
+    if args.check {
+        return Err(bad_input(
+            "`--check` requires `--update FILE`\n    help: `squall validate FILE` checks a scenario",
+        ));
+    }
+    if let Some(format) = args.table {
+        return table::run(args, format, programs);
+    }
     if let Some(images) = &args.cluster.serve {
         return cluster::serve(args, images, programs);
     }
@@ -87,9 +99,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
         })
     };
     let output = args.output.as_ref().map(create).transpose()?;
-    let seeds = args.seeds.range();
-    if args.seeds.count() == 1 && *seeds.end() > 1 {
-        let seed = seeds.end();
+    if let Some(seed) = args.seeds.filter(|seeds| seeds.count() == 1 && *seeds.range().end() > 1) {
         print_stderr(format_args!(
             "note: running only seed {seed}; use `--seeds 0..{seed}` for {seed} seeds"
         ));
@@ -101,6 +111,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
 /// A planned scenario and its path as given on the command line.
 struct Scenario {
     file: String,
+    selection: Selection,
     testbed: Testbed,
     /// Empty if no output of the sweep includes it.
     fingerprint: Fingerprint,
@@ -108,6 +119,7 @@ struct Scenario {
 
 /// Opens all scenarios and prints all their errors.
 fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, CommandExit> {
+    let is_table = args.table.is_some();
     // Each file, and whether it was named explicitly. Files found in a directory may be skipped.
     let mut files: Vec<(PathBuf, bool)> = Vec::new();
     for path in &args.paths {
@@ -116,7 +128,8 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             continue;
         }
         let found = scenarios::find_in(path).map_err(reject_input)?;
-        if let Ok(Some(system)) = scenarios::system_file(path)
+        if !is_table
+            && let Ok(Some(system)) = scenarios::system_file(path)
             && found.iter().all(|(path, _)| scenarios::is_shrunk(path))
         {
             files.push((system, true));
@@ -134,12 +147,17 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
     }
     let (mut scenarios, mut is_good): (Vec<Scenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
-    for (path, is_named) in files {
+    let selected = files.into_iter().flat_map(|(path, is_named)| {
+        let all =
+            if is_table { table::selections(args, &path) } else { vec![args.selection.clone()] };
+        all.into_iter().map(move |selection| (path.clone(), is_named, selection))
+    });
+    for (path, is_named, selection) in selected {
         let file = path.display().to_string();
-        if scenarios.iter().any(|scenario| scenario.file == file) {
+        if scenarios.iter().any(|other| other.file == file && other.selection == selection) {
             continue;
         }
-        let testbed = match open::simulated(&path, &args.selection, programs) {
+        let testbed = match open::simulated(&path, &selection, programs) {
             Ok(testbed) => testbed,
             Err(OpenError::Invalid(problems)) => {
                 reject_project(&path, programs)(problems);
@@ -148,6 +166,11 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             }
             Err(error) => return Err(open::reject(&path, programs)(error)),
         };
+        if is_table {
+            // A table includes expected failures, and prints no warnings.
+            scenarios.push(Scenario { file, selection, testbed, fingerprint: Fingerprint::new() });
+            continue;
+        }
         let plan = testbed.base();
         if let Some(why) = exclusion_reason(args, &testbed, is_named) {
             let word = if is_named { "error" } else { "skipped" };
@@ -172,7 +195,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         let is_saved =
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
         let fingerprint = if is_saved { fingerprint::compute(plan) } else { Fingerprint::new() };
-        scenarios.push(Scenario { file, testbed, fingerprint });
+        scenarios.push(Scenario { file, selection, testbed, fingerprint });
     }
     match (is_good, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
@@ -220,11 +243,12 @@ fn run_all(
 ) -> Result<CommandExit, Box<dyn std::error::Error>> {
     let settings = SweepSettings {
         jobs: parallel::jobs(args.jobs),
-        limits: ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 },
+        limits: args.limits(),
         time: args.max_time,
         until_failure: args.until_failure,
     };
-    let grid = SweepGrid { scenarios: u32::try_from(scenarios.len())?, seeds: args.seeds };
+    let grid =
+        SweepGrid { scenarios: u32::try_from(scenarios.len())?, seeds: args.seeds_or_default() };
     let range = args.shard.run_range(&grid);
     let planned = u64::try_from(range.end - range.start).unwrap_or(u64::MAX);
     let interrupt = InterruptSignal::new()?;

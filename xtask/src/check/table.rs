@@ -92,7 +92,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], PROMETHEUS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" matrix scenarios --run-timeout 20m --base --columns requests; xtask/docs.sh --check"#,
+        command: r#""$SQUALL" sweep --table scenarios --run-timeout 20m --base --columns requests; xtask/docs.sh --check"#,
     },
     Check {
         name: "outages",
@@ -100,7 +100,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL], OUTAGE_PROGRAMS],
         timeout: Duration::from_mins(45),
-        command: r#""$SQUALL" matrix examples/outages --run-timeout 20m --base --columns requests"#,
+        command: r#""$SQUALL" sweep --table examples/outages --run-timeout 20m --base --columns requests"#,
     },
     Check {
         name: "sweeps",
@@ -118,7 +118,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL]],
         timeout: Duration::from_mins(20),
-        command: r#""$SQUALL" matrix tests/injected-bugs --seeds 0..20 --columns requests"#,
+        command: r#""$SQUALL" sweep --table tests/injected-bugs --seeds 0..20 --columns requests"#,
     },
     Check {
         name: "determinism",
@@ -153,7 +153,7 @@ pub(super) const CHECKS: &[Check] = &[
         tier: Tier::Nightly,
         needs: &[&[SQUALL, ETCD, POSTGRES, PSYCOPG]],
         timeout: Duration::from_mins(20),
-        command: r#""$SQUALL" matrix tests/real/power-loss --base --columns requests"#,
+        command: r#""$SQUALL" sweep --table tests/real/power-loss --base --columns requests"#,
     },
     Check {
         name: "real-programs",
@@ -257,8 +257,8 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             xtask/sweep.py --minutes 60
             sim/guest/tests/seeds/twice.sh 200..1000
-            "$SQUALL" matrix examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests
-            "$SQUALL" matrix tests/injected-bugs --seeds 20..200 --columns requests"#,
+            "$SQUALL" sweep --table examples/outages --run-timeout 20m --base --seeds 2..6 --columns requests
+            "$SQUALL" sweep --table tests/injected-bugs --seeds 20..200 --columns requests"#,
     },
     Check {
         name: "same-trace",
@@ -285,7 +285,7 @@ pub(super) const CHECKS: &[Check] = &[
         command: r#"
             unset SQUALL_ENGINES SQUALL_PULL
             /usr/bin/python3 examples/bugs/run.py replay
-            "$SQUALL" matrix examples/jetstream --base --columns requests"#,
+            "$SQUALL" sweep --table examples/jetstream --base --columns requests"#,
     },
     Check {
         name: "porcupine",

@@ -108,12 +108,12 @@ pub(crate) enum CompareFormat {
 }
 
 fn seeds(text: &str) -> Result<SeedRange, String> {
-    let seeds = crate::options::bounded_seeds(text)?;
+    let seeds = text.parse::<SeedRange>().map_err(|error| error.to_string())?;
     if seeds.count() < SEEDS_MIN as u128 {
         Err(format!(
             "with fewer than {SEEDS_MIN} seeds, no difference can be statistically significant; use for example 0..20"
         ))
     } else {
-        Ok(seeds)
+        crate::options::bounded_seeds(seeds)
     }
 }

@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use squall_explore::isolated::ChildLimits;
 use squall_sweep::{SeedRange, SweepShard};
 use squall_testbed::Selection;
 
@@ -21,6 +22,11 @@ Examples:
   squall sweep FILE --seeds 0..9000 --cluster ci --workers 9 run in nine Kubernetes pods
   squall sweep FILE --html sweep.html                        HTML report of the failed runs
   squall sweep --merge shard-*.jsonl                         combine the results of shards
+  squall sweep scenarios/splitdim --table                    compare scenarios and variants
+  squall sweep FILE --table=csv --columns ok,failed,sum      select the format and the columns
+  squall sweep --update README.md                            regenerate tables marked like this:
+      <!-- table: squall sweep --table scenarios/splitdim --columns ok,sum -->
+      <!-- /table -->
 
 Exit status, the first that applies:
   254 invalid arguments, input or output path
@@ -28,7 +34,9 @@ Exit status, the first that applies:
   255 a run had a simulator error, hung, aborted, ran out of memory or was not reproduced
   2   a run was inconclusive, a property was never satisfied, no fault had an effect,
       there were no runs, the sweep was interrupted, or a shard is missing with `--merge`
-  0   all runs passed";
+  0   all runs passed
+With `--table` or `--update`, the status is 0 if every run matches its scenario's `expected`,
+and 1 if a run differs or has no result.";
 
 /// Run scenarios with many seeds in parallel
 ///
@@ -36,15 +44,16 @@ Exit status, the first that applies:
 /// hangs, aborts or runs out of memory is reported like any other result. Results are ordered by
 /// seed and then by scenario, regardless of the number of jobs.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES, mut_args(conflict_with_merge), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
+#[command(after_help = EXAMPLES, mut_args(add_conflicts), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
 pub(crate) struct SweepArgs {
-    /// Scenario files, or directories of them. A directory without any selects its Compose file or
-    /// Kubernetes manifests, and `-` reads manifests from stdin
+    /// Scenario files, or directories of them. Except with `--table`, a directory without any
+    /// selects its Compose file or Kubernetes manifests, and `-` reads manifests from stdin
     #[arg(value_name = "FILE|DIR", required = true)]
     pub(crate) paths: Vec<PathBuf>,
-    /// The seeds to run: A..B (excluding B), A..=B, or a single seed
-    #[arg(long, value_name = "A..B", default_value = "0..100", allow_hyphen_values = true)]
-    pub(crate) seeds: SeedRange,
+    /// The seeds to run: A..B (excluding B), A..=B, or a single seed [default: 0..100, or with
+    /// `--table` each scenario's `seed`, or 1]
+    #[arg(long, value_name = "A..B", allow_hyphen_values = true)]
+    pub(crate) seeds: Option<SeedRange>,
     #[command(flatten)]
     pub(crate) selection: Selection,
     /// Shrink the first run of each distinct failure and save it next to its scenario
@@ -92,14 +101,72 @@ pub(crate) struct SweepArgs {
     /// Memory limit per run, in MiB
     #[arg(long, value_name = "MIB", default_value_t = 2048, value_parser = clap::value_parser!(u64).range(1..=1 << 30))]
     pub(crate) memory_limit: u64,
+    /// Print a table with one row per variant, or per scenario if it has no variants. With several
+    /// seeds, a cell shows min..max
+    #[arg(long, help_heading = "Table", value_name = "FORMAT", value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "text")]
+    pub(crate) table: Option<TableFormat>,
+    /// The columns to show, in order: `requests`, `ok`, `failed`, `indeterminate` or an invariant's
+    /// metric. `verdict`, `fails` and `longest_ms` are always shown [default: all]
+    #[arg(
+        long,
+        help_heading = "Table",
+        value_name = "A,B,C",
+        value_delimiter = ',',
+        requires = "table"
+    )]
+    pub(crate) columns: Vec<String>,
+    /// The client whose requests are counted [default: `transfers` if it exists, otherwise all]
+    #[arg(long, help_heading = "Table", value_name = "NAME", requires = "table")]
+    pub(crate) client: Option<String>,
+    /// Also include a row for the base scenario when it has variants
+    #[arg(long, help_heading = "Table", requires = "table")]
+    pub(crate) base: bool,
+    /// Regenerate each marked table in this Markdown file from the command in its marker
+    #[arg(long, help_heading = "Table", value_name = "FILE")]
+    pub(crate) update: Option<PathBuf>,
+    /// With `--update`, write nothing and exit with 1 if a table is out of date
+    #[arg(long, help_heading = "Table")]
+    pub(crate) check: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 }
 
-/// Makes an argument conflict with `--merge`, unless merging uses it.
-fn conflict_with_merge(arg: clap::Arg) -> clap::Arg {
-    let is_used = ["merge", "paths", "metric", "format"].contains(&arg.get_id().as_str());
-    if is_used { arg } else { arg.conflicts_with("merge") }
+impl SweepArgs {
+    /// Returns the seeds of a sweep without `--table`.
+    pub(super) fn seeds_or_default(&self) -> SeedRange {
+        self.seeds.unwrap_or_else(|| "0..100".parse().expect("the default range is valid"))
+    }
+
+    pub(super) fn limits(&self) -> ChildLimits {
+        ChildLimits { real_time: self.run_timeout, memory_bytes: self.memory_limit << 20 }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum TableFormat {
+    /// A plain-text table
+    Text,
+    /// A Markdown table
+    Markdown,
+    /// Comma-separated values
+    Csv,
+    /// JSON, with each run listed separately
+    Json,
+}
+
+/// Makes an argument conflict with each of `--merge`, `--table` and `--update` that does not use it.
+fn add_conflicts(arg: clap::Arg) -> clap::Arg {
+    // clap skips `requires = "table"` if another argument conflicts with `--table`, so the options
+    // that require it need the same conflicts.
+    const TABLE: [&str; 4] = ["table", "columns", "client", "base"];
+    match arg.get_id().as_str() {
+        "paths" => arg.conflicts_with("update"),
+        "update" | "check" | "jobs" | "run_timeout" | "memory_limit" => arg.conflicts_with("merge"),
+        "merge" | "metric" | "format" => arg.conflicts_with("update").conflicts_with_all(TABLE),
+        "table" | "columns" | "client" | "base" | "seeds" | "variant" | "default_program"
+        | "real" | "test" | "files" | "profiles" => arg.conflicts_with_all(["merge", "update"]),
+        _ => arg.conflicts_with_all(["merge", "update"]).conflicts_with_all(TABLE),
+    }
 }
 
 fn duration(text: &str) -> Result<Duration, String> {

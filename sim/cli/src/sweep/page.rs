@@ -36,8 +36,7 @@ pub(super) fn write(
     let causes = causes(not_passed);
     let chosen = choose(&causes, not_passed);
     print_stderr(format_args!("repeating {} runs for {}", chosen.len(), file.display()));
-    let limits =
-        ChildLimits { real_time: 2 * args.run_timeout, memory_bytes: args.memory_limit << 20 };
+    let limits = ChildLimits { real_time: 2 * args.run_timeout, ..args.limits() };
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
@@ -119,7 +118,10 @@ pub(super) fn write(
     let diverged = has_diverged.then(|| "a repeated run was not reproduced".to_owned());
     let overview = SweepOverview {
         build: explore::build_info(),
-        seeds: format!("{} {}", if args.seeds.count() == 1 { "seed" } else { "seeds" }, args.seeds),
+        seeds: match args.seeds_or_default() {
+            seed if seed.count() == 1 => format!("seed {seed}"),
+            seeds => format!("seeds {seeds}"),
+        },
         scenarios: scenarios.collect(),
         inconclusive: diverged.or(summary.coverage_gap()).or(interrupted),
         warnings: super::replay::warnings(summary),

@@ -4,7 +4,6 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use squall_explore::isolated::ChildLimits;
 use squall_report::page::sweep::run_count;
 use squall_report::untrusted::printable;
 use squall_sweep::{
@@ -33,8 +32,8 @@ pub(super) fn run(
     let repeat = |(first, scenario): &(&SweepOutcome, &Scenario)| {
         ChildRunResult::simulate(&scenario.testbed, first.seed)
     };
-    let limits = ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 };
-    let results = parallel::run_all(&runs, parallel::jobs(args.jobs), limits, repeat, |_| false)?;
+    let results =
+        parallel::run_all(&runs, parallel::jobs(args.jobs), args.limits(), repeat, |_| false)?;
     let mut replays = SampledReplays::default();
     for ((first, _), result) in runs.iter().zip(&results) {
         replays.add(first, &SweepOutcome::new("", "", first.seed, result, Duration::ZERO));

@@ -9,7 +9,7 @@ use crate::args::CliArgs;
 use crate::scenarios;
 
 /// Unknown subcommands, separated by spaces, and their tip.
-const COMMANDS: [(&str, &str); 13] = [
+const COMMANDS: [(&str, &str); 14] = [
     (
         "up start apply test simulate",
         "use `squall run FILE`, which starts, tests and stops the system",
@@ -30,6 +30,7 @@ const COMMANDS: [(&str, &str); 13] = [
     ("watch", "use `squall run FILE --html run.html`"),
     ("generate", "use `squall init FILE --explore --seed N`"),
     ("history", "use `squall report RECORD --history jsonl`"),
+    ("matrix table", "use `squall sweep --table FILE...`"),
     ("merge", "use `squall sweep --merge FILE...`"),
     ("version", "use `squall --version`"),
 ];

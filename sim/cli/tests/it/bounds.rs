@@ -172,7 +172,7 @@ fn huge_workloads_and_seed_ranges_are_rejected() {
         write(&directory, "input.yaml", &(base.clone() + &rest));
         assert_rejected(&directory, "run input.yaml", message);
     }
-    for command in ["matrix", "compare"] {
+    for command in ["sweep --table", "compare"] {
         let command = format!("{command} s.yaml --seeds 0..100000000000");
         assert_rejected(&directory, &command, "the limit is 100000 seeds");
     }

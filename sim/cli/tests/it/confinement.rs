@@ -197,9 +197,11 @@ fn only_the_command_line_allows_a_path() {
         "image: busybox, command: [sh, -c, 'envsubst </h/id; exit 3'], volumes: ['~/.ssh:/h']";
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
     project.scenario("compose: compose.yaml", PHASES);
-    project
-        .write("table.md", "<!-- table: squall matrix s.yaml --allow-path / -->\n<!-- /table -->");
-    project.assert_rejected("matrix --update table.md", "table");
+    project.write(
+        "table.md",
+        "<!-- table: squall sweep --table s.yaml --allow-path / -->\n<!-- /table -->",
+    );
+    project.assert_rejected("sweep --update table.md", "table");
     let option = format!("--allow-path {}/.ssh", project.home.display());
     assert!(err(&project.squall("run s.yaml")).contains(&format!("`{option}`")));
     let run = project.squall(&format!("run s.yaml {option} --logs --check-determinism"));
@@ -377,7 +379,9 @@ fn file_names_and_descriptions_cannot_inject_ci_commands() {
     let scenario = "scenario: s\ndescription: 'a ##[error]'\nsystem: {compose: compose.yaml}\n";
     let name = "a\n::error::##[error].yaml";
     project.write(name, &format!("{scenario}{PHASES}"));
-    for command in ["list .", "validate #", "run #x", "run #", "sweep # --seeds 0", "matrix #"] {
+    for command in
+        ["list .", "validate #", "run #x", "run #", "sweep # --seeds 0", "sweep --table #"]
+    {
         let output = project.squall(&command.replace('#', name));
         let text = out(&output) + &err(&output);
         let is_injected = text.lines().any(|line| line.trim_start().starts_with("::error"));

@@ -277,12 +277,12 @@ fn merge_with_missing_shard_is_inconclusive() {
 }
 
 #[test]
-fn matrix_update_keeps_a_table_whose_run_times_out() {
+fn update_keeps_a_table_whose_run_times_out() {
     let directory = directory("table-timeout");
     write_slow(&directory);
-    let page = "<!-- table: squall matrix slow.yaml -->\nold\n<!-- /table -->\n";
+    let page = "<!-- table: squall sweep --table slow.yaml -->\nold\n<!-- /table -->\n";
     fs::write(directory.join("README.md"), page).unwrap();
-    let output = squall(&directory, &["matrix", "--update", "README.md", "--run-timeout", "100ms"]);
+    let output = squall(&directory, &["sweep", "--update", "README.md", "--run-timeout", "100ms"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(err(&output).contains("no result within 100ms"), "{}", err(&output));
     assert_eq!(fs::read_to_string(directory.join("README.md")).unwrap(), page);

@@ -1,4 +1,4 @@
-//! End-to-end tests of scenario variants and `squall matrix`.
+//! End-to-end tests of scenario variants and `squall sweep --table`.
 
 use std::path::PathBuf;
 
@@ -166,10 +166,9 @@ fn sweep_shrink_and_generate_commands_use_the_selected_variant() {
 }
 
 #[test]
-fn matrix_has_one_row_per_variant() {
+fn table_has_one_row_per_variant() {
     let directory = web("table");
-    let output =
-        squall(&directory, &["matrix", "web.yaml", "--format", "csv", "--columns", "requests"]);
+    let output = squall(&directory, &["sweep", "web.yaml", "--table=csv", "--columns", "requests"]);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     assert_eq!(
         out(&output),
@@ -178,8 +177,7 @@ fn matrix_has_one_row_per_variant() {
          web,killed,10,failed,no-failed-request,2\n",
         "of `transfers`"
     );
-    let args =
-        ["matrix", ".", "--base", "--seeds", "0..3", "--client", "load", "--format", "markdown"];
+    let args = ["sweep", ".", "--base", "--seeds", "0..3", "--client", "load", "--table=markdown"];
     let output = squall(&directory, &args);
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     let text = out(&output);
@@ -193,20 +191,22 @@ fn matrix_has_one_row_per_variant() {
         ]
     );
     assert_eq!(lines.len(), 5, "{text}");
-    let output = squall(&directory, &["matrix", "web.yaml", "--format", "json", "--jobs", "1"]);
+    let output = squall(&directory, &["sweep", "web.yaml", "--table=json", "--jobs", "1"]);
     let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(json[1]["variant"], "killed");
     assert_eq!(json[1]["runs"][0]["metrics"]["requests"], 10);
-    let output = squall(&directory, &["matrix", "web.yaml", "--columns", "sums"]);
+    let text = out(&squall(&directory, &["sweep", ".", "--table=csv", "--variant", "killed"]));
+    assert!(text.contains("\nweb,killed,") && !text.contains("broken"), "{text}");
+    let output = squall(&directory, &["sweep", "--table", "web.yaml", "--columns", "sums"]);
     assert_eq!(output.status.code(), Some(254));
     assert!(err(&output).contains("no run has a metric `sums`"), "{}", err(&output));
 }
 
 #[test]
-fn matrix_reports_unexpected_result() {
+fn table_reports_unexpected_result() {
     let directory = web("table-declared");
     change(&directory, "    expected: {failures: [no-failed-request]}\n", "");
-    let output = squall(&directory, &["matrix", "web.yaml"]);
+    let output = squall(&directory, &["sweep", "--table", "web.yaml"]);
     assert_eq!(output.status.code(), Some(1));
     assert_eq!(
         err(&output),
@@ -214,22 +214,22 @@ fn matrix_reports_unexpected_result() {
     );
     // If the file sets a seed, `expected` applies only to that seed.
     change(&directory, "description: ", "seed: 1\ndescription: ");
-    let output = squall(&directory, &["matrix", "web.yaml", "--seed", "2"]);
+    let output = squall(&directory, &["sweep", "--table", "web.yaml", "--seeds", "2"]);
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
 }
 
 #[test]
-fn matrix_update_regenerates_readme_tables() {
+fn update_regenerates_readme_tables() {
     let directory = web("table-update");
     let path = directory.join("README.md");
-    let empty = "# Web\n\n<!-- table: squall matrix web.yaml\n     --columns requests -->\n<!-- /table -->\n\nand\n<!-- table: squall matrix web.yaml --base -->\nold\n<!-- /table -->\nthe end\n";
+    let empty = "# Web\n\n<!-- table: squall sweep --table web.yaml\n     --columns requests -->\n<!-- /table -->\n\nand\n<!-- table: squall sweep --table web.yaml --base -->\nold\n<!-- /table -->\nthe end\n";
     std::fs::write(&path, empty).unwrap();
-    let check = ["matrix", "--update", "README.md", "--check"];
+    let check = ["sweep", "--update", "README.md", "--check"];
     let output = squall(&directory, &check);
     assert_eq!(output.status.code(), Some(1));
     assert!(err(&output).contains("README.md:3: this table is out of date"), "{}", err(&output));
     assert_eq!(std::fs::read_to_string(&path).unwrap(), empty, "--check writes nothing");
-    let output = squall(&directory, &["matrix", "--update", "README.md"]);
+    let output = squall(&directory, &["sweep", "--update", "README.md"]);
     assert_eq!((output.status.code(), err(&output)), (Some(0), String::new()));
     let text = std::fs::read_to_string(&path).unwrap();
     assert!(
@@ -243,7 +243,7 @@ fn matrix_update_regenerates_readme_tables() {
     assert_eq!(squall(&directory, &check).status.code(), Some(0));
     for (text, wanted) in [
         ("no table", "no table markers found"),
-        ("<!-- table: squall matrix x -->", "README.md:1: the table has no end marker"),
+        ("<!-- table: squall sweep --table x -->", "README.md:1: the table has no end marker"),
         (
             "<!-- table: squall list --> <!-- /table -->",
             "README.md:1: this command does not produce a table",
@@ -251,7 +251,7 @@ fn matrix_update_regenerates_readme_tables() {
         ("\n<!-- table: squall tabel x --> <!-- /table -->", "README.md:2: invalid command"),
     ] {
         std::fs::write(&path, text).unwrap();
-        let output = squall(&directory, &["matrix", "--update", "README.md"]);
+        let output = squall(&directory, &["sweep", "--update", "README.md"]);
         assert_eq!(output.status.code(), Some(254), "{text}");
         assert!(err(&output).contains(wanted), "{}", err(&output));
     }

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde_json::value::RawValue;
-use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
+use squall_explore::isolated::{ChildPool, PoolEvent};
 use squall_scenario::ProgramRegistry;
 use squall_sweep::ChildRunResult;
 
@@ -33,8 +33,7 @@ pub(in crate::sweep) fn serve(
 fn execute_requests(args: &SweepArgs, scenarios: &[Scenario]) -> Result<(), Box<dyn Error>> {
     let respond = |response: Response<Box<RawValue>>| send(&mut io::stdout(), &response);
     respond(Response::Ready(scenarios.iter().map(|it| it.fingerprint.clone()).collect()))?;
-    let limits = ChildLimits { real_time: args.run_timeout, memory_bytes: args.memory_limit << 20 };
-    let mut children: ChildPool<(u128, Instant), Box<RawValue>> = ChildPool::new(limits);
+    let mut children: ChildPool<(u128, Instant), Box<RawValue>> = ChildPool::new(args.limits());
     let (stdin, mut reader) = (io::stdin(), LineReader::default());
     loop {
         let event =

@@ -53,12 +53,12 @@ impl ResultTable {
                 columns.push(name);
             }
         }
-        let has_variants = rows.iter().any(|row| row.variant.is_some());
+        let has_variants = rows.iter().any(|row| row.selection.variant.is_some());
         let mut head = vec!["scenario"];
         head.extend(has_variants.then_some("variant"));
         head.extend(&columns);
         let rows = rows.iter().map(|row| {
-            let variant = row.variant.clone().unwrap_or_default();
+            let variant = row.selection.variant.clone().unwrap_or_default();
             let mut cells = vec![row.scenario.clone()];
             cells.extend(has_variants.then_some(variant));
             cells.extend(columns.iter().map(|column| cell(&row.runs, column)));
@@ -121,7 +121,7 @@ mod tests {
         TableRow {
             file: "s.yaml".into(),
             scenario: "s".to_owned(),
-            variant: variant.map(str::to_owned),
+            selection: squall_testbed::Selection::from_variant(variant),
             runs,
         }
     }

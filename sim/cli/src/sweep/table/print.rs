@@ -4,9 +4,9 @@ use anstyle::Style;
 use serde_json::json;
 use squall_report::text::TextTable;
 
-use super::args::TableFormat;
 use super::cells::{LONGEST, ResultTable};
 use super::runs::TableRow;
+use crate::sweep::args::TableFormat;
 
 /// Placeholder for an empty cell.
 const NOTHING: &str = "-";
@@ -90,8 +90,8 @@ fn json(rows: &[TableRow]) -> String {
     let rows = rows.iter().map(|row| {
         json!({
             "scenario": row.scenario,
-            "file": row.file.display().to_string(),
-            "variant": row.variant,
+            "file": row.file,
+            "variant": row.selection.variant,
             "runs": row.runs,
         })
     });

@@ -1,7 +1,7 @@
 //! Regenerates the tables in a Markdown file, each from the command in the comment above it:
 //!
 //! ```text
-//! <!-- table: squall matrix scenarios/splitdim --columns ok,sum -->
+//! <!-- table: squall sweep --table scenarios/splitdim --columns ok,sum -->
 //! …
 //! <!-- /table -->
 //! ```
@@ -17,18 +17,18 @@ use clap::Parser;
 use squall_host::{Diagnostic, Origin};
 use squall_scenario::ProgramRegistry;
 
-use super::args::MatrixArgs;
 use super::{check_expected, make, print};
 use crate::args::{CliArgs, CliCommand};
 use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
 use crate::files;
+use crate::sweep::args::SweepArgs;
 
 const BEGIN: &str = "<!-- table:";
 const END: &str = "<!-- /table -->";
 
 /// Regenerates a file's tables, or only checks them with `--check`. A table is left unchanged if
 /// one of its runs has no result.
-pub(super) fn update(path: &Path, args: &MatrixArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn update(path: &Path, args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
     let shown = path.display().to_string();
     let text = squall_container::limits::read_named_file(path).map_err(|error| {
         let origin = Origin::new(shown.as_str(), 0);
@@ -41,7 +41,9 @@ pub(super) fn update(path: &Path, args: &MatrixArgs, programs: &ProgramRegistry)
     for mut marked in found.into_iter().rev() {
         marked.args.jobs = args.jobs;
         marked.args.run_timeout = args.run_timeout;
-        for named in &marked.args.paths {
+        marked.args.memory_limit = args.memory_limit;
+        let overrides = marked.args.selection.files.iter().map(Path::new);
+        for named in marked.args.paths.iter().map(Path::new).chain(overrides) {
             programs.permissions.source_for_file(path).check(named).map_err(|error| {
                 let origin = Origin::new(shown.as_str(), marked.line);
                 reject_input(Diagnostic::at(origin, format!("{}: {error}", named.display())))
@@ -60,7 +62,7 @@ pub(super) fn update(path: &Path, args: &MatrixArgs, programs: &ProgramRegistry)
             if args.check {
                 exit = CommandExit::Failed;
                 print_stderr(format_args!(
-                    "{shown}:{}: this table is out of date\n    help: squall matrix --update {shown}",
+                    "{shown}:{}: this table is out of date\n    help: squall sweep --update {shown}",
                     marked.line
                 ));
             }
@@ -75,7 +77,7 @@ pub(super) fn update(path: &Path, args: &MatrixArgs, programs: &ProgramRegistry)
 #[derive(Debug)]
 struct Marked {
     line: u32,
-    args: MatrixArgs,
+    args: SweepArgs,
     /// The byte range of the table, between its opening and closing HTML comments.
     body: Range<usize>,
 }
@@ -97,23 +99,23 @@ fn find(file: &str, text: &str) -> Result<Vec<Marked>, Diagnostic> {
         })?;
         let words = text[command..close].split_whitespace();
         let args = match CliArgs::try_parse_from(words).map(|args| args.command) {
-            Ok(CliCommand::Matrix(args)) if args.update.is_none() => args,
+            Ok(CliCommand::Sweep(args)) if args.table.is_some() && !args.check => *args,
             Ok(_) => {
-                let help = "write for example `<!-- table: squall matrix scenarios/splitdim -->`";
+                let help =
+                    "write for example `<!-- table: squall sweep --table scenarios/splitdim -->`";
                 return Err(bad("this command does not produce a table", help));
             }
             Err(error) => {
                 let why = error.to_string();
                 let why = why.lines().next().unwrap_or_default();
-                return Err(bad(&format!("invalid command: {why}"), "see `squall matrix --help`"));
+                return Err(bad(&format!("invalid command: {why}"), "see `squall sweep --help`"));
             }
         };
         found.push(Marked { line, args, body: body..end });
         at = end + END.len();
     }
     if found.is_empty() {
-        let help =
-            "put `<!-- table: squall matrix FILE -->` and `<!-- /table -->` around the table";
+        let help = "put `<!-- table: squall sweep --table FILE -->` and `<!-- /table -->` around the table";
         let problem = Diagnostic::at(Origin::new(file, 0), "no table markers found");
         return Err(problem.help(help));
     }

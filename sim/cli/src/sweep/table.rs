@@ -1,0 +1,94 @@
+//! `squall sweep --table`: a results table with one row per scenario or variant.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `runs` | executes the runs, each in its own process |
+//! | `cells` | selects the columns and computes the cells |
+//! | `print` | text, Markdown, CSV and JSON output |
+//! | `update` | regenerates the tables in a Markdown file |
+//!
+//! Out of scope: system-specific metrics, which invariants provide.
+
+mod cells;
+mod print;
+mod runs;
+mod update;
+
+use std::io::Write;
+use std::path::Path;
+
+use squall_scenario::{ProgramRegistry, file};
+use squall_testbed::Selection;
+
+use super::args::{SweepArgs, TableFormat};
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
+};
+use crate::text_stdout::TextStdout;
+use crate::{explore, options};
+use cells::ResultTable;
+use runs::TableRow;
+
+pub(super) use update::update;
+
+/// Runs `squall sweep --table`.
+pub(super) fn run(
+    args: &SweepArgs,
+    format: TableFormat,
+    programs: &ProgramRegistry,
+) -> CommandResult {
+    let (rows, table) = make(args, programs)?;
+    let text = print::text(&rows, &table, format);
+    check_stdout(match format {
+        TableFormat::Json => std::io::stdout().write_all(text.as_bytes()),
+        _ => TextStdout::default().write_all(text.as_bytes()),
+    })?;
+    Ok(check_expected(&rows))
+}
+
+fn make(
+    args: &SweepArgs,
+    programs: &ProgramRegistry,
+) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
+    args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
+    let rows = runs::run_all(args, &super::open(args, programs)?)?;
+    let table = ResultTable::new(&rows, &args.columns).map_err(reject_input)?;
+    Ok((rows, table))
+}
+
+/// Returns the selection of each row of a file.
+pub(super) fn selections(args: &SweepArgs, path: &Path) -> Vec<Selection> {
+    let variants = match &args.selection.variant {
+        Some(variant) => vec![variant.clone()],
+        None => title(path).map(|title| title.variants).unwrap_or_default(),
+    };
+    let base = (variants.is_empty() || args.base).then_some(None);
+    let rows = base.into_iter().chain(variants.into_iter().map(Some));
+    rows.map(|variant| Selection { variant, ..args.selection.clone() }).collect()
+}
+
+/// Reads a scenario's name and variants. Errors are reported when the scenario is opened.
+fn title(path: &Path) -> Option<file::Title> {
+    let text = squall_container::limits::read_named_file(path).ok()?;
+    file::title(&path.display().to_string().into(), &text).ok()
+}
+
+/// Prints the runs whose result differs from their scenario's `expected`, and returns the exit
+/// status.
+fn check_expected(rows: &[TableRow]) -> CommandExit {
+    let mut exit = CommandExit::Passed;
+    for row in rows {
+        for run in &row.runs {
+            let Some(contradiction) = &run.contradiction else {
+                continue;
+            };
+            exit = CommandExit::Failed;
+            print_stderr(format_args!(
+                "unexpected result: {}: {contradiction}\n  replay: {}",
+                squall_sweep::label(&row.file, row.selection.variant.as_deref()),
+                explore::command("run", Path::new(&row.file), &row.selection, Some(run.seed))
+            ));
+        }
+    }
+    exit
+}
