@@ -150,6 +150,7 @@ impl CliCommand {
             {
                 PullMode::MissingOnly
             }
+            Self::Why(why) if why.expected.is_some() => PullMode::MissingOnly,
             _ => PullMode::Enabled,
         }
     }

@@ -26,7 +26,7 @@ mod startup;
 use squall_report::page;
 use squall_scenario::ProgramRegistry;
 
-use crate::exit::{CommandExit, CommandResult, check_stdout};
+use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::files::{self, FileMark};
 use crate::open;
 use args::CompareArgs;
@@ -39,6 +39,11 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
     }
     if let Some(other) = &args.other {
         return records::compare(args, other);
+    }
+    if args.selection.explore {
+        return Err(bad_input(
+            "a comparison needs the same faults on both sides, so it cannot use `--explore`\n  help: save the faults of one seed with `squall init FILE --explore --seed N`",
+        ));
     }
     let is_same = if args.configs.is_empty() {
         let comparison = platforms::run_both(args, programs)?;

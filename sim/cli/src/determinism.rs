@@ -11,7 +11,7 @@ use squall_record::{RunRecord, Summary};
 
 use crate::args::RunArgs;
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
-use crate::explore;
+use crate::origin;
 
 /// Runs the scenario twice and compares the traces: once in this process by calling `run_once` with
 /// a trace path, and once in a second process.
@@ -63,7 +63,7 @@ fn start(args: &RunArgs, seed: u64, trace: &File) -> io::Result<Child> {
     Command::new(std::env::current_exe()?)
         .arg("run")
         .arg(&args.file.path)
-        .args(explore::options(&args.selection, Some(seed)))
+        .args(origin::options(&args.selection, Some(seed)))
         .args(["--parent", &std::process::id().to_string()])
         // The child gets the trace file as its stdin, which it does not otherwise use.
         .args(["--format", "json", "--trace", "/proc/self/fd/0"])

@@ -14,7 +14,7 @@ use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
-use crate::{explore, files, open, relocate, scenarios};
+use crate::{files, open, origin, relocate, scenarios};
 
 const DEFAULT_NAME: &str = "scenario.yaml";
 
@@ -27,9 +27,9 @@ const HEADER: &str = "\
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
     /// A Compose file, Kubernetes manifests, or the directory that contains them. With `--seed` or
-    /// `--explore`, also a scenario file
-    #[arg(value_name = "FILE", default_value = ".")]
-    file: String,
+    /// `--explore`, also a scenario file [default: the first `-f`, or the current directory]
+    #[arg(value_name = "FILE")]
+    file: Option<String>,
     #[command(flatten)]
     selection: Selection,
     /// Write the scenario of this seed's run, with its test commands and generated faults as steps
@@ -47,11 +47,12 @@ pub(crate) struct InitArgs {
 /// Runs `squall init`.
 pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult {
     let is_of_run = args.seed.is_some() || args.selection.explore;
+    let named = args.file.as_ref().or(args.selection.files.first()).map_or(".", String::as_str);
     // The directory may contain the scenario that an earlier `squall init` wrote.
-    let compose = scenarios::compose_file(Path::new(&args.file)).filter(|_| !is_of_run);
+    let compose = scenarios::compose_file(Path::new(named)).filter(|_| !is_of_run);
     let file = &compose
-        .map_or_else(|| scenarios::file(&args.file), Ok)
-        .map_err(|error| bad_input(format_args!("{}: {error}", args.file)))?;
+        .map_or_else(|| scenarios::file(named), Ok)
+        .map_err(|error| bad_input(format_args!("{named}: {error}")))?;
     let default_output = file.parent().unwrap_or(Path::new("")).join(DEFAULT_NAME);
     let output = args
         .output
@@ -76,7 +77,7 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
     };
     files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = explore::command("run", path, &Selection::default(), None);
+    let command = origin::command("run", path, &Selection::default(), None);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
     Ok(exit)
 }
@@ -100,7 +101,7 @@ fn default_scenario(
     }
     let (default, exit) = match DefaultScenario::discover(&project) {
         Ok(default) => (default, CommandExit::Passed),
-        Err(error @ OpenError::NoBaseline(_)) => {
+        Err(error @ OpenError::NoWorkingRequest(_)) => {
             (Some(DefaultScenario::unverified(plan)), open::reject(file, programs)(error))
         }
         Err(error) => return Err(open::reject(file, programs)(error)),
@@ -134,12 +135,14 @@ fn scenario_of_run(
     let run = testbed.plan(args.seed).map_err(reject_input)?;
     testbed.notes().iter().for_each(|note| print_stderr(format_args!("note: {note}")));
     let mut scenario = Scenario::clone(&run.plan.scenario);
+    // The file's `expected` and `allow_failure` apply only to its own faults and seed.
+    if args.selection.explore || scenario.seed.is_some_and(|own| own != run.seed) {
+        scenario.verdict = Verdict::Passed;
+        scenario.expected_failures.clear();
+        scenario.allow_failure = None;
+    }
     scenario.seed = Some(run.seed);
-    // The file's `expected` and `allow_failure` do not apply to generated steps.
-    scenario.verdict = Verdict::Passed;
-    scenario.expected_failures.clear();
-    scenario.allow_failure = None;
     relocate::relocate(&mut scenario, file, target);
-    let command = explore::command("run", file, &args.selection, scenario.seed);
-    Ok(write(&scenario, &printable(&format!("The same run as\n{command}"))))
+    let command = origin::command("run", file, &args.selection, scenario.seed);
+    Ok(write(&scenario, &printable(&format!("The same trace as\n{command}"))))
 }

@@ -15,7 +15,7 @@
 //! | `clean` | `squall clean` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
-//! | `explore` | replay commands, and the details that reports add to a record |
+//! | `origin` | replay commands, and the details that reports add to a record |
 //! | `init` | `squall init` |
 //! | `open` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
@@ -54,7 +54,6 @@ mod docker;
 mod docker;
 mod excerpt;
 mod exit;
-mod explore;
 mod files;
 mod fingerprint;
 mod history;
@@ -65,6 +64,7 @@ mod kubernetes;
 mod manual;
 mod open;
 mod options;
+mod origin;
 mod outages;
 mod output;
 mod parallel;

@@ -45,7 +45,7 @@ pub(crate) fn reject(
     move |error| match error {
         OpenError::Invalid(errors) => reject_project(file, programs)(errors),
         OpenError::Simulator(error) => simulator_error(error),
-        OpenError::NoBaseline(_) => {
+        OpenError::NoWorkingRequest(_) => {
             print_stderr(format_args!("inconclusive: {error}"));
             CommandExit::Inconclusive
         }

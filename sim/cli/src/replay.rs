@@ -16,8 +16,8 @@ use squall_testbed::Selection;
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{CommandExit, bad_input, print_stderr};
-use crate::explore;
 use crate::fingerprint::{self, Fingerprint};
+use crate::origin;
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
 
@@ -91,7 +91,7 @@ pub(crate) fn run_args(
     let (path, selection, expected) =
         open(&run.file.path, &run.selection, run.seed, scenario, permissions)?;
     let seed = Some(expected.seed);
-    let command = one_line(&explore::command("run", &path, &selection, seed), TEXT_CHARS_MAX);
+    let command = one_line(&origin::command("run", &path, &selection, seed), TEXT_CHARS_MAX);
     let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
     Ok(RunArgs { file, selection, seed, expected: Some(expected), ..run })
 }
@@ -181,7 +181,7 @@ pub(crate) fn check_run(
         print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
     }
     if differences.is_empty() {
-        let command = explore::command("run", &args.file.path, &args.selection, args.seed);
+        let command = origin::command("run", &args.file.path, &args.selection, args.seed);
         print_stderr(format_args!(
             "  the fingerprint is unchanged, but a change to a secret or a short file can go \
              undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",

@@ -25,7 +25,7 @@ use crate::exit::{
 use crate::fingerprint::Fingerprint;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{determinism, docker, explore, files, kubernetes, open, replay, shell, why};
+use crate::{determinism, docker, files, kubernetes, open, origin, replay, shell, why};
 use live::{Header, LiveReport};
 use log_filter::LogFilter;
 use partial_log::PartialLog;
@@ -53,8 +53,8 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         }
     };
     let testbed = match testbed {
-        Err(OpenError::NoBaseline(record)) => {
-            return print_no_baseline(args, programs, *record);
+        Err(OpenError::NoWorkingRequest(record)) => {
+            return print_discovery_run(args, programs, *record);
         }
         testbed => testbed.map_err(open::reject(file, programs))?,
     };
@@ -90,7 +90,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
              run your tests with `--test 'SERVICE: COMMAND'`",
         );
     } else if is_generated && args.selection.test.is_none() {
-        let file = explore::quote(file.display().to_string());
+        let file = origin::quote(file.display().to_string());
         output.print_note(format_args!(
             "note: this is a generated scenario; to edit it, run `squall init {file}`"
         ));
@@ -121,13 +121,13 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
 }
 
 /// Reports a discovery run in which no request worked, in place of the scenario's run.
-fn print_no_baseline(
+fn print_discovery_run(
     args: &RunArgs,
     programs: &ProgramRegistry,
     mut record: RunRecord,
 ) -> CommandResult {
-    record.origin.replay = Some(explore::replay(&args.file.path, &args.selection, args.seed));
-    record.origin.build = Some(explore::build_info());
+    record.origin.replay = Some(origin::replay(&args.file.path, &args.selection, args.seed));
+    record.origin.build = Some(origin::build_info());
     let printed = check_stdout(match args.format {
         Format::Json => json::write(&mut io::stdout().lock(), &record),
         Format::Text => args.output.report().record(&record),
@@ -140,7 +140,7 @@ fn print_no_baseline(
     args.output.print_note(format_args!(
         "help: no fault was injected; `--logs` prints all logs, and `squall init {}` writes a \
          scenario in which you can set the requests",
-        explore::quote(args.file.path.display().to_string())
+        origin::quote(args.file.path.display().to_string())
     ));
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
@@ -159,7 +159,7 @@ fn run_once(
     let (plan, seed) = (&run.plan, run.seed);
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options = RunOptions { trace, records_exchanges, ..run.options() };
-    let mut replay = explore::replay(&args.file.path, &args.selection, Some(seed));
+    let mut replay = origin::replay(&args.file.path, &args.selection, Some(seed));
     if args.on != RunPlatform::Simulation {
         replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
     }
@@ -235,7 +235,7 @@ fn run_once(
         plan.add_unmet_commands(&mut record.summary);
     }
     record.origin.fingerprint.clone_from(fingerprint);
-    record.origin.build = Some(explore::build_info());
+    record.origin.build = Some(origin::build_info());
     let request = why::suggested_request(&record);
     let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
     let suggest_why = |text: &mut TextReport<TextStdout>| match request {

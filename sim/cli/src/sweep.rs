@@ -54,7 +54,7 @@ use crate::fingerprint::{self, Fingerprint};
 use crate::interrupt::InterruptSignal;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{explore, files, open, parallel, scenarios, shrink};
+use crate::{files, open, origin, parallel, scenarios, shrink};
 use args::SweepArgs;
 use cluster::{ClusterSweep, ImageTable};
 use progress::SweepProgress;
@@ -311,7 +311,7 @@ fn run_all(
 fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegistry) {
     for failure in &summary.failures {
         let (file, seed) = (Path::new(&failure.file), failure.first_seed);
-        let name = explore::file_stem(&failure.scenario, failure.selection.variant.as_deref());
+        let name = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
         let args = ShrinkArgs {

@@ -9,7 +9,7 @@ use squall_host::Mutex;
 use squall_testbed::{Frontend, Selection};
 
 use crate::exit::print_stderr;
-use crate::explore;
+use crate::origin;
 use crate::sweep::progress::bar;
 
 pub(crate) fn frontend() -> Arc<dyn Frontend> {
@@ -32,7 +32,7 @@ impl Frontend for Terminal {
     }
 
     fn replay_command(&self, file: &Path, selection: &Selection, seed: u64) -> Option<String> {
-        Some(explore::command("run", file, selection, Some(seed)))
+        Some(origin::command("run", file, selection, Some(seed)))
     }
 
     fn show_download(&self, progress: Option<(u64, u64)>) {

@@ -18,7 +18,7 @@ use crate::scenarios;
 const LEADING_OPTIONS: [&str; 5] = ["-f", "--file", "--profile", "--allow-path", "--allow-env"];
 
 /// The subcommands whose FILE argument has a default.
-const WITH_DEFAULT_FILE: [&str; 6] = ["run", "sweep", "why", "shrink", "validate", "init"];
+const WITH_DEFAULT_FILE: [&str; 5] = ["run", "sweep", "why", "shrink", "validate"];
 
 /// Parses the arguments, including the program name. Prints errors, `--help` and `--version`.
 pub(crate) fn parse(args: impl Iterator<Item = OsString>) -> Result<CliArgs, CommandExit> {

@@ -45,7 +45,7 @@ pub(crate) struct WhyArgs {
     svg: Option<PathBuf>,
     /// The recorded run, if FILE was a record
     #[arg(skip)]
-    expected: Option<ExpectedRun>,
+    pub(crate) expected: Option<ExpectedRun>,
 }
 
 const EXAMPLES: &str = "\

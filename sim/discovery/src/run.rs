@@ -36,7 +36,7 @@ pub enum DiscoveryOutcome {
     Found(Box<Discovery>),
     /// The system does not work even without faults. The masked record is inconclusive, and its `unsupported` ends with the
     /// cause.
-    NoBaseline(Box<RunRecord>),
+    NoWorkingRequest(Box<RunRecord>),
 }
 
 /// The state that the client and the runner's hooks share.
@@ -104,7 +104,7 @@ pub fn discover(
     record.summary.phases.clear();
     record.summary.verdict = Verdict::Inconclusive;
     plan.secrets.mask(&mut record);
-    Ok(DiscoveryOutcome::NoBaseline(Box::new(record)))
+    Ok(DiscoveryOutcome::NoWorkingRequest(Box::new(record)))
 }
 
 /// Describes the results of failed requests, and the log errors of the hosts that caused them.

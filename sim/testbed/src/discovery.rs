@@ -24,13 +24,13 @@ impl DefaultScenario {
         let mut outcome = run(&plan, project)?;
         let unsupported = match &outcome {
             DiscoveryOutcome::Found(discovery) => &discovery.unsupported,
-            DiscoveryOutcome::NoBaseline(record) => &record.summary.unsupported,
+            DiscoveryOutcome::NoWorkingRequest(record) => &record.summary.unsupported,
         };
         if let Some(with_real) = with_real_programs(&plan, unsupported, programs) {
             plan = with_real;
             outcome = run(&plan, project)?;
         }
-        if let DiscoveryOutcome::NoBaseline(record) = &outcome
+        if let DiscoveryOutcome::NoWorkingRequest(record) = &outcome
             && let Some(race) = StartupRace::find(record)
             && let Ok(plan) = project::plan(race.avoid(&plan), programs)
             && let DiscoveryOutcome::Found(mut discovery) = run(&plan, project)?
@@ -40,7 +40,7 @@ impl DefaultScenario {
         }
         match outcome {
             DiscoveryOutcome::Found(discovery) => Ok(Some(Self { plan, discovery: *discovery })),
-            DiscoveryOutcome::NoBaseline(record) => Err(OpenError::NoBaseline(record)),
+            DiscoveryOutcome::NoWorkingRequest(record) => Err(OpenError::NoWorkingRequest(record)),
         }
     }
 

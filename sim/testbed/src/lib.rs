@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `selection` | the options that select a variant, the system and the workload |
 //! | `project` | reads and plans a scenario, without running it |
-//! | `testbed` | completes a project with the runs that all seeds depend on |
+//! | `testbed` | runs discovery and the baseline, and plans each seed |
 //! | `discovery` | the run that generates a default scenario |
 //! | `baseline` | the run from which generated faults are derived |
 //! | `run` | the run of one seed |

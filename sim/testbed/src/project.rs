@@ -71,7 +71,7 @@ impl Project {
         self
     }
 
-    /// Returns the plan without generated commands and faults.
+    /// Returns the plan without generated commands and faults. It must not be run.
     pub fn base(&self) -> &ScenarioPlan {
         self.generator.base()
     }

@@ -1,4 +1,4 @@
-//! Completes a project with discovery and the baseline, and plans the run of each seed.
+//! Runs discovery and the baseline, and plans the run of each seed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::{DefaultScenario, Frontend, PlannedRun, Project, Selection, baseline,
 /// The seed of a run if neither the user nor the scenario sets one.
 const DEFAULT_SEED: u64 = 1;
 
-/// A project from which each seed gives a run.
+/// A project that is ready to run.
 pub struct Testbed(Project);
 
 /// The reason why a project cannot run.
@@ -26,7 +26,7 @@ pub enum OpenError {
     Invalid(#[from] Diagnostics),
     /// The record of a discovery run in which no request worked.
     #[error("{}: {}", .0.summary.scenario, .0.summary.unsupported.join("; "))]
-    NoBaseline(Box<RunRecord>),
+    NoWorkingRequest(Box<RunRecord>),
     /// The discovery run has no result.
     #[error("{0}")]
     Simulator(String),
@@ -166,7 +166,7 @@ impl Testbed {
         self.base().scenario.seed.unwrap_or(DEFAULT_SEED)
     }
 
-    /// Returns the plan without generated commands and faults.
+    /// Returns the plan without generated commands and faults. It must not be run.
     pub fn base(&self) -> &ScenarioPlan {
         self.0.base()
     }

@@ -45,7 +45,11 @@ Exit status:
 /// shows how an edit affects a failover before you deploy it: both versions run with the same
 /// seeds, on all cores.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(
+    after_help = EXAMPLES,
+    mut_arg("explore", |arg| arg.hide(true)),
+    mut_arg("files", |arg| arg.help("Merge this Compose file over the others (repeatable)")),
+)]
 pub(crate) struct CompareArgs {
     /// Two versions of a file or directory that the system uses
     #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], conflicts_with = "runs")]

@@ -15,7 +15,7 @@ use squall_testbed::{OpenError, Project, Testbed};
 use super::args::CompareArgs;
 use crate::exit::{CommandExit, reject_input, simulator_error};
 use crate::terminal::frontend;
-use crate::{explore, record};
+use crate::{origin, record};
 
 /// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
@@ -60,10 +60,15 @@ pub(super) fn open(
             origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
-        let testbed =
-            Testbed::open(Project::from_plan(plan, &args.selection, programs, frontend())?)?;
-        // Report `--explore` without a budget before any run starts.
-        testbed.plan(None)?;
+        let project = Project::from_plan(plan, &args.selection, programs, frontend())?;
+        if project.needs_discovery() {
+            let error = at(
+                path,
+                "this version has a port for HTTP, but the current files have none".to_owned(),
+            );
+            return Err(Diagnostics::from(error.help("write a scenario file")).into());
+        }
+        let testbed = Testbed::open(project)?;
         Ok::<_, OpenError>(ScenarioVersion {
             name: path.display().to_string(),
             place: place.display().to_string(),
@@ -160,7 +165,7 @@ impl ScenarioVersion {
     /// Runs the first seed for the HTML report.
     pub(super) fn run(&self, args: &CompareArgs) -> Result<NamedRun, CommandExit> {
         let run = self.testbed.plan(args.seeds.range().next()).map_err(reject_input)?;
-        let record = explore::simulate_with_traces(&run, None).map_err(simulator_error)?;
+        let record = origin::simulate_with_traces(&run, None).map_err(simulator_error)?;
         Ok(NamedRun { name: self.name.clone(), record })
     }
 

@@ -18,8 +18,8 @@ use squall_testbed::Testbed;
 use super::args::CompareArgs;
 use super::{records, runs, startup};
 use crate::excerpt::reject_project;
-use crate::exit::{CommandExit, bad_input, print_stderr, reject_input, simulator_error};
-use crate::{docker, explore, kubernetes, open};
+use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
+use crate::{docker, kubernetes, open, origin};
 
 #[derive(Serialize)]
 pub(super) struct PlatformComparison {
@@ -63,11 +63,6 @@ pub(super) fn run_both(
     args: &CompareArgs,
     programs: &ProgramRegistry,
 ) -> Result<PlatformComparison, CommandExit> {
-    if args.selection.explore {
-        return Err(bad_input(
-            "`--explore` gives each seed other faults, so its runs cannot be compared with a real run\n  help: save the faults of one seed with `squall init FILE --explore --seed N`",
-        ));
-    }
     let reject = open::reject(&args.file, programs);
     let mut project = open::project(&args.file, &args.selection, programs)
         .map_err(reject_project(&args.file, programs))?;
@@ -100,10 +95,10 @@ pub(super) fn run_both(
     let (name, tolerance) =
         (&simulated.plan.scenario.name, args.tolerance(&simulated.plan.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
-        real.origin.build = Some(explore::build_info());
-        let replay = explore::replay(&args.file, &args.selection, Some(seed));
+        real.origin.build = Some(origin::build_info());
+        let replay = origin::replay(&args.file, &args.selection, Some(seed));
         let simulated =
-            explore::simulate_with_traces(&simulated, Some(replay)).map_err(simulator_error)?;
+            origin::simulate_with_traces(&simulated, Some(replay)).map_err(simulator_error)?;
         let runs = [simulated, real]
             .map(|record| NamedRun { name: record.summary.platform.to_string(), record });
         records::write_page(args, runs, tolerance)?;

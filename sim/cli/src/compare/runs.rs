@@ -20,6 +20,8 @@ pub(super) fn run_all(
     let work: Vec<(usize, u64)> = args.seeds.range().flat_map(of_seed).collect();
     let limits = ChildLimits { real_time: args.run_timeout, ..ChildLimits::default() };
     let run = |(plan, seed): &(usize, u64)| -> ChildRunResult {
+        // A comparison with a real platform is not in a user namespace.
+        squall_platform_simulated::become_root();
         ChildRunResult::simulate(plans[*plan].1, *seed)
     };
     let is_broken = |ended: &ChildOutcome<ChildRunResult>| {

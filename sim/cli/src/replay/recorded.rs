@@ -83,21 +83,22 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         },
     };
     while let Some(option) = words.next() {
-        match option.as_str() {
-            "--variant" => run.selection.variant = words.next(),
-            "--default-program" => run.selection.default_program = words.next(),
-            "--real" => run.selection.real.extend(words.next()),
-            "--test" => run.selection.test = words.next(),
-            "-f" => run.selection.files.extend(words.next()),
-            "--profile" => run.selection.profiles.extend(words.next()),
+        let (name, attached) = option.split_once('=').unzip();
+        let mut value = || attached.map(str::to_owned).or_else(|| words.next());
+        match name.unwrap_or(&option) {
+            "--variant" => run.selection.variant = value(),
+            "--default-program" => run.selection.default_program = value(),
+            "--real" => run.selection.real.extend(value()),
+            "--test" => run.selection.test = value(),
+            "-f" => run.selection.files.extend(value()),
+            "--profile" => run.selection.profiles.extend(value()),
             "--explore" => run.selection.explore = true,
             "--no-build" => run.forbids_builds = true,
-            "--pull=never" => run.forbids_pulls = true,
-            "--seed" => drop(words.next()),
+            "--pull" if attached == Some("never") => run.forbids_pulls = true,
+            "--pull" if attached == Some("missing") => {}
+            "--seed" => drop(value()),
             // A record cannot grant a permission. The user must repeat it on the command line.
-            "--allow-path" | "--allow-env" => drop(words.next()),
-            "--pull=missing" => {}
-            _ if option.starts_with("--allow-path=") || option.starts_with("--allow-env=") => {}
+            "--allow-path" | "--allow-env" => drop(value()),
             _ => {
                 let option = one_line(&option, TEXT_CHARS_MAX);
                 return Err(format!("a replay does not take the option `{option}` from a record"));

@@ -15,7 +15,7 @@ use super::INTERRUPTED;
 use super::runs::{RunResult, Stop};
 use crate::args::ShrinkArgs;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
-use crate::{explore, files, open, relocate};
+use crate::{files, open, origin, relocate};
 
 /// The output file.
 pub(super) struct ShrunkFile<'a> {
@@ -35,10 +35,10 @@ impl<'a> ShrunkFile<'a> {
     ) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, files::SHRUNK)?;
-        let mut command = explore::command("run", &path, &Selection::default(), None);
+        let mut command = origin::command("run", &path, &Selection::default(), None);
         let mut programs = programs.clone();
         if let Some(root) = relocate::required_permission(&args.file, &path) {
-            command += &format!(" --allow-path {}", explore::quote(root.display().to_string()));
+            command += &format!(" --allow-path {}", origin::quote(root.display().to_string()));
             programs.permissions.paths.push(root);
         }
         Ok(Self { args, path, command, programs })
@@ -81,8 +81,7 @@ impl<'a> ShrunkFile<'a> {
         let mut scenario = shrunk.scenario.clone();
         scenario.description =
             Some(format!("Shrunk from {} at seed {seed}: {check} fails.", scenario.name));
-        scenario.name =
-            explore::file_stem(&scenario.name, selection.variant.as_deref()) + "-shrunk";
+        scenario.name = origin::file_stem(&scenario.name, selection.variant.as_deref()) + "-shrunk";
         scenario.verdict = Verdict::Failed;
         // A simulator error is not a check, so it cannot be listed as an expected failure.
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
@@ -91,7 +90,7 @@ impl<'a> ShrunkFile<'a> {
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
              Replay: {}\nTrace when this was written: {trace_hash}",
-            explore::command("shrink", file, selection, Some(seed)),
+            origin::command("shrink", file, selection, Some(seed)),
             statistics.size_before,
             statistics.runs,
             statistics.size,

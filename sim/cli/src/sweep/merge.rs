@@ -14,7 +14,7 @@ use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{explore, fingerprint, input};
+use crate::{fingerprint, input, origin};
 
 /// Runs `squall sweep --merge`.
 pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
@@ -47,7 +47,7 @@ pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
     for (run, a, b) in tally.trace_mismatches() {
         is_repeatable = false;
         let (file, seed) = (&run.file, run.seed);
-        let replay = explore::command("run", Path::new(file), &run.selection, Some(seed));
+        let replay = origin::command("run", Path::new(file), &run.selection, Some(seed));
         print_stderr(format_args!(
             "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: if all shards used the same build and files, try `{replay} --check-determinism`"
         ));

@@ -17,7 +17,7 @@ use squall_sweep::{
 use super::args::SweepArgs;
 use super::{Scenario, properties};
 use crate::exit::{CommandExit, print_stderr};
-use crate::{explore, files, parallel, why};
+use crate::{files, origin, parallel, why};
 
 /// Maximum number of runs included in the page. The others only get a replay command.
 const RUNS_MAX: usize = 20;
@@ -42,8 +42,8 @@ pub(super) fn write(
         let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
         let run = scenario.testbed.plan(Some(outcome.seed)).ok()?;
         let replay =
-            explore::replay(Path::new(&outcome.file), &outcome.selection, Some(outcome.seed));
-        explore::simulate_with_traces(&run, Some(replay)).ok()
+            origin::replay(Path::new(&outcome.file), &outcome.selection, Some(outcome.seed));
+        origin::simulate_with_traces(&run, Some(replay)).ok()
     };
     let resolved =
         parallel::run_all(&chosen, parallel::jobs(args.jobs), limits, run_one, |_| false)?;
@@ -68,7 +68,7 @@ pub(super) fn write(
             seed: not_passed[*place].seed,
             run: places.get(place).copied(),
             replay: squall_report::replay::checked(
-                explore::command(
+                origin::command(
                     "run",
                     Path::new(&example.file),
                     &args.selection,
@@ -117,7 +117,7 @@ pub(super) fn write(
     let has_diverged = !summary.replays.diverged.is_empty();
     let diverged = has_diverged.then(|| "a repeated run was not reproduced".to_owned());
     let overview = SweepOverview {
-        build: explore::build_info(),
+        build: origin::build_info(),
         seeds: match args.seeds_or_default() {
             seed if seed.count() == 1 => format!("seed {seed}"),
             seeds => format!("seeds {seeds}"),

@@ -19,7 +19,7 @@ use squall_sweep::{
 use super::progress::per_minute;
 use super::properties;
 use crate::exit::CommandExit;
-use crate::explore::command;
+use crate::origin::command;
 
 pub(super) const GOOD: Style = AnsiColor::Green.on_default();
 pub(super) const BAD: Style = AnsiColor::Red.on_default().bold();

@@ -12,7 +12,7 @@ use squall_report::untrusted::one_line;
 use squall_sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
 use super::print::{BAD, GOOD, OPEN, QUIET, STRONG};
-use crate::explore::command;
+use crate::origin::command;
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
 const ROWS_MAX: usize = 15;

@@ -14,7 +14,7 @@ use super::Scenario;
 use super::args::SweepArgs;
 use super::print::{BAD, OPEN};
 use crate::exit::CommandExit;
-use crate::{explore, parallel};
+use crate::{origin, parallel};
 
 /// Maximum number of diverged runs in a report. JSON output includes all of them.
 const DIVERGED_MAX: usize = 3;
@@ -47,7 +47,7 @@ pub(super) fn describe(run: &DivergedRun) -> String {
     printable(&format!(
         "{} with seed {seed}: first {first}, then {second}\n    locate: {} --check-determinism",
         label(&run.file, run.selection.variant.as_deref()),
-        explore::command("run", Path::new(&run.file), &run.selection, Some(*seed))
+        origin::command("run", Path::new(&run.file), &run.selection, Some(*seed))
     ))
 }
 

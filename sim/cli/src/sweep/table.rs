@@ -25,7 +25,7 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
 use crate::text_stdout::TextStdout;
-use crate::{explore, options};
+use crate::{options, origin};
 use cells::ResultTable;
 use runs::TableRow;
 
@@ -86,7 +86,7 @@ fn check_expected(rows: &[TableRow]) -> CommandExit {
             print_stderr(format_args!(
                 "unexpected result: {}: {contradiction}\n  replay: {}",
                 squall_sweep::label(&row.file, row.selection.variant.as_deref()),
-                explore::command("run", Path::new(&row.file), &row.selection, Some(run.seed))
+                origin::command("run", Path::new(&row.file), &row.selection, Some(run.seed))
             ));
         }
     }

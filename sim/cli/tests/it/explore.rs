@@ -33,7 +33,7 @@ fn trace(output: &Output) -> String {
 }
 
 #[test]
-fn scenario_printed_by_generate_gives_the_same_trace_as_run_with_explore() {
+fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
     let directory = web("explore-draw", EXPLORING);
     let plain = squall(&directory, &["run", "scenario.yaml", "--seed", "3"]);
     assert_eq!(plain.status.code(), Some(0), "{}", out(&plain));

@@ -127,7 +127,7 @@ fn all_variants_are_validated_and_listed() {
 }
 
 #[test]
-fn sweep_shrink_and_generate_commands_use_the_selected_variant() {
+fn sweep_shrink_and_init_commands_use_the_selected_variant() {
     let directory = web("variants-sweep");
     let output = squall(
         &directory,

@@ -197,7 +197,7 @@ fn worker_args(args: &SweepArgs, scenarios: &[Scenario]) -> Vec<String> {
         format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
         format!("--memory-limit={}", args.memory_limit),
     ];
-    words.extend(crate::explore::options(&args.selection, None));
+    words.extend(crate::origin::options(&args.selection, None));
     words.push("--".to_owned());
     words.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
     words

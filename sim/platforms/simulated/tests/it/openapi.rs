@@ -39,7 +39,7 @@ fn run(mode: &str) -> (Verdict, String) {
     let outcome = discover(&system, system.client_variables(directory.path()), exec).unwrap();
     let discovery = match outcome {
         DiscoveryOutcome::Found(discovery) => discovery,
-        DiscoveryOutcome::NoBaseline(record) => {
+        DiscoveryOutcome::NoWorkingRequest(record) => {
             return (record.summary.verdict, record.summary.unsupported.concat());
         }
     };
