@@ -8,5 +8,6 @@ mod networks;
 mod openapi;
 mod shared;
 mod simulated;
+mod step_sequences;
 mod timing;
 mod why;
