@@ -128,8 +128,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             continue;
         }
         let found = scenarios::find_in(path).map_err(reject_input)?;
-        if !is_table
-            && let Ok(Some(system)) = scenarios::system_file(path)
+        if let Ok(Some(system)) = scenarios::system_file(path)
             && found.iter().all(|(path, _)| scenarios::is_shrunk(path))
         {
             files.push((system, true));

@@ -46,8 +46,8 @@ and 1 if a run differs or has no result.";
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES, mut_args(add_conflicts), mut_arg("variant", |arg| arg.help("Run this variant of each scenario; in directories, skip scenarios that lack it")))]
 pub(crate) struct SweepArgs {
-    /// Scenario files, or directories of them. Except with `--table`, a directory without any
-    /// selects its Compose file or Kubernetes manifests, and `-` reads manifests from stdin
+    /// Scenario files, or directories of them. A directory without any selects its Compose file or
+    /// Kubernetes manifests, and `-` reads manifests from stdin
     #[arg(value_name = "FILE|DIR", required = true)]
     pub(crate) paths: Vec<PathBuf>,
     /// The seeds to run: A..B (excluding B), A..=B, or a single seed [default: 0..100, or with

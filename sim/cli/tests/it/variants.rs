@@ -243,6 +243,7 @@ fn update_regenerates_readme_tables() {
     assert_eq!(squall(&directory, &check).status.code(), Some(0));
     for (text, wanted) in [
         ("no table", "no table markers found"),
+        ("<!-- table: --> text <!-- table: --> <!-- /table -->", "the table has no end marker"),
         ("<!-- table: squall sweep --table x -->", "README.md:1: the table has no end marker"),
         (
             "<!-- table: squall list --> <!-- /table -->",

@@ -84,7 +84,8 @@ pub(super) fn run_all(
         work.extend(seeds.map(|seed| (index, seed)));
         rows.push(TableRow {
             file: file.clone(),
-            scenario: super::title(Path::new(file)).map(|title| title.name).unwrap_or_default(),
+            scenario: super::title(Path::new(file))
+                .map_or_else(|| testbed.base().scenario.name.clone(), |title| title.name),
             selection: selection.clone(),
             runs: Vec::new(),
         });

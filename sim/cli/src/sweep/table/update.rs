@@ -94,6 +94,7 @@ fn find(file: &str, text: &str) -> Result<Vec<Marked>, Diagnostic> {
         let close = close.ok_or_else(|| bad("unterminated table comment", "write `-->`"))?;
         let body = close + "-->".len();
         let end = text[body..].find(END).map(|end| body + end);
+        let end = end.filter(|end| !text[body..*end].contains(BEGIN));
         let end = end.ok_or_else(|| {
             bad("the table has no end marker", "write `<!-- /table -->` below it")
         })?;
