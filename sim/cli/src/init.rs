@@ -35,8 +35,8 @@ pub(crate) struct InitArgs {
     /// Write the scenario of this seed's run, with its test commands and generated faults as steps
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// The file to write, or `-` for stdout [default: stdout with `--seed` or `--explore`, otherwise
-    /// scenario.yaml next to FILE]
+    /// The file to write, or `-` for stdout, with paths relative to FILE [default: stdout with
+    /// `--seed` or `--explore`, otherwise scenario.yaml next to FILE]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Overwrite an existing file
@@ -59,6 +59,16 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         .as_ref()
         .or((!is_of_run).then_some(&default_output))
         .filter(|path| *path != "-");
+    let inputs = args.selection.files.iter().map(Path::new).chain([file.as_path()]);
+    let mut inputs = inputs.filter_map(|path| path.canonicalize().ok());
+    if let Some(path) = output
+        && path.canonicalize().is_ok_and(|path| inputs.any(|input| input == path))
+    {
+        return Err(bad_input(format_args!(
+            "{} is an input\n  help: choose another `--output FILE`",
+            path.display()
+        )));
+    }
     // A shell creates an empty file for `squall init > scenario.yaml`.
     let exists = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.len() > 0);
     if let Some(path) = output.filter(exists).filter(|_| !args.force) {
@@ -77,7 +87,7 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
     };
     files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = origin::command("run", path, &Selection::default(), None);
+    let command = relocate::run_command(file, path);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
     Ok(exit)
 }
@@ -123,7 +133,7 @@ fn default_scenario(
     Ok((format!("{HEADER}{text}"), exit))
 }
 
-/// Returns a scenario that reproduces the selected run, with paths relative to `target`.
+/// Returns a scenario with the steps of the selected run, with paths relative to `target`.
 fn scenario_of_run(
     args: &InitArgs,
     file: &Path,
@@ -144,5 +154,5 @@ fn scenario_of_run(
     scenario.seed = Some(run.seed);
     relocate::relocate(&mut scenario, file, target);
     let command = origin::command("run", file, &args.selection, scenario.seed);
-    Ok(write(&scenario, &printable(&format!("The same trace as\n{command}"))))
+    Ok(write(&scenario, &printable(&format!("Generated from\n{command}"))))
 }

@@ -5,7 +5,10 @@ use std::path::{Component, Path, PathBuf};
 use squall_container::{ProjectBoundary, REAL};
 use squall_scenario::Scenario;
 use squall_scenario::file::{DocumentSource, StepAction};
+use squall_testbed::Selection;
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
+
+use crate::origin;
 
 /// Rewrites the paths in a scenario from the file `from`, so that they resolve from the file `to`.
 pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
@@ -36,6 +39,17 @@ pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
         {
             rebase(&mut path.value);
         }
+    }
+}
+
+/// Returns the command that runs the file `to`, whose scenario is from the file `from`.
+pub(crate) fn run_command(from: &Path, to: &Path) -> String {
+    let command = origin::command("run", to, &Selection::default(), None);
+    match required_permission(from, to) {
+        Some(root) => {
+            format!("{command} --allow-path {}", origin::quote(root.display().to_string()))
+        }
+        None => command,
     }
 }
 

@@ -15,7 +15,7 @@ use squall_report::untrusted::printable;
 use squall_report::{json, page};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ProgramRegistry;
-use squall_testbed::{OpenError, PlannedRun};
+use squall_testbed::{OpenError, PlannedRun, Selection};
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{
@@ -90,9 +90,9 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
              run your tests with `--test 'SERVICE: COMMAND'`",
         );
     } else if is_generated && args.selection.test.is_none() {
-        let file = origin::quote(file.display().to_string());
+        let init = init_command(args);
         output.print_note(format_args!(
-            "note: this is a generated scenario; to edit it, run `squall init {file}`"
+            "note: this is a generated scenario; to edit it, run `{init}`"
         ));
     }
     let fingerprint = replay::check_fingerprint(args, plan);
@@ -120,6 +120,12 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     Ok(summary.verdict.into())
 }
 
+/// Returns the command that saves the default scenario of the selected system.
+fn init_command(args: &RunArgs) -> String {
+    let selection = Selection { explore: false, ..args.selection.clone() };
+    origin::command("init", &args.file.path, &selection, None)
+}
+
 /// Reports a discovery run in which no request worked, in place of the scenario's run.
 fn print_discovery_run(
     args: &RunArgs,
@@ -138,9 +144,9 @@ fn print_discovery_run(
         filter.map_err(reject_input)?.print(&record.log);
     }
     args.output.print_note(format_args!(
-        "help: no fault was injected; `--logs` prints all logs, and `squall init {}` writes a \
+        "help: no fault was injected; `--logs` prints all logs, and `{}` writes a \
          scenario in which you can set the requests",
-        origin::quote(args.file.path.display().to_string())
+        init_command(args)
     ));
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;

@@ -11,7 +11,7 @@ use squall_scenario::file::{ExecStep, parse_command};
 #[cfg_attr(feature = "clap", derive(clap::Args))]
 #[serde(default)]
 pub struct Selection {
-    /// Run this variant from the scenario's `variants`
+    /// Use this variant from the scenario's `variants`
     #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,

@@ -35,12 +35,9 @@ impl<'a> ShrunkFile<'a> {
     ) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, files::SHRUNK)?;
-        let mut command = origin::command("run", &path, &Selection::default(), None);
+        let command = relocate::run_command(&args.file, &path);
         let mut programs = programs.clone();
-        if let Some(root) = relocate::required_permission(&args.file, &path) {
-            command += &format!(" --allow-path {}", origin::quote(root.display().to_string()));
-            programs.permissions.paths.push(root);
-        }
+        programs.permissions.paths.extend(relocate::required_permission(&args.file, &path));
         Ok(Self { args, path, command, programs })
     }
 
