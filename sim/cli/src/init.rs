@@ -3,10 +3,11 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use squall_container::limits::read_named_file;
 use squall_record::Verdict;
 use squall_record::untrusted::printable;
-use squall_scenario::file::SystemSpec;
 use squall_scenario::file::write::write;
+use squall_scenario::file::{SystemSpec, is_scenario};
 use squall_scenario::{ProgramRegistry, Scenario};
 use squall_testbed::{DefaultScenario, OpenError, Selection};
 
@@ -35,11 +36,11 @@ pub(crate) struct InitArgs {
     /// Write the scenario of this seed's run, with its test commands and generated faults as steps
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// The file to write, or `-` for stdout, with paths relative to FILE [default: stdout with
-    /// `--seed` or `--explore`, otherwise scenario.yaml next to FILE]
+    /// The file to write, or `-` for stdout, where paths are relative to the input [default: stdout
+    /// with `--seed` or `--explore`, otherwise scenario.yaml next to FILE]
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Overwrite an existing file
+    /// Overwrite an existing scenario
     #[arg(long)]
     force: bool,
 }
@@ -59,21 +60,23 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         .as_ref()
         .or((!is_of_run).then_some(&default_output))
         .filter(|path| *path != "-");
-    let inputs = args.selection.files.iter().map(Path::new).chain([file.as_path()]);
-    let mut inputs = inputs.filter_map(|path| path.canonicalize().ok());
-    if let Some(path) = output
-        && path.canonicalize().is_ok_and(|path| inputs.any(|input| input == path))
-    {
-        return Err(bad_input(format_args!(
-            "{} is an input\n  help: choose another `--output FILE`",
-            path.display()
-        )));
-    }
     // A shell creates an empty file for `squall init > scenario.yaml`.
     let exists = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.len() > 0);
     if let Some(path) = output.filter(exists).filter(|_| !args.force) {
         return Err(bad_input(format_args!(
             "{} already exists\n  help: pass `--force` to overwrite it, or `--output FILE`",
+            path.display()
+        )));
+    }
+    let is_protected = |path: &&PathBuf| {
+        let is_input = path.canonicalize().ok() == file.canonicalize().ok();
+        let is_scenario =
+            **path == default_output || read_named_file(path).is_ok_and(|text| is_scenario(&text));
+        (is_of_run && is_input) || !is_scenario
+    };
+    if let Some(path) = output.filter(exists).filter(is_protected) {
+        return Err(bad_input(format_args!(
+            "{} is an input or not a scenario\n  help: choose another `--output`",
             path.display()
         )));
     }

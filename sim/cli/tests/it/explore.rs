@@ -47,8 +47,10 @@ fn scenario_printed_by_init_gives_the_same_trace_as_run_with_explore() {
     let again = squall(&directory, &["run", "generated.yaml"]);
     assert_eq!(trace(&again), trace(&explored));
     assert_ne!(trace(&plain), trace(&explored));
-    let args = ["init", "scenario.yaml", "--explore", "--force", "--output", "./scenario.yaml"];
-    assert!(err(&squall(&directory, &args)).contains("is an input"));
+    for input in ["./scenario.yaml", "nginx.conf"] {
+        let args = ["init", "scenario.yaml", "--explore", "--force", "--output", input];
+        assert!(err(&squall(&directory, &args)).contains("is an input"), "{input}");
+    }
 }
 
 #[test]

@@ -85,6 +85,7 @@ pub(super) fn run_all(
         rows.push(TableRow {
             file: file.clone(),
             scenario: super::title(Path::new(file))
+                .filter(|title| !title.name.is_empty())
                 .map_or_else(|| testbed.base().scenario.name.clone(), |title| title.name),
             selection: selection.clone(),
             runs: Vec::new(),
