@@ -62,21 +62,20 @@ pub(crate) fn init(args: &InitArgs, programs: &ProgramRegistry) -> CommandResult
         .filter(|path| *path != "-");
     // A shell creates an empty file for `squall init > scenario.yaml`.
     let exists = |path: &&PathBuf| path.metadata().is_ok_and(|file| file.len() > 0);
-    if let Some(path) = output.filter(exists).filter(|_| !args.force) {
-        return Err(bad_input(format_args!(
-            "{} already exists\n  help: pass `--force` to overwrite it, or `--output FILE`",
-            path.display()
-        )));
-    }
     let is_protected = |path: &&PathBuf| {
         let is_input = path.canonicalize().ok() == file.canonicalize().ok();
-        let is_scenario =
-            **path == default_output || read_named_file(path).is_ok_and(|text| is_scenario(&text));
+        let is_scenario = read_named_file(path).is_ok_and(|text| is_scenario(&text));
         (is_of_run && is_input) || !is_scenario
     };
     if let Some(path) = output.filter(exists).filter(is_protected) {
         return Err(bad_input(format_args!(
             "{} is an input or not a scenario\n  help: choose another `--output`",
+            path.display()
+        )));
+    }
+    if let Some(path) = output.filter(exists).filter(|_| !args.force) {
+        return Err(bad_input(format_args!(
+            "{} already exists\n  help: pass `--force` to overwrite it, or `--output FILE`",
             path.display()
         )));
     }

@@ -50,9 +50,9 @@ fn init_selects_the_routed_health_check_path_that_reaches_the_most_services() {
     assert!(!text.contains("load-2") && !text.contains("hunter2x"), "{text}");
     assert_eq!(squall(&project, &["validate", "scenario.yaml"]).status.code(), Some(0));
 
-    fs::write(project.join("scenario.yaml"), "edited").unwrap();
+    fs::write(project.join("scenario.yaml"), "scenario: edited").unwrap();
     assert_contains(&err(&squall(&project, &["init"])), &["already exists", "--force"]);
-    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), "edited");
+    assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), "scenario: edited");
     squall(&project, &["init", "--force"]);
     assert_eq!(fs::read_to_string(project.join("scenario.yaml")).unwrap(), text);
 }
