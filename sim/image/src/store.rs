@@ -14,7 +14,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -27,7 +27,10 @@ use crate::ImageError;
 use crate::error::invalid_data;
 use crate::tree::share_files;
 
+mod lock;
 mod names;
+
+use lock::LockFile;
 
 /// Maximum wait for another process that is unpacking or removing the same image.
 const LOCK_MAX: Duration = Duration::from_secs(30 * 60);
@@ -45,7 +48,7 @@ pub struct UnpackedImage {
     pub root: PathBuf,
     /// The `config` object of the OCI image specification as JSON: `Entrypoint`, `Cmd`, `Env`, `User` and so on.
     pub config: String,
-    _in_use: Arc<File>,
+    _in_use: Arc<LockFile>,
 }
 
 /// A cache directory of unpacked images. Several processes can share it.
@@ -147,8 +150,7 @@ impl ImageStore {
         }
         let lock = self.lock(&hex)?;
         // If the lock is unavailable, another process is removing the image.
-        let is_ours = is_locked(lock.try_lock_shared())?;
-        if is_ours { self.use_image(&hex, lock) } else { Ok(None) }
+        if lock.try_lock_shared()? { self.use_image(&hex, lock) } else { Ok(None) }
     }
 
     pub(crate) fn add_alias(&self, other: &str, image: &UnpackedImage) -> io::Result<()> {
@@ -195,7 +197,7 @@ impl ImageStore {
                 return Ok(image);
             }
             let lock = self.lock(hex)?;
-            if is_locked(lock.try_lock())? {
+            if lock.try_lock()? {
                 if self.read_metadata(hex).is_none() {
                     self.create_image(hex, name, config, &fill)?;
                     lock.set_modified(SystemTime::now())?;
@@ -257,7 +259,7 @@ impl ImageStore {
         Ok(entries)
     }
 
-    fn use_image(&self, hex: &str, lock: File) -> io::Result<Option<UnpackedImage>> {
+    fn use_image(&self, hex: &str, lock: LockFile) -> io::Result<Option<UnpackedImage>> {
         let Some(about) = self.read_metadata(hex) else {
             return Ok(None);
         };
@@ -310,7 +312,7 @@ impl ImageStore {
     /// Removes an image unless it is in use. Returns true if it was removed.
     fn remove_unused(&self, hex: &str) -> io::Result<bool> {
         let lock = self.lock(hex)?;
-        if !is_locked(lock.try_lock())? {
+        if !lock.try_lock()? {
             return Ok(false);
         }
         self.discard(hex)?;
@@ -328,9 +330,8 @@ impl ImageStore {
         }
     }
 
-    fn lock(&self, hex: &str) -> io::Result<File> {
-        let path = self.entry_path(hex, ".lock");
-        File::options().read(true).write(true).create(true).truncate(false).open(path)
+    fn lock(&self, hex: &str) -> io::Result<LockFile> {
+        LockFile::open(&self.entry_path(hex, ".lock"))
     }
 
     fn entry_path(&self, hex: &str, kind: &str) -> PathBuf {
@@ -377,14 +378,6 @@ fn remove(directory: &Path) -> io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
-    }
-}
-
-fn is_locked(tried: Result<(), TryLockError>) -> io::Result<bool> {
-    match tried {
-        Ok(()) => Ok(true),
-        Err(TryLockError::WouldBlock) => Ok(false),
-        Err(TryLockError::Error(error)) => Err(error),
     }
 }
 

@@ -20,10 +20,10 @@ impl ImageStore {
     pub(crate) fn begin_pull(
         &self,
         name: &ImageName,
-    ) -> io::Result<(std::fs::File, std::path::PathBuf)> {
+    ) -> io::Result<(super::LockFile, std::path::PathBuf)> {
         let end = std::time::Instant::now() + super::LOCK_MAX;
         let lock = self.lock(&entry(name))?;
-        while !super::is_locked(lock.try_lock())? {
+        while !lock.try_lock()? {
             super::wait_for_lock(end)?;
         }
         Ok((lock, self.entry_path(&entry(name), ".part")))

@@ -48,6 +48,17 @@ fn eviction_is_lru_and_skips_images_in_use() {
 }
 
 #[test]
+fn dropped_image_is_unlocked_while_a_subprocess_has_the_descriptor() {
+    let place = TestDir::new();
+    let store = place.store();
+    let image = add(&store, 'a', MB);
+    // A duplicate shares the open file description, as an inherited descriptor does.
+    let _inherited = image._in_use.file.try_clone().unwrap();
+    drop(image);
+    assert_eq!(store.clean().unwrap(), Cleaned { freed_bytes: MB, in_use: Vec::new() });
+}
+
+#[test]
 fn concurrent_adds_unpack_the_image_once() {
     let place = TestDir::new();
     let (begun, has_begun) = mpsc::channel();
