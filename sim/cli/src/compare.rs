@@ -23,11 +23,11 @@ mod side_by_side;
 mod significance;
 mod startup;
 
-use squall_report::page;
 use squall_scenario::ProgramRegistry;
+use squall_view::output::OutputFormat;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
-use crate::files::{self, FileMark};
+use crate::files;
 use crate::open;
 use args::CompareArgs;
 use significance::VersionDifferences;
@@ -35,7 +35,7 @@ use significance::VersionDifferences;
 /// Runs `squall compare`.
 pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(page) = &args.html {
-        files::check(page, FileMark(page::MARK))?;
+        files::check(page, OutputFormat::HTML)?;
     }
     if let Some(other) = &args.other {
         return records::compare(args, other);

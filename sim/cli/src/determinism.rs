@@ -1,6 +1,7 @@
 //! `--check-determinism`: runs the same seed in a second process and compares the event traces. Any
 //! difference is a simulator error.
 
+use std::cell::LazyCell;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::os::fd::AsRawFd;
@@ -11,25 +12,29 @@ use squall_record::{RunRecord, Summary};
 
 use crate::args::RunArgs;
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
-use crate::origin;
+use crate::{files, origin};
 
 /// Runs the scenario twice and compares the traces: once in this process by calling `run_once` with
-/// a trace path, and once in a second process.
+/// a trace path, and once in a second process. Before it writes files, which that process could see,
+/// `run_once` must call its second argument to wait for it.
 pub(crate) fn run(
     args: &RunArgs,
     seed: u64,
-    run_once: impl FnOnce(PathBuf) -> Result<RunRecord, CommandExit>,
+    run_once: impl FnOnce(PathBuf, &mut dyn FnMut()) -> Result<RunRecord, CommandExit>,
 ) -> CommandResult {
     // Unnamed files are removed even if this process is killed.
     let first_file = tempfile::tempfile().map_err(simulator_error)?;
     let second_file = tempfile::tempfile().map_err(simulator_error)?;
     let path = |file: &File| PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
-    let first_trace = args.trace.clone().unwrap_or_else(|| path(&first_file));
-    let second_trace = path(&second_file);
+    let (first_trace, second_trace) = (path(&first_file), path(&second_file));
     // Run both concurrently.
     let child = start(args, seed, &second_file).map_err(simulator_error)?;
-    let first = run_once(first_trace.clone());
-    let output = child.wait_with_output();
+    let output = LazyCell::new(|| child.wait_with_output().map_err(|error| error.to_string()));
+    let first = run_once(first_trace.clone(), &mut || _ = LazyCell::force(&output));
+    let output = LazyCell::force(&output).clone();
+    if let Some(file) = &args.trace {
+        files::write(file, |out| io::copy(&mut &first_file, out).map(drop))?;
+    }
     let (first, output) = (first?.summary, output.map_err(simulator_error)?);
     let Ok(mut second) = serde_json::from_slice::<Summary>(&output.stdout) else {
         print_stderr(format_args!(

@@ -4,43 +4,20 @@
 //! Out of scope: the files' contents.
 
 use std::fs::{File, Permissions};
-use std::io::{self, BufWriter, Read, Write};
+use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use squall_container::ProjectBoundary;
+use squall_view::output::{HEAD_BYTES, OutputFormat, TEMPORARY_PREFIX};
+use squall_view::read_start;
 use tempfile::NamedTempFile;
 
 use crate::exit::{CommandExit, bad_input};
 
-/// Number of leading bytes searched for a file's marker.
-const HEAD_BYTES: u64 = 4096;
-
-/// A string near the start of a file that identifies it as one type of Squall output.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FileMark(pub(crate) &'static str);
-
-pub(crate) const RECORD: FileMark = FileMark("{\"summary\":{\"scenario\":");
-/// The marker of an event trace, whose first event is from the root task's host.
-pub(crate) const TRACE: FileMark = FileMark("0.000000 root ");
-pub(crate) const RESULTS: FileMark = FileMark("{\"scenario\":");
-/// The marker of a scenario written by `squall shrink`.
-pub(crate) const SHRUNK: FileMark = FileMark("# Written by: ");
-
-/// Returns true if these are the contents of a file that Squall wrote.
-pub(crate) fn is_output(contents: &[u8]) -> bool {
-    use squall_report::{junit, page, perfetto};
-    let head = String::from_utf8_lossy(&contents[..contents.len().min(HEAD_BYTES as usize)]);
-    // The keys of a sweep's results and of `--format json` are in different orders.
-    let is_result = head.starts_with('{') && head.contains("\"trace_hash\":");
-    is_result
-        || [RECORD.0, TRACE.0, SHRUNK.0, perfetto::MARK].iter().any(|mark| head.starts_with(mark))
-        || [page::MARK, junit::MARK].iter().any(|mark| head.contains(mark))
-}
-
 /// Checks in advance that `file` can be written and would not replace an unrelated file. Prints any
 /// error.
-pub(crate) fn check(file: &Path, mark: FileMark) -> Result<(), CommandExit> {
+pub(crate) fn check(file: &Path, format: OutputFormat) -> Result<(), CommandExit> {
     let cannot = |why: &str| Err(write_error(file, why));
     ProjectBoundary::check_output(file).or_else(|why| cannot(&why))?;
     let place = resolve_path(file);
@@ -54,7 +31,7 @@ pub(crate) fn check(file: &Path, mark: FileMark) -> Result<(), CommandExit> {
     if is_special(&place) {
         return Ok(());
     }
-    match is_replaceable(&place, mark) {
+    match is_replaceable(&place, format) {
         Ok(true) => {}
         Ok(false) => {
             let why = "refusing to overwrite an unrelated file\n  help: choose another path, or remove the file";
@@ -109,20 +86,17 @@ fn is_special(place: &Path) -> bool {
     place.starts_with("/proc/self/fd") || place.metadata().is_ok_and(|it| !it.is_file())
 }
 
-/// Returns true if the file is missing, is empty or has the marker.
-fn is_replaceable(place: &Path, mark: FileMark) -> io::Result<bool> {
-    let mut head = Vec::new();
-    match File::open(place) {
-        Ok(there) => there.take(HEAD_BYTES).read_to_end(&mut head)?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
-        Err(error) => return Err(error),
-    };
-    Ok(head.is_empty() || String::from_utf8_lossy(&head).contains(mark.0))
+/// Returns true if the file is missing, is empty or has this format.
+fn is_replaceable(place: &Path, format: OutputFormat) -> io::Result<bool> {
+    match read_start(place, HEAD_BYTES) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+        head => head.map(|head| head.is_empty() || format.matches(&head)),
+    }
 }
 
 fn temp_file_in(directory: &Path) -> io::Result<NamedTempFile> {
     // The umask applies, as for any new file.
     let read_write = Permissions::from_mode(0o666);
     let mut builder = tempfile::Builder::new();
-    builder.prefix(".squall-").permissions(read_write).tempfile_in(directory)
+    builder.prefix(TEMPORARY_PREFIX).permissions(read_write).tempfile_in(directory)
 }

@@ -8,7 +8,7 @@
 mod files;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::PathBuf;
 
 use squall_image::ImageStore;
 use squall_platform_simulated::{GuestInputs, MountCache, machine_fingerprint, with_versions};
@@ -21,6 +21,9 @@ use files::FileHasher;
 /// Versions and hashes by name.
 pub(crate) type Fingerprint = BTreeMap<String, String>;
 
+/// The value of an entry whose contents are not in the fingerprint.
+pub(crate) const NOT_HASHED: &str = "not hashed";
+
 /// The prefixes of the names whose values are hashes.
 const HASHED: [&str; 6] = ["directory ", "file ", "image ", "program ", "rendered ", "variable "];
 
@@ -30,11 +33,10 @@ const DIFFERENCES_MAX: usize = 20;
 /// Maximum length of a difference, in characters.
 const DIFFERENCE_CHARS_MAX: usize = 300;
 
-/// Computes a plan's fingerprint. Call it before the run, while the files are as they were planned.
+/// Computes a plan's fingerprint.
 pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
     let inputs = &plan.inputs;
-    let mut hasher = FileHasher::new(&inputs.directory);
-    hasher.add_scenario(Path::new(&*plan.scenario.file));
+    let mut hasher = FileHasher::new(&inputs.directory, inputs.view.clone());
     let mut fingerprint = Fingerprint::from([
         ("Squall version".to_owned(), env!("SQUALL_VERSION").to_owned()),
         ("architecture".to_owned(), std::env::consts::ARCH.to_owned()),
@@ -70,10 +72,11 @@ pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
         fingerprint.insert(name.to_owned(), files::secret_hash(name, &inputs.rendered.concat()));
     }
     let mut paths = inputs.files.clone();
+    paths.insert(PathBuf::from(&*plan.scenario.file));
     let mut implementations = containers.iter().map(|container| container.implementation);
     if implementations.any(|it| matches!(it, Implementation::Image | Implementation::RealProgram)) {
         fingerprint.extend(machine_fingerprint());
-        let (cache, mut hashed) = (MountCache::default(), BTreeSet::new());
+        let (cache, mut hashed) = (MountCache::new(inputs.view.clone()), BTreeSet::new());
         for guest in inputs.guests.iter().filter_map(|spec| GuestInputs::new(spec, &cache)) {
             if hashed.insert(guest.executables.clone()) {
                 hasher.add_program(&guest.executables);

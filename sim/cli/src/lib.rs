@@ -91,6 +91,8 @@ use std::io::Write;
 use squall_host::launch::ProgramLoader;
 use squall_scenario::{ImageLookup, ProgramRegistry, file};
 use squall_testbed::images;
+use squall_view::ProjectView;
+use squall_view::output::mark_as_output;
 
 use crate::args::{CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
@@ -163,10 +165,13 @@ impl Cli {
             Some(ImageLookup::new(images::lookup(permissions, pulls, terminal::frontend())));
         if args.command.has_containers() {
             squall_platform_simulated::become_root();
+            mark_as_output(std::io::stdout());
+            mark_as_output(std::io::stderr());
         }
         if let CliCommand::Run(RunArgs { parent: Some(pid), .. }) = args.command {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
+        self.programs.view = Some(ProjectView::default());
         let programs = &self.programs;
         match args.command {
             CliCommand::Run(args) => run::run(&args, programs),

@@ -7,14 +7,13 @@ use clap::{Command, CommandFactory};
 use clap_complete::Shell;
 use clap_mangen::Man;
 use squall_container::ProjectBoundary;
+use squall_view::output::OutputFormat;
 
 use crate::args::CliArgs;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
-use crate::files::{self, FileMark};
+use crate::files;
 
 const NAME: &str = "squall";
-
-const MAN_PAGE: FileMark = FileMark(".TH squall");
 
 pub(crate) fn completions(shell: Shell) -> CommandResult {
     let mut text = Vec::new(); // clap_complete panics on a closed pipe
@@ -40,7 +39,7 @@ pub(crate) fn pages(directory: &Path) -> CommandResult {
 fn write_pages(command: &Command, directory: &Path) -> Result<(), CommandExit> {
     let page = Man::new(command.clone());
     let file = directory.join(page.get_filename());
-    files::check(&file, MAN_PAGE)?;
+    files::check(&file, OutputFormat::MAN_PAGE)?;
     files::write(&file, |out| page.render(out))?;
     let mut subcommands = command.get_subcommands().filter(|command| !command.is_hide_set());
     subcommands.try_for_each(|command| write_pages(command, directory))

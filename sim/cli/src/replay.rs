@@ -181,6 +181,9 @@ pub(crate) fn check_run(
         print_stderr(format_args!("  nondeterministic: {}", one_line(source, TEXT_CHARS_MAX)));
     }
     if differences.is_empty() {
+        for (name, _) in current.iter().filter(|(_, value)| *value == fingerprint::NOT_HASHED) {
+            print_stderr(format_args!("  may have changed: {}", one_line(name, TEXT_CHARS_MAX)));
+        }
         let command = origin::command("run", &args.file.path, &args.selection, args.seed);
         print_stderr(format_args!(
             "  the fingerprint is unchanged, but a change to a secret or a short file can go \

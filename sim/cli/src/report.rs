@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use squall_record::RunRecord;
 use squall_report::{junit, markdown, page, perfetto};
+use squall_view::output::OutputFormat;
 
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
-use crate::files::FileMark;
 use crate::history::{self, HistoryArgs};
 use crate::output::OutputArgs;
 use crate::{files, record};
@@ -73,22 +73,21 @@ pub(crate) fn report(args: &ReportArgs) -> CommandResult {
 type WriteReport = fn(&mut BufWriter<File>, &RunRecord) -> io::Result<()>;
 
 impl ReportOutputs {
-    fn all(&self) -> impl Iterator<Item = (&Path, FileMark, WriteReport)> {
+    fn all(&self) -> impl Iterator<Item = (&Path, OutputFormat, WriteReport)> {
         let all: [(_, _, WriteReport); 4] = [
-            (&self.html, page::MARK, page::write),
-            (&self.junit, junit::MARK, junit::write),
-            (&self.markdown, markdown::MARK, markdown::write),
-            (&self.perfetto, perfetto::MARK, perfetto::write),
+            (&self.html, OutputFormat::HTML, page::write),
+            (&self.junit, OutputFormat::JUNIT, junit::write),
+            (&self.markdown, OutputFormat::MARKDOWN, markdown::write),
+            (&self.perfetto, OutputFormat::PERFETTO, perfetto::write),
         ];
-        let all = all.into_iter();
-        all.filter_map(|(file, mark, form)| Some((file.as_deref()?, FileMark(mark), form)))
+        all.into_iter().filter_map(|(file, format, form)| Some((file.as_deref()?, format, form)))
     }
 
     /// Checks before the run that all output files can be written. Prints any error.
     pub(crate) fn check(&self, record: Option<&Path>) -> Result<(), CommandExit> {
-        let reports = self.all().map(|(file, mark, _)| (file, mark));
+        let reports = self.all().map(|(file, format, _)| (file, format));
         let mut named: Vec<&Path> = Vec::new();
-        for (file, mark) in reports.chain(record.map(|file| (file, files::RECORD))) {
+        for (file, format) in reports.chain(record.map(|file| (file, OutputFormat::RECORD))) {
             if named.contains(&file) {
                 let file = file.display();
                 return Err(bad_input(format_args!(
@@ -96,7 +95,7 @@ impl ReportOutputs {
                 )));
             }
             named.push(file);
-            files::check(file, mark)?;
+            files::check(file, format)?;
         }
         Ok(())
     }

@@ -16,6 +16,7 @@ use squall_report::{json, page};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ProgramRegistry;
 use squall_testbed::{OpenError, PlannedRun, Selection};
+use squall_view::output::OutputFormat;
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{
@@ -39,7 +40,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     }
     args.reports.check(args.record.as_deref())?;
     if let Some(trace) = &args.trace {
-        files::check(trace, files::TRACE)?;
+        files::check(trace, OutputFormat::TRACE)?;
     }
     shell::check(args)?;
     let testbed = match args.on {
@@ -96,16 +97,16 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         ));
     }
     let fingerprint = replay::check_fingerprint(args, plan);
-    let run = |trace| run_once(args, &run, trace, &fingerprint);
+    let run = |trace, wait: &mut dyn FnMut()| run_once(args, &run, trace, &fingerprint, wait);
     let check = |record: &RunRecord| replay::check_run(args, &record.summary, &fingerprint);
     if args.check_determinism {
         let mut checked = Ok(());
-        let exit = determinism::run(args, seed, |trace| {
-            run(Some(trace)).inspect(|record| checked = check(record))
+        let exit = determinism::run(args, seed, |trace, wait| {
+            run(Some(trace), wait).inspect(|record| checked = check(record))
         })?;
         return checked.map(|()| exit);
     }
-    let record = run(args.trace.clone())?;
+    let record = run(args.trace.clone(), &mut || {})?;
     check(&record)?;
     let summary = record.summary;
     // Point out an outdated `expected`, for example after the failure has been fixed.
@@ -161,6 +162,7 @@ fn run_once(
     run: &PlannedRun,
     trace: Option<PathBuf>,
     fingerprint: &Fingerprint,
+    before_writing: &mut dyn FnMut(),
 ) -> Result<RunRecord, CommandExit> {
     let (plan, seed) = (&run.plan, run.seed);
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
@@ -267,6 +269,7 @@ fn run_once(
         record.request_traces =
             run.trace_requests(&record, page::notable(&record)).map_err(stopped)?;
     }
+    before_writing();
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
     }

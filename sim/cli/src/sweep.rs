@@ -42,6 +42,7 @@ use squall_sweep::{
     SweepSettings, SweepSummary, SweepTally, SweepUpdate,
 };
 use squall_testbed::{OpenError, Selection, Testbed};
+use squall_view::output::OutputFormat;
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
 use crate::excerpt::reject_project;
@@ -49,7 +50,6 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
     simulator_error,
 };
-use crate::files::FileMark;
 use crate::fingerprint::{self, Fingerprint};
 use crate::interrupt::InterruptSignal;
 use crate::options::Format;
@@ -81,10 +81,10 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
         return cluster::serve(args, images, programs);
     }
     if let Some(page) = &args.html {
-        files::check(page, FileMark(squall_report::page::MARK))?;
+        files::check(page, OutputFormat::HTML)?;
     }
     if let Some(path) = &args.junit {
-        files::check(path, FileMark(squall_report::junit::MARK))?;
+        files::check(path, OutputFormat::JUNIT)?;
     }
     let images = ImageTable::default();
     let recording = args.cluster.context.as_ref().map(|_| images.recording(programs));
@@ -92,7 +92,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
     let mut scenarios = open(args, programs)?;
     // Write results line by line, so that they survive if the sweep is killed.
     let create = |path: &PathBuf| {
-        files::check(path, files::RESULTS)?;
+        files::check(path, OutputFormat::SWEEP_RESULTS)?;
         File::create(path).map_err(|error| {
             let path = path.display();
             bad_input(format_args!("{path}: cannot write the results: {error}"))

@@ -11,11 +11,11 @@ use squall_report::operation::is_reported;
 use squall_report::request_trace;
 use squall_scenario::ProgramRegistry;
 use squall_testbed::Selection;
+use squall_view::output::OutputFormat;
 
 use crate::exit::{
     CommandExit, CommandResult, check_stdout, print_stderr, reject_input, simulator_error,
 };
-use crate::files::FileMark;
 use crate::options::Format;
 use crate::permissions::PermissionArgs;
 use crate::replay::{self, ExpectedRun};
@@ -88,7 +88,7 @@ impl std::str::FromStr for RequestSelector {
 /// Runs `squall why`.
 pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     if let Some(file) = &args.svg {
-        files::check(file, FileMark(request_trace::MARK))?;
+        files::check(file, OutputFormat::REQUEST_TRACE)?;
     }
     let testbed = open::simulated(&args.file, &args.selection, programs)
         .map_err(open::reject(&args.file, programs))?;

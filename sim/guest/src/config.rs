@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostics, ProcessSpec};
+use squall_view::Tree;
 use squall_yaml::{Either, FileProblems, InvalidValue, parse};
 
 use crate::container::{bind_source, is_executable, is_mounted_program, search_paths};
@@ -39,6 +40,8 @@ pub struct Config {
     /// Simulated CPU time per request.
     pub cpu_per_request: Duration,
     pub mounts: VisibleFiles,
+    /// The frozen contents of the project's entries in `mounts`, by path in the sandbox.
+    pub(crate) trees: BTreeMap<PathBuf, Arc<Tree>>,
     pub limits: GuestLimits,
     /// Files from the manifests, the Dockerfile and the official image, by path in the sandbox.
     pub(crate) files: Arc<[(PathBuf, Bytes)]>,
@@ -283,7 +286,7 @@ impl Config {
             memory_limit_bytes: guest.memory.map(u64::from).or(launch.memory_limit_bytes),
             ..launch.clone()
         };
-        let mut config = Self::for_container(&spec, mounts, &accounts, user);
+        let mut config = Self::for_container(&spec, mounts, &accounts, user, &cache.view);
         config.program = program.to_string_lossy().into_owned();
         config.cpu_per_request = guest.cpu_per_request.0;
         config.limits = GuestLimits { memory_bytes: config.limits.memory_bytes, ..limits };

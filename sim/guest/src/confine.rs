@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use squall_host::{Diagnostic, Diagnostics};
+use squall_view::ProjectView;
 
-use crate::config::PATH;
+use crate::config::{Config, PATH};
 use crate::entry::postgres_bin_dirs;
 use crate::mounts::{SYSTEM_DIRS, VisibleFiles, is_private};
 use crate::safe_open::GuestRoot;
@@ -14,18 +15,27 @@ use crate::safe_open::GuestRoot;
 /// Checks that a project may use a local path. The error does not include the path.
 pub type PathCheck<'a> = &'a dyn Fn(&Path) -> Result<(), String>;
 
-impl VisibleFiles {
+impl Config {
     /// Applies `check` to every mounted path except the image, the system directories and installed
-    /// programs.
-    pub(crate) fn check(&self, check: PathCheck<'_>) -> Result<(), Diagnostics> {
-        let paths = self.directories.values().chain(self.files.values());
-        let errors = paths.filter(|path| !self.is_public(path)).filter_map(|path| {
+    /// programs, and then takes the contents of those paths from `view`.
+    pub(crate) fn confined(
+        self,
+        check: PathCheck<'_>,
+        view: &ProjectView,
+    ) -> Result<Self, Diagnostics> {
+        let paths = self.mounts.directories.iter().chain(&self.mounts.files);
+        let paths = Vec::from_iter(paths.filter(|(_, path)| !self.mounts.is_public(path)));
+        let errors = paths.iter().filter_map(|(_, path)| {
             let error = check(path).err()?;
             Some(Diagnostic::new(format!("cannot mount {}: {error}", path.display())))
         });
-        Diagnostics::check(errors.collect())
+        Diagnostics::check(errors.collect())?;
+        let trees = paths.iter().map(|&(target, path)| (target.clone(), view.tree(path))).collect();
+        Ok(Self { trees, ..self })
     }
+}
 
+impl VisibleFiles {
     /// Returns true if `path` is the image, a public system file or part of an installed program.
     pub(crate) fn is_public(&self, path: &Path) -> bool {
         let real = real_path(path);

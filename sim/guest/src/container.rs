@@ -1,11 +1,13 @@
 //! The container settings that apply in the same way to every guest, whether its lower layer is an
 //! image or the local machine.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use squall_host::ProcessSpec;
+use squall_view::ProjectView;
 
 use crate::config::{Config, no_rdrand};
 use crate::entry;
@@ -25,6 +27,7 @@ impl Config {
         mut mounts: VisibleFiles,
         accounts: &UserAccounts,
         user: GuestUser,
+        view: &ProjectView,
     ) -> Self {
         mounts.add_binds(&spec.binds);
         if mounts.image.is_none() {
@@ -33,7 +36,7 @@ impl Config {
         // Planning also reads the text files in bind mounts. Keep only those that it has changed.
         let is_bound = |path: &str, content: &[u8]| {
             let source = bind_source(spec, Path::new(path));
-            source.is_some_and(|source| fs::read(source).is_ok_and(|bytes| bytes == content))
+            source.is_some_and(|source| view.read(&source).is_ok_and(|bytes| *bytes == *content))
         };
         let files = spec.files.all().filter(|(path, content)| !is_bound(path, content));
         let mut env = spec.env.clone();
@@ -64,6 +67,7 @@ impl Config {
             files: files.map(|(path, content)| (path.into(), content)).collect(),
             covered: spec.files.covered().iter().map(PathBuf::from).collect(),
             mounts,
+            trees: BTreeMap::new(),
             limits,
             tmpfs: spec.tmpfs_mounts.clone(),
             read_only_paths: spec.read_only_mounts.clone(),

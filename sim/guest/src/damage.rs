@@ -158,13 +158,19 @@ impl GuestDisk {
 
     /// Returns true if a file comes from Squall, the manifests or a lower layer, and not from the guest.
     fn is_provided(&self, path: &Path, local: &Path) -> bool {
-        let Config { files, mounts, .. } = &self.config;
+        let Config { files, mounts, trees, .. } = &self.config;
         let mut generated = GENERATED.into_iter().chain(EXECUTABLES.iter().map(|(path, _)| *path));
         if generated.any(|own| path.starts_with(own)) {
             return true;
         }
         if let Some((_, content)) = files.iter().find(|(own, _)| own == path) {
             return fs::read(local).is_ok_and(|bytes| bytes == *content);
+        }
+        let mut trees = trees.iter().rev();
+        if let Some(content) =
+            trees.find_map(|(to, tree)| tree.contents(path.strip_prefix(to).ok()?))
+        {
+            return fs::read(local).is_ok_and(|bytes| bytes == content);
         }
         let mut directories = mounts.directories.iter().rev();
         let lower = mounts.files.get(path).cloned().or_else(|| {

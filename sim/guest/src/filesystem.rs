@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 
 use crate::affinity::ReservedCpu;
 use crate::clock;
+use crate::rootfs::ProjectLayers;
 use crate::safe_open::GuestRoot;
 use crate::sandbox::ExecSession;
 use crate::settings::GuestLimits;
@@ -40,6 +41,7 @@ pub(crate) struct GuestFiles {
     pub(crate) directory: PathBuf,
     pub(crate) created: CreationTime,
     _cpu: ReservedCpu,
+    pub(crate) project_layers: Mutex<Option<Box<ProjectLayers>>>,
     durable: Mutex<DurableState>,
     /// Sends exec sessions to the guest that currently uses these files.
     pub(crate) exec_sender: Mutex<Option<mpsc::Sender<ExecSession>>>,
@@ -97,6 +99,7 @@ impl GuestFiles {
             created: CreationTime { real, virtual_s: clock::realtime_s() },
             directory,
             _cpu: ReservedCpu::reserve(),
+            project_layers: Mutex::default(),
             durable: Mutex::new(safe),
             exec_sender: Mutex::default(),
             volume_mounts: Mutex::default(),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use squall_host::launch::ImageFiles;
 use squall_host::{Diagnostic, Diagnostics, ProcessSpec};
+use squall_view::ProjectView;
 
 use crate::config::{Config, PATH};
 use crate::container::{bind_source, is_executable, is_mounted_program, search_paths};
@@ -19,6 +20,7 @@ impl Config {
     pub(crate) fn from_image(
         launch: &ProcessSpec,
         image: &ImageFiles,
+        view: &ProjectView,
     ) -> Result<Self, Diagnostics> {
         let unreadable = |error| {
             let directory = image.root.display();
@@ -34,7 +36,7 @@ impl Config {
             return Err(Diagnostic::new(message).help("use a numeric uid").into());
         };
         let mounts = VisibleFiles::from_image(&image.root);
-        let mut config = Self::for_container(launch, mounts, &accounts, user);
+        let mut config = Self::for_container(launch, mounts, &accounts, user, view);
         config.stop_signal.get_or_insert(libc::SIGTERM);
         let search = config.env.entry("PATH".to_owned()).or_insert_with(|| PATH.to_owned());
         let Some(name) = launch.args.first() else {

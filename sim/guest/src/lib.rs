@@ -197,10 +197,9 @@ pub fn load_confined(
 ) -> Result<Program, Diagnostics> {
     arch::check_kernel()?;
     let config = match (&launch.image, &launch.settings) {
-        (Some(image), _) => Config::from_image(launch, image)?,
+        (Some(image), _) => Config::from_image(launch, image, &cache.view)?,
         (None, Some(text)) => {
-            let config = Config::read(text, launch, cache)?;
-            config.mounts.check(check)?;
+            let config = Config::read(text, launch, cache)?.confined(check, &cache.view)?;
             let program = config.args.first().cloned();
             let mut loaded = program_from_config(config);
             loaded.info.program = program;
@@ -208,8 +207,7 @@ pub fn load_confined(
         }
         (None, None) => Config::from_container(launch, cache)?.with_entrypoint(),
     };
-    config.mounts.check(check)?;
-    Ok(program_from_config(config))
+    Ok(program_from_config(config.confined(check, &cache.view)?))
 }
 
 pub fn program_from_config(config: Config) -> Program {

@@ -4,6 +4,7 @@
 
 mod container_files;
 mod interface;
+mod project;
 mod sysfs;
 mod template;
 
@@ -23,7 +24,7 @@ use squall_host::net::Net;
 
 use crate::clock;
 use crate::config::Config;
-use crate::filesystem::{disk_mount_point, remove_all};
+use crate::filesystem::{GuestFiles, disk_mount_point, remove_all};
 use crate::machine::kernel::RLIMITS;
 use crate::mounts::VisibleFiles;
 use crate::safe_open::GuestRoot;
@@ -34,6 +35,7 @@ use crate::syscalls;
 use crate::userns::is_real_root;
 
 pub(crate) use container_files::reset_layer;
+pub(crate) use project::ProjectLayers;
 pub(crate) use template::LayerCache;
 
 pub(crate) struct SandboxSetup<'a> {
@@ -42,6 +44,7 @@ pub(crate) struct SandboxSetup<'a> {
     pub(crate) address: Option<IpAddr>,
     /// Shared volumes, as (mount point in the sandbox, path on the local machine).
     pub(crate) volumes: Vec<(String, PathBuf)>,
+    pub(crate) files: &'a GuestFiles,
 }
 
 /// Docker's default capabilities, by number (capabilities(7)).
@@ -267,7 +270,16 @@ impl SandboxDirectory<'_> {
             match (external.get(target), self.mounts.directories.get(target)) {
                 _ if tmpfs.contains(&target) => mount_tmpfs(plan, &mount_point, setup.config),
                 (Some(source), _) => bind(plan, what, &source.to_string_lossy(), &mount_point),
-                (None, Some(source)) => self.mount_overlay(plan, index, source, &path)?,
+                (None, Some(source)) => {
+                    let mut lower = vec![source.clone()];
+                    if let Some(tree) = setup.config.trees.get(target) {
+                        let mut layers = setup.files.project_layers.lock();
+                        let layers = layers.get_or_insert_with(|| Box::new(ProjectLayers::new()));
+                        plan.disks.insert(layers.disk.directory.clone());
+                        lower = layers.prepare(tree, index)?;
+                    }
+                    self.mount_overlay(plan, index, &lower, &path)?;
+                }
                 // As on Docker, the file can be modified, but not removed or replaced.
                 (None, None) => bind(plan, what, &format!("files{path}"), &mount_point),
             }
@@ -282,16 +294,15 @@ impl SandboxDirectory<'_> {
         Ok(path.to_string_lossy().into_owned())
     }
 
-    /// Mounts an overlay at `place`, with the local directory `from` as its lower layer.
+    /// Mounts an overlay at `place`, with local directories as its lower layers, uppermost first.
     fn mount_overlay(
         &self,
         plan: &mut SpawnPlan,
         index: usize,
-        from: &Path,
+        lower: &[PathBuf],
         place: &str,
     ) -> io::Result<()> {
         let rights = if is_real_root() { "" } else { ",userxattr" };
-        let from = from.to_string_lossy();
         if place.contains(SEPARATORS) {
             let message = format!(
                 "cannot mount `{place}` in a guest: overlayfs paths must not contain `,`, \
@@ -299,18 +310,24 @@ impl SandboxDirectory<'_> {
             );
             return Err(io::Error::other(message));
         }
-        let [below, work] = ["below", "work"].map(|directory| format!("{directory}/{index}"));
-        for directory in [&below, &work] {
-            fs::create_dir_all(self.directory.join(directory))?;
-        }
+        let work = format!("work/{index}");
+        fs::create_dir_all(self.directory.join(&work))?;
+        let below = Vec::from_iter((0..lower.len()).map(|layer| match layer {
+            0 => format!("below/{index}"),
+            layer => format!("below/{index}.{layer}"),
+        }));
         // Bind to a fixed path: guests see `lowerdir`, and the real path's length varies between
         // machines.
-        bind(plan, format!("bind-mount {from}"), &from, &below);
+        for (from, to) in lower.iter().map(|path| path.to_string_lossy()).zip(&below) {
+            fs::create_dir_all(self.directory.join(to))?;
+            bind(plan, format!("bind-mount {from}"), &from, to);
+        }
+        let below = below.join(":");
         // A nested overlay's upper directory lies hidden inside its parent's, which requires
         // `index=off`.
         let layers =
             format!("lowerdir={below},upperdir=files{place},workdir={work},index=off{rights}");
-        let what = format!("mount an overlay on {from}");
+        let what = format!("mount an overlay on {place}");
         let to = format!("root{place}");
         mount(plan, what, "overlay", &to, "overlay", libc::MS_NODEV, &layers);
         Ok(())

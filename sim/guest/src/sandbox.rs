@@ -431,7 +431,8 @@ impl Sandbox {
         let (output, written) = pipe_with(PipeFlags::CLOEXEC)?;
         fcntl_setpipe_size(&output, OUTPUT_CAPACITY)?;
         rustix::io::ioctl_fionbio(&output, true)?;
-        let resident = SandboxSetup { config, host, address, volumes: volumes(host)? };
+        let resident =
+            SandboxSetup { config, host, address, volumes: volumes(host)?, files: store };
         let plan = room.build_rootfs(&resident)?;
         // The child needs the pipe's write end. Our copy is closed when the plan is dropped.
         Ok((clock, urandom, output.into(), plan.redirect(written, &[1, 2])))

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_host::{Diagnostics, Host, ProcessSpec, Shutdown};
+use squall_view::ProjectView;
 use tokio::sync::oneshot;
 
 use crate::config::Config;
@@ -89,7 +90,7 @@ fn shell_config(mut launch: ProcessSpec, is_terminal: bool) -> Result<Config, Di
     if let Some(image) = launch.image.take() {
         let mut found = |words: &[&str]| {
             launch.args = words.iter().map(|word| (*word).to_owned()).collect();
-            Config::from_image(&launch, &image)
+            Config::from_image(&launch, &image, &ProjectView::default())
         };
         return found(&["bash", "--norc"]).or_else(|_| found(&["sh"]));
     }

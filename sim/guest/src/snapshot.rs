@@ -82,7 +82,7 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) -> io::Result<u64> {
 
 /// Copies a file with half the syscalls of `fs::copy`. This matters because each run of a sweep may
 /// copy a thousand small database files.
-fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
+pub(crate) fn copy_file(from: &Path, to: &Path) -> io::Result<u64> {
     let own = File::open(from)?;
     let copy = File::options().write(true).create(true).truncate(true).mode(0o600).open(to)?; // the file may be a secret
     let about = own.metadata()?;

@@ -15,7 +15,7 @@ use crate::untrusted::printable;
 use crate::{containers, evidence, headline, replay};
 
 /// A marker near the start of the file that identifies it as Squall's output.
-pub const MARK: &str = "<!-- Written by Squall -->";
+const MARK: &str = "<!-- Written by Squall -->";
 
 /// Name of the test suite that holds the invariants.
 const WHOLE: &str = "the whole run";

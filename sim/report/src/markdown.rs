@@ -10,7 +10,7 @@ use crate::untrusted::{is_unprintable, one_line};
 use crate::{checks, containers, evidence, headline, operation, outages};
 
 /// A marker near the start of the file that identifies it as Squall's output.
-pub const MARK: &str = "<!-- Written by Squall -->";
+const MARK: &str = "<!-- Written by Squall -->";
 
 /// Maximum number of checks whose evidence is shown.
 const EVIDENCE_MAX: usize = 5;

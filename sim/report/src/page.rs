@@ -37,9 +37,6 @@ use crate::escape::HtmlEscaped;
 use crate::{operation, request_trace};
 use data::PageContent;
 
-/// A marker near the start of the file that identifies it as Squall's output.
-pub const MARK: &str = "· Squall</title>";
-
 /// A Content-Security-Policy that blocks all network requests, whatever the page contains.
 const POLICY: &str =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:";
@@ -106,7 +103,7 @@ fn document<W: Write>(
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta name=\"color-scheme\" content=\"light dark\">\n\
-         <title>{} {MARK}\n<style>\n{STYLE}</style>\n</head>\n<body>",
+         <title>{} · Squall</title>\n<style>\n{STYLE}</style>\n</head>\n<body>",
         HtmlEscaped(title)
     )?;
     body(out)?;

@@ -13,9 +13,6 @@ use squall_record::{Cause, Name, RequestRecord, RunRecord};
 
 use crate::timeline;
 
-/// A marker at the start of the file that identifies it as Squall's output.
-pub const MARK: &str = "{\"displayTimeUnit\":\"ms\",\"traceEvents\":[";
-
 /// Name of the lane that shows active faults.
 const FAULTS: &str = "faults";
 
@@ -104,7 +101,7 @@ struct Lane {
 
 impl<'a, W: Write> Trace<'a, W> {
     fn new(out: &'a mut W) -> io::Result<Self> {
-        write!(out, "{MARK}")?;
+        out.write_all(br#"{"displayTimeUnit":"ms","traceEvents":["#)?;
         Ok(Self { out, is_empty: true, lanes: BTreeMap::new(), numbers: 0 })
     }
 

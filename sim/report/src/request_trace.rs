@@ -11,9 +11,6 @@ use squall_record::RequestTrace;
 
 pub use svg::svg;
 
-/// A marker near the start of the SVG that identifies the file as a request trace.
-pub const MARK: &str = "class=\"request-trace\"";
-
 pub fn text(trace: &RequestTrace) -> String {
     let mut text = format!("{}\n", trace.why);
     for fault in &trace.faults {

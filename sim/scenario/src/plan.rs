@@ -36,6 +36,7 @@ use squall_record::{Invariant, PropertyKind, Summary, UnmetProperty};
 use crate::file::{Located, Scenario, StepAction};
 use crate::secrets::Secrets;
 use crate::timeline::Timeline;
+use squall_view::ProjectView;
 use squall_yaml::{FileProblems, suggestion};
 
 pub use cluster::PlannedSystem;
@@ -62,6 +63,8 @@ pub struct ProgramRegistry {
     /// The invariants that scenario files can name.
     pub invariants: InvariantRegistry,
     pub permissions: ProjectPermissions,
+    /// The view that all plans share. If `None`, each plan reads the files again.
+    pub view: Option<ProjectView>,
     /// Returns a loader for guests that mount only what the given source may read.
     pub confined_guest_loader: Option<fn(FileSource) -> ProgramLoader>,
 }
@@ -120,6 +123,7 @@ impl ProgramRegistry {
             default_program: None,
             check_command: knows,
             permissions: ProjectPermissions::default(),
+            view: None,
             confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),
@@ -140,6 +144,7 @@ impl ProgramRegistry {
             default_program: Some("stub"),
             check_command: |_| Ok(()),
             permissions: ProjectPermissions::default(),
+            view: None,
             confined_guest_loader: None,
             images: None,
             invariants: InvariantRegistry::default(),

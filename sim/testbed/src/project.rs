@@ -22,7 +22,8 @@ pub struct Project {
 }
 
 impl Project {
-    /// Reads a scenario, a Compose file or Kubernetes manifests, and applies `selection`.
+    /// Reads a scenario, a Compose file or Kubernetes manifests, and applies `selection`. All runs
+    /// use the files as they are now.
     ///
     /// # Errors
     ///
@@ -33,6 +34,9 @@ impl Project {
         programs: &ProgramRegistry,
         frontend: Arc<dyn Frontend>,
     ) -> Result<Self, Diagnostics> {
+        let mut programs = programs.clone();
+        programs.view.get_or_insert_default();
+        let programs = &programs;
         let scenario = read_scenario(file, selection, programs, &*frontend)?;
         Self::from_plan(plan(scenario, programs)?, selection, programs, frontend)
     }

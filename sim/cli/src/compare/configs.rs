@@ -40,6 +40,7 @@ pub(super) fn open(
     let scenario = Testbed::read_scenario(&args.file, &args.selection, programs, frontend())?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
+        let source = &source.clone().with_view(programs.source(directory).view().clone());
         let manifest = ManifestSource::In(directory, source);
         ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
     };

@@ -10,6 +10,7 @@ use squall_scenario::file::Located;
 use squall_scenario::file::write::write;
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 use squall_testbed::Selection;
+use squall_view::output::OutputFormat;
 
 use super::INTERRUPTED;
 use super::runs::{RunResult, Stop};
@@ -34,7 +35,7 @@ impl<'a> ShrunkFile<'a> {
         programs: &ProgramRegistry,
     ) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
-        files::check(&path, files::SHRUNK)?;
+        files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
         let command = relocate::run_command(&args.file, &path);
         let mut programs = programs.clone();
         programs.permissions.paths.extend(relocate::required_permission(&args.file, &path));

@@ -12,6 +12,7 @@ mod docs;
 mod explore;
 mod files;
 mod frontends;
+mod frozen_view;
 mod guests;
 mod history;
 mod images;

@@ -4,14 +4,15 @@
 //! recreated container gets them again, except in the volumes and bind mounts that it inherits.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use rustix::process::geteuid;
+use squall_view::{Entry, EntryKind};
 
-use super::{SandboxSetup, set_mode};
+use super::{SandboxSetup, project, set_mode};
 use crate::config::Config;
 use crate::container::is_script;
 use crate::filesystem::remove_all;
@@ -57,12 +58,11 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
     }
     for (path, source) in mounts.files.iter().filter(|(path, _)| is_missing(path)) {
         let is_bind = mounts.binds.contains(path);
-        let mut source = match File::open(source) {
-            Ok(source) if is_bind || !layer.exists(path) => source,
+        let (mut source, metadata) = match open_mounted_file(config, path, source) {
+            Ok(opened) if is_bind || !layer.exists(path) => opened,
             Err(error) if is_bind => return Err(error),
             _ => continue, // a hidden or unreadable system file
         };
-        let metadata = source.metadata()?;
         let mut copy = layer.write(path, b"", metadata.mode() & 0o7777)?;
         io::copy(&mut source, &mut copy)?;
         if is_bind && is_real_root() {
@@ -75,6 +75,19 @@ pub(super) fn populate(layer: &GuestRoot, setup: &SandboxSetup<'_>) -> io::Resul
         layer.write(Path::new(STARTED_MARKER), b"", 0o600)?;
     }
     Ok(())
+}
+
+/// Returns the contents and metadata of the local file `source`, which is mounted at `target`.
+fn open_mounted_file<'a>(
+    config: &'a Config,
+    target: &Path,
+    source: &Path,
+) -> io::Result<(Box<dyn Read + 'a>, Metadata)> {
+    let frozen = config.trees.get(target).and_then(|tree| tree.entries.values().next());
+    if let Some(Entry { kind: EntryKind::File(contents), metadata }) = frozen {
+        return Ok((Box::new(&contents[..]), metadata.clone()));
+    }
+    Ok((Box::new(File::open(source)?), fs::metadata(source)?))
 }
 
 /// Removes everything from the upper layer except the `kept` paths, for a recreated container.
@@ -122,11 +135,13 @@ pub(super) fn populate_volume(config: &Config, target: &Path, volume: &Path) -> 
         Some(image) => GuestRoot::new(image)?.real_path(target).ok(),
         None => None,
     };
-    if let Some(source) = source {
+    if let Some(tree) = config.trees.get(target).filter(|_| is_bind) {
+        project::write_volume(tree, volume)?;
+    } else if let Some(source) = source {
         copy_directory(&source, volume)?;
-        if is_bind && volume.join(".git").is_dir() {
-            remove_all(&volume.join(".git"))?; // its `config` can contain credentials
-        }
+    }
+    if is_bind && volume.join(".git").is_dir() {
+        remove_all(&volume.join(".git"))?; // its `config` can contain credentials
     }
     let is_owner_unknown = if is_bind { !is_real_root() } else { mounts.image.is_none() };
     if is_owner_unknown { give_to_user(volume, config.user) } else { Ok(()) }

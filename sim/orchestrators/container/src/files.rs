@@ -1,22 +1,20 @@
 //! Reads the files that a manifest refers to during planning, and formats their paths for display.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_host::{Mutex, launch};
+use squall_view::{FILE_MAX_BYTES, ProjectView};
 
 use crate::ProjectBoundary;
-
-/// Maximum file size in bytes. Large enough for configuration files, but not for database files.
-pub(crate) const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// The source of a system's files: the local disk, optionally with one file or directory
 /// substituted. A [confined](Self::confined) source reads nothing outside its project.
 #[derive(Clone, Debug, Default)]
-pub struct FileSource(Arc<Reading>, Confinement);
+pub struct FileSource(Arc<Reading>, Confinement, ProjectView);
 
 #[derive(Clone, Debug, Default)]
 struct Confinement {
@@ -41,7 +39,21 @@ impl FileSource {
     /// Fails if `place` does not exist.
     pub fn with_substitute(place: &Path, other: &Path) -> io::Result<Self> {
         let instead = Some((place.canonicalize()?, other.to_owned()));
-        Ok(Self(Arc::new(Reading { instead, ..Reading::default() }), Confinement::default()))
+        Ok(Self(
+            Arc::new(Reading { instead, ..Reading::default() }),
+            Confinement::default(),
+            ProjectView::default(),
+        ))
+    }
+
+    /// Reads through `view` instead of a view of its own.
+    #[must_use]
+    pub fn with_view(self, view: ProjectView) -> Self {
+        Self(self.0, self.1, view)
+    }
+
+    pub fn view(&self) -> &ProjectView {
+        &self.2
     }
 
     /// Restricts this source to `boundary`, and to the substitute if there is one.
@@ -132,7 +144,16 @@ impl FileSource {
 
     /// Reads a file as text. The error message does not include the path.
     pub fn read_text(&self, path: &str) -> Result<String, String> {
-        let text = read_text(&self.find_inside(path)?)?;
+        let bytes = self.view().read(&self.find_inside(path)?).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => "no such file".to_owned(),
+            io::ErrorKind::IsADirectory => "is a directory, not a file".to_owned(),
+            io::ErrorKind::InvalidInput => error.to_string(),
+            io::ErrorKind::FileTooLarge => format!(
+                "the file is larger than {FILE_MAX_BYTES} bytes, which is the limit for files that Squall reads"
+            ),
+            _ => format!("cannot read: {error}"),
+        })?;
+        let text = launch::text(bytes.to_vec()).map_err(|error| error.to_string())?;
         self.0.read.lock().insert(path.to_owned(), text.clone());
         Ok(text)
     }
@@ -151,13 +172,14 @@ impl FileSource {
         })
     }
 
-    /// Returns the sorted entry names of a directory.
+    /// Returns the sorted entry names of a directory, without Squall's output.
     pub fn list(&self, path: &str) -> Vec<String> {
-        let entries = self.find_inside(path).into_iter().flat_map(std::fs::read_dir).flatten();
-        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        let mut names: Vec<String> = names.collect();
-        names.sort();
+        let names = self.find_inside(path).ok().and_then(|path| self.view().list(&path).ok());
         names
+            .unwrap_or_default()
+            .iter()
+            .filter_map(|name| Some(name.to_str()?.to_owned()))
+            .collect()
     }
 }
 
@@ -213,36 +235,6 @@ impl BaseDirectory {
             (false, _) => joined,
         }
     }
-}
-
-fn read_text(path: &Path) -> Result<String, String> {
-    let cannot = |error: io::Error| match error.kind() {
-        io::ErrorKind::NotFound => "no such file".to_owned(),
-        _ => format!("cannot read: {error}"),
-    };
-    let metadata = std::fs::metadata(path).map_err(cannot)?;
-    if metadata.is_dir() {
-        return Err("is a directory, not a file".to_owned());
-    }
-    if !metadata.is_file() {
-        // Opening a pipe or device could block indefinitely.
-        return Err("not a regular file".to_owned());
-    }
-    let too_big = || {
-        Err(format!(
-            "the file is larger than {FILE_BYTES_MAX} bytes, which is the limit for files that Squall reads"
-        ))
-    };
-    if metadata.len() > FILE_BYTES_MAX {
-        return too_big();
-    }
-    let file = std::fs::File::open(path).map_err(cannot)?;
-    let mut bytes = Vec::new();
-    let read = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
-    if read.map_err(cannot)? as u64 > FILE_BYTES_MAX {
-        return too_big();
-    }
-    launch::text(bytes).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

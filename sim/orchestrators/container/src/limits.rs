@@ -9,9 +9,8 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
+use squall_view::FILE_MAX_BYTES;
 use squall_yaml::{YamlNode, YamlValue};
-
-use crate::files::FILE_BYTES_MAX;
 
 /// Maximum number of replicas of one service or workload.
 pub const REPLICAS_MAX: u32 = 1_000;
@@ -41,8 +40,8 @@ pub fn read_named_file(path: &Path) -> io::Result<String> {
         return Err(io::Error::other("not a regular file"));
     }
     let mut bytes = Vec::new();
-    if File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
-        return Err(io::Error::other(format!("it exceeds the limit of {FILE_BYTES_MAX} bytes")));
+    if File::open(path)?.take(FILE_MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > FILE_MAX_BYTES {
+        return Err(io::Error::other(format!("it exceeds the limit of {FILE_MAX_BYTES} bytes")));
     }
     squall_host::launch::text(bytes)
 }

@@ -25,7 +25,7 @@ pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
     let mut registry =
         ProgramRegistry::new(programs.chain([(squall_container::REAL.to_owned(), real)]), knows);
     registry.confined_guest_loader = Some(|source| {
-        let cache = squall_guest::MountCache::default();
+        let cache = squall_guest::MountCache::new(source.view().clone());
         let load = move |spec: &ProcessSpec| {
             squall_guest::load_confined(spec, &|path| source.check(path), &cache)
         };

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use squall_container::REAL;
 use squall_host::launch::ProgramLoader;
 use squall_host::{Mutex, ProcessSpec};
+use squall_view::ProjectView;
 
 use super::{ImageLookup, ManifestSource, ProgramRegistry, environment};
 use crate::file::{Scenario, StepAction};
@@ -16,6 +17,8 @@ use crate::file::{Scenario, StepAction};
 pub struct PlanInputs {
     /// The directory that the scenario's paths are relative to.
     pub directory: PathBuf,
+    /// The view from which planning and guests read the project.
+    pub view: ProjectView,
     /// The files that were read, except the scenario file.
     pub files: BTreeSet<PathBuf>,
     /// The output of `helm` and `kustomize`.
@@ -66,7 +69,7 @@ impl InputRecorder {
         let ManifestSource::In(directory, source) = manifest else {
             return inputs;
         };
-        inputs.directory = directory.to_owned();
+        (inputs.directory, inputs.view) = (directory.to_owned(), source.view().clone());
         inputs.files.extend(source.files_read().into_keys().map(PathBuf::from));
         inputs.rendered.extend(source.generated().into_values());
         for step in scenario.phases.iter().flat_map(|phase| &phase.steps) {

@@ -39,7 +39,10 @@ impl ProjectPermissions {
 impl ProgramRegistry {
     /// Returns the source for the files of the project in `directory`, on this registry's platform.
     pub fn source(&self, directory: &Path) -> FileSource {
-        let source = self.permissions.source(directory);
+        let mut source = self.permissions.source(directory);
+        if let Some(view) = &self.view {
+            source = source.with_view(view.clone());
+        }
         if self.is_for_real_platform() { source.for_real_platform() } else { source }
     }
 

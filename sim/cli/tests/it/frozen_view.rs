@@ -1,0 +1,117 @@
+//! Tests that runs see neither Squall's output nor later changes to the project.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use squall_container::values::split_args;
+use squall_testing::has_package;
+
+use crate::common::{command, directory, err, had_real_programs, out, squall};
+use crate::images::{BUSYBOX, save};
+
+const SERVICE: &str = "{image: 'acme/web:1', entrypoint: [sh, -c, 'ls -lAR /app; cat /app/src/a /b; sleep 9'], \
+    healthcheck: {disable: true}, volumes: ['.:/app', './b:/b']}";
+
+/// The requests fail, so that there is a failure to replay and to shrink.
+const SCENARIO: &str = "scenario: s
+system: {compose: compose.yaml, images: [../web.tar]}
+clients: [{name: load, get: 'http://one:8000/', rate: 1/s}]
+phases: [{phase: a, for: 2s, steps: [{at: 1s, kill: one}], expect: {success: 100%}}]
+";
+
+/// Creates a project whose services list it, or returns `None` if this machine cannot run it. Two
+/// services share a copy of the directory, whereas one gets an overlay.
+fn project(name: &str, services: &[&str]) -> Option<PathBuf> {
+    if !has_package("busybox-static", BUSYBOX) {
+        return None;
+    }
+    let root = directory(name);
+    save(&root.join("web.tar"));
+    let project = root.join("shop");
+    let services = services.iter().map(|name| format!("  {name}: {SERVICE}\n"));
+    let compose = format!("services:\n{}", String::from_iter(services));
+    for (path, text) in [
+        ("compose.yaml", &*compose),
+        ("s.yaml", SCENARIO),
+        ("b", "original b\n"),
+        ("src/a", "original a\n"),
+        ("src/author.py", "# Written by: Alice\n"),
+        ("src/.git/config", ""),
+        ("../.git/HEAD", ""),
+    ] {
+        fs::create_dir_all(project.join(path).parent().unwrap()).unwrap();
+        fs::write(project.join(path), text).unwrap();
+    }
+    had_real_programs(&squall(&project, &["run", "s.yaml"])).then_some(project)
+}
+
+#[track_caller]
+fn run(project: &Path, line: &str, status: i32) -> String {
+    let args = split_args(line).unwrap();
+    let output = squall(project, &Vec::from_iter(args.iter().map(String::as_str)));
+    let text = err(&output) + &out(&output);
+    assert_eq!(output.status.code(), Some(status), "{line}: {text}");
+    text
+}
+
+fn check_outputs_are_hidden(project: &Path) {
+    let mut first = command(project, &["run", "s.yaml", "--record=run.json", "--format=json"]);
+    first.stdout(File::create(project.join("summary.json")).unwrap());
+    assert_eq!(first.status().unwrap().code(), Some(1));
+    let reports = "--html src/r.html --junit r.xml --markdown r.md --perfetto r.perfetto";
+    run(project, &format!("run s.yaml --trace src/trace --check-determinism {reports}"), 1);
+    run(project, "why run.json --svg why.svg", 0);
+    run(project, "sweep s.yaml --seeds 1 --output src/sweep.jsonl", 1);
+    run(project, "init s.yaml --seed 1 --output seed.yaml", 0);
+    let shrunk = run(project, "shrink s.yaml --max-runs 0", 1);
+    let printed = shrunk.lines().find_map(|line| line.strip_prefix("  replay: squall ")).unwrap();
+    assert!(run(project, printed, 1).contains("reproduced: trace "));
+    let replay = run(project, "replay run.json --logs", 1);
+    assert!(replay.contains("\nreproduced: ") && !replay.contains("warning"), "{replay}");
+    assert!(replay.contains("author.py") && !replay.contains(".git"), "{replay}");
+}
+
+#[test]
+fn outputs_are_hidden_and_a_replay_names_other_files() {
+    let Some(project) = project("view-overlay", &["one"]) else { return };
+    check_outputs_are_hidden(&project);
+    fs::write(project.join("src/__init__.py"), "").unwrap();
+    fs::create_dir(project.join("data")).unwrap();
+    fs::write(project.join("src/a"), "another a\n").unwrap();
+    let text = run(&project, "replay run.json", 3);
+    let names = "  directory data is new\n  file src/__init__.py is new\n  file src/a changed\n";
+    assert!(text.contains(names), "{text}");
+}
+
+#[test]
+fn outputs_are_hidden_next_to_dependencies_and_in_shared_mounts() {
+    for services in [&["one"][..], &["one", "two"]] {
+        let Some(project) = project("view-live", services) else { return };
+        fs::create_dir(project.join("node_modules")).unwrap();
+        fs::write(project.join("node_modules/left-pad"), "").unwrap();
+        let args = ["run", "s.yaml", "--record=run.json", "--junit=src/r.xml"];
+        let log = File::create(project.join("src/log")).unwrap();
+        assert_eq!(command(&project, &args).stdout(log).status().unwrap().code(), Some(1));
+        let replay = run(&project, "replay run.json --logs", 1);
+        assert!(replay.contains("\nreproduced: ") && replay.contains("left-pad"), "{replay}");
+    }
+}
+
+#[test]
+fn edits_during_a_sweep_do_not_affect_it() {
+    let Some(project) = project("view-sweep", &["one"]) else { return };
+    let args =
+        ["sweep", "s.yaml", "--seeds=0..4", "--jobs=1", "--replay-sample=100%", "--format=json"];
+    let mut sweep = command(&project, &args).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(sweep.stdout.take().unwrap()).lines();
+    lines.next().unwrap().unwrap();
+    fs::write(project.join("b"), "another b\n").unwrap();
+    fs::remove_file(project.join("src/a")).unwrap();
+    fs::write(project.join("new"), "").unwrap();
+    // The first run is repeated after all others.
+    let summary: serde_json::Value = serde_json::from_str(&lines.last().unwrap().unwrap()).unwrap();
+    sweep.wait().unwrap();
+    assert_eq!(summary["summary"]["replays"], serde_json::json!({"runs": 4, "diverged": []}));
+}
