@@ -8,7 +8,6 @@
 //! | `shell` | `--shell`: a shell on a simulated host |
 //! | `determinism` | `--check-determinism`: repeats a run and compares the traces |
 //! | `replay` | `squall replay` and `--expect-trace` |
-//! | `fingerprint` | the versions and hashes of a run's inputs |
 //! | `sweep` | `squall sweep` |
 //! | `docker` | `--on docker` |
 //! | `kubernetes` | `--on kubernetes` |
@@ -55,7 +54,6 @@ mod docker;
 mod excerpt;
 mod exit;
 mod files;
-mod fingerprint;
 mod history;
 mod init;
 mod input;
@@ -97,6 +95,9 @@ use squall_view::output::mark_as_output;
 use crate::args::{CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::usage::parse;
+
+/// The version number, with the commit if the build had one.
+const VERSION: &str = env!("SQUALL_VERSION");
 
 /// A builder for the command-line tool, to which a custom binary can add its own programs.
 pub struct Cli {

@@ -28,7 +28,7 @@ pub(crate) fn simulate_with_traces(
 pub(crate) fn build_info() -> BuildInfo {
     let date = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     BuildInfo {
-        squall: env!("SQUALL_VERSION").to_owned(),
+        squall: crate::VERSION.to_owned(),
         date: date.format("%Y-%m-%d %H:%M UTC").to_string(),
     }
 }

@@ -13,10 +13,10 @@ use squall_record::Summary;
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 use squall_testbed::Selection;
+use squall_testbed::fingerprint::{self, Fingerprint};
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{CommandExit, bad_input, print_stderr};
-use crate::fingerprint::{self, Fingerprint};
 use crate::origin;
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
@@ -140,7 +140,7 @@ pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerpr
     if args.on != RunPlatform::Simulation || (!is_saved && args.expected.is_none()) {
         return Fingerprint::new();
     }
-    let current = fingerprint::compute(plan);
+    let current = fingerprint::compute(plan, crate::VERSION);
     for difference in args.expected.iter().flat_map(|expected| expected.differences(&current)) {
         print_stderr(format_args!("warning: {difference}"));
     }

@@ -15,6 +15,7 @@ use squall_report::untrusted::printable;
 use squall_report::{json, page};
 use squall_runner::{ProgressListener, RunError, RunOptions};
 use squall_scenario::ProgramRegistry;
+use squall_testbed::fingerprint::Fingerprint;
 use squall_testbed::{OpenError, PlannedRun, Selection};
 use squall_view::output::OutputFormat;
 
@@ -23,7 +24,6 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
     setup_error,
 };
-use crate::fingerprint::Fingerprint;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
 use crate::{determinism, docker, files, kubernetes, open, origin, replay, shell, why};

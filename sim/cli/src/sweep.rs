@@ -41,6 +41,7 @@ use squall_sweep::{
     ChildRunResult, FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome,
     SweepSettings, SweepSummary, SweepTally, SweepUpdate,
 };
+use squall_testbed::fingerprint::{self, Fingerprint};
 use squall_testbed::{OpenError, Selection, Testbed};
 use squall_view::output::OutputFormat;
 
@@ -50,7 +51,6 @@ use crate::exit::{
     CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
     simulator_error,
 };
-use crate::fingerprint::{self, Fingerprint};
 use crate::interrupt::InterruptSignal;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
@@ -193,7 +193,8 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         }
         let is_saved =
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
-        let fingerprint = if is_saved { fingerprint::compute(plan) } else { Fingerprint::new() };
+        let fingerprint =
+            if is_saved { fingerprint::compute(plan, crate::VERSION) } else { Fingerprint::new() };
         scenarios.push(Scenario { file, selection, testbed, fingerprint });
     }
     match (is_good, scenarios.is_empty()) {

@@ -15,6 +15,7 @@
 //! | `run` | the run of one seed |
 //! | `child` | executes discovery and the baseline in a child process |
 //! | [`images`] | finds, builds and pulls images |
+//! | [`fingerprint`] | the versions and hashes of a run's inputs |
 //! | `frontend` | progress output |
 //!
 //! Out of scope: reports, running many seeds, and executing a plan on Docker or Kubernetes.
@@ -22,6 +23,7 @@
 mod baseline;
 mod child;
 mod discovery;
+pub mod fingerprint;
 mod frontend;
 pub mod images;
 mod project;

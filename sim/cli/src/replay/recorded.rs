@@ -9,9 +9,9 @@ use squall_record::{Origin, PlatformKind, Summary};
 use squall_report::untrusted::one_line;
 use squall_sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
 use squall_testbed::Selection;
+use squall_testbed::fingerprint::Fingerprint;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
-use crate::fingerprint::Fingerprint;
 use crate::input;
 
 /// A run that can be replayed. These are the only options that a record can set.

@@ -8,13 +8,14 @@ use serde_json::Value;
 use squall_host::{Diagnostic, Origin};
 use squall_report::untrusted::printable;
 use squall_sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTally};
+use squall_testbed::fingerprint;
 
 use super::args::SweepArgs;
 use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{fingerprint, input, origin};
+use crate::{input, origin};
 
 /// Runs `squall sweep --merge`.
 pub(crate) fn merge(args: &SweepArgs) -> CommandResult {

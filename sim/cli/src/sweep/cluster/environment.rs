@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::fingerprint::{self, Fingerprint};
+use squall_testbed::fingerprint::{self, Fingerprint};
+
 use crate::sweep::Scenario;
 
 /// The prefixes of the fingerprint entries for what the payload provides.

@@ -10,6 +10,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use squall_explore::isolated::{ChildOutcome, PoolEvent};
 use squall_sweep::{ChildRunResult, RunEvent, RunPool, SweepRun};
+use squall_testbed::fingerprint::Fingerprint;
 
 use super::connection::Connection;
 use super::environment::Expected;
@@ -19,7 +20,6 @@ use super::ledger::{LOSSES_MAX, RunLedger};
 use super::protocol::{EndedRun, Request, Response};
 use super::status::{JobStatus, ProblemKind};
 use super::{ClusterArgs, notify};
-use crate::fingerprint::Fingerprint;
 
 /// Maximum interval between checks of the kubectl processes.
 const TICK: Duration = Duration::from_millis(100);

@@ -7,8 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_explore::isolated::ChildOutcome;
 use squall_sweep::ChildRunResult;
-
-use crate::fingerprint::Fingerprint;
+use squall_testbed::fingerprint::Fingerprint;
 
 /// Maximum interval between the messages of a ready worker.
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);

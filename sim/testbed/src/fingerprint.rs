@@ -13,16 +13,16 @@ use std::path::PathBuf;
 use squall_image::ImageStore;
 use squall_platform_simulated::{GuestInputs, MountCache, machine_fingerprint, with_versions};
 use squall_record::Implementation;
-use squall_report::untrusted::one_line;
+use squall_record::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
 
 use files::FileHasher;
 
 /// Versions and hashes by name.
-pub(crate) type Fingerprint = BTreeMap<String, String>;
+pub type Fingerprint = BTreeMap<String, String>;
 
 /// The value of an entry whose contents are not in the fingerprint.
-pub(crate) const NOT_HASHED: &str = "not hashed";
+pub const NOT_HASHED: &str = "not hashed";
 
 /// The prefixes of the names whose values are hashes.
 const HASHED: [&str; 6] = ["directory ", "file ", "image ", "program ", "rendered ", "variable "];
@@ -34,11 +34,11 @@ const DIFFERENCES_MAX: usize = 20;
 const DIFFERENCE_CHARS_MAX: usize = 300;
 
 /// Computes a plan's fingerprint.
-pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
+pub fn compute(plan: &ScenarioPlan, squall_version: &str) -> Fingerprint {
     let inputs = &plan.inputs;
     let mut hasher = FileHasher::new(&inputs.directory, inputs.view.clone());
     let mut fingerprint = Fingerprint::from([
-        ("Squall version".to_owned(), env!("SQUALL_VERSION").to_owned()),
+        ("Squall version".to_owned(), squall_version.to_owned()),
         ("architecture".to_owned(), std::env::consts::ARCH.to_owned()),
     ]);
     let containers = with_versions(&plan.outline.containers);
@@ -90,7 +90,7 @@ pub(crate) fn compute(plan: &ScenarioPlan) -> Fingerprint {
 }
 
 /// Describes each difference between two fingerprints on one printable line.
-pub(crate) fn differences(old: &Fingerprint, new: &Fingerprint) -> Vec<String> {
+pub fn differences(old: &Fingerprint, new: &Fingerprint) -> Vec<String> {
     let names: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let mut lines: Vec<(bool, String)> = Vec::new();
     for name in names {
