@@ -247,11 +247,17 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         (
             "squall-sweep",
             &[
+                "squall-container",
                 "squall-explore",
+                "squall-host",
+                "squall-image",
+                "squall-platform-common",
+                "squall-platform-simulated",
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
                 "squall-testbed",
+                "squall-view",
             ],
         ),
         (

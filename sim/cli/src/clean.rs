@@ -4,8 +4,8 @@ use squall_image::Cleaned;
 use squall_platform_kubernetes::ClusterContext;
 use squall_testbed::images;
 
+use crate::docker;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr, setup_error};
-use crate::{docker, sweep};
 
 pub(crate) fn clean(context: Option<&str>) -> CommandResult {
     let cluster = ClusterContext::choose(context);
@@ -18,7 +18,8 @@ pub(crate) fn clean(context: Option<&str>) -> CommandResult {
     let runs = squall_platform_kubernetes::clean(&context);
     let runs = runs.map_err(|error| format!("{name}: {error}"));
     // Sweeps need permissions in only one namespace, so this can succeed although the above failed.
-    let sweeps = sweep::cluster::clean(name).map_err(|error| format!("sweeps on {name}: {error}"));
+    let sweeps =
+        squall_sweep::cluster::clean(name).map_err(|error| format!("sweeps on {name}: {error}"));
     print_reports([docker::clean(), runs, sweeps])
 }
 

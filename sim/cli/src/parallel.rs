@@ -67,10 +67,13 @@ pub(crate) fn run_all<W, T: Serialize + DeserializeOwned>(
         progress.clear();
         Ok(is_whole.then(|| ended.into_values().collect()))
     };
-    all().map_err(simulator_error)?.ok_or_else(|| {
-        print_stderr("interrupted");
-        CommandExit::Inconclusive
-    })
+    all().map_err(simulator_error)?.ok_or_else(interrupted)
+}
+
+/// Reports that a signal stopped the command before it had a result.
+pub(crate) fn interrupted() -> CommandExit {
+    print_stderr("interrupted");
+    CommandExit::Inconclusive
 }
 
 /// Returns the simulator error message of a run without a result.

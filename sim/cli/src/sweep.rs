@@ -4,20 +4,20 @@
 //! | module | contents |
 //! |---|---|
 //! | [`args`] | command-line arguments |
-//! | [`cluster`] | `--cluster`: executes the runs on Kubernetes |
+//! | `cluster` | `--cluster` |
 //! | `progress` | progress output |
 //! | `page` | the HTML report |
 //! | `junit` | JUnit XML |
 //! | `print` | text and JSON output |
 //! | `properties` | the table of properties |
-//! | `replay` | repeats a sample of the runs |
+//! | `replay` | the runs that were not reproduced |
 //! | `merge` | `squall sweep --merge`: combines the outputs of shards |
 //! | `table` | `--table` and `--update`: one row per scenario or variant |
 //!
-//! Out of scope: managing the child processes (`squall_explore::isolated`).
+//! Out of scope: executing the runs (`squall_sweep`).
 
 pub(crate) mod args;
-pub(crate) mod cluster;
+mod cluster;
 pub(crate) mod junit;
 mod merge;
 mod page;
@@ -29,21 +29,22 @@ mod table;
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::ops::ControlFlow;
-use std::os::fd::AsFd;
+use std::ops::{ControlFlow, Range};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use squall_record::untrusted::printable;
-use squall_record::{Implementation, ReplacedContainers};
+use squall_record::Implementation;
 use squall_scenario::file::{StartMode, SystemManifests};
 use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
+use squall_sweep::cluster::{ClusterPool, ClusterSweep, ImageTable};
 use squall_sweep::{
-    ChildRunResult, FailureAllowance, ReplaySample, SampledReplays, SweepGrid, SweepOutcome,
-    SweepSettings, SweepSummary, SweepTally, SweepUpdate,
+    LocalPool, ReplaySample, RunPool, SampledReplays, SweepEnding, SweepGrid, SweepOutcome,
+    SweepScenario, SweepSettings, SweepSummary, SweepTally, SweepUpdate, VerdictCounts,
 };
 use squall_testbed::fingerprint::{self, Fingerprint};
-use squall_testbed::{OpenError, Selection, Testbed};
-use squall_view::output::OutputFormat;
+use squall_testbed::{OpenError, Testbed};
+use squall_view::output::{OutputFormat, mark_as_output};
 
 use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
 use crate::excerpt::reject_project;
@@ -56,7 +57,6 @@ use crate::options::Format;
 use crate::text_stdout::TextStdout;
 use crate::{files, open, origin, parallel, scenarios, shrink};
 use args::SweepArgs;
-use cluster::{ClusterSweep, ImageTable};
 use progress::SweepProgress;
 
 pub(crate) use merge::merge;
@@ -93,7 +93,7 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
     // Write results line by line, so that they survive if the sweep is killed.
     let create = |path: &PathBuf| {
         files::check(path, OutputFormat::SWEEP_RESULTS)?;
-        File::create(path).map_err(|error| {
+        File::create(path).inspect(|file| mark_as_output(file)).map_err(|error| {
             let path = path.display();
             bad_input(format_args!("{path}: cannot write the results: {error}"))
         })
@@ -104,21 +104,26 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
             "note: running only seed {seed}; use `--seeds 0..{seed}` for {seed} seeds"
         ));
     }
-    let cluster = ClusterSweep::start(args, &mut scenarios, &images)?;
-    run_all(args, &scenarios, output, cluster, programs).map_err(simulator_error)
-}
-
-/// A planned scenario and its path as given on the command line.
-struct Scenario {
-    file: String,
-    selection: Selection,
-    testbed: Testbed,
-    /// Empty if no output of the sweep includes it.
-    fingerprint: Fingerprint,
+    let context = args.cluster.context.as_deref().unwrap_or_default();
+    let on_cluster = |error: String| bad_input(format_args!("cluster `{context}`: {error}"));
+    let cluster = cluster::options(args, &scenarios)
+        .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
+    let cluster = cluster.transpose().map_err(on_cluster)?;
+    // From here on, a signal must not prevent the removal of the children or the Job.
+    let interrupt = InterruptSignal::new().map_err(simulator_error)?;
+    let pool = cluster.map(|cluster| {
+        let pool = cluster.start(&mut scenarios, interrupt.as_fd()).map_err(on_cluster)?;
+        pool.ok_or_else(parallel::interrupted)
+    });
+    let pool = pool.transpose()?;
+    let mut sweep = SweepRunner::new(args, &scenarios, output);
+    let result = sweep.run(pool, interrupt.as_fd());
+    interrupt.release();
+    sweep.end(result, programs).map_err(simulator_error)
 }
 
 /// Opens all scenarios and prints all their errors.
-fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, CommandExit> {
+fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<SweepScenario>, CommandExit> {
     let is_table = args.table.is_some();
     // Each file, and whether it was named explicitly. Files found in a directory may be skipped.
     let mut files: Vec<(PathBuf, bool)> = Vec::new();
@@ -144,7 +149,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         let found = found.filter(|(path, text)| has_variant(args, path, text));
         files.extend(found.map(|(path, _)| (path, false)));
     }
-    let (mut scenarios, mut is_good): (Vec<Scenario>, _) = (Vec::new(), true);
+    let (mut scenarios, mut is_good): (Vec<SweepScenario>, _) = (Vec::new(), true);
     let mut warned = Vec::new();
     let selected = files.into_iter().flat_map(|(path, is_named)| {
         let all =
@@ -167,7 +172,12 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
         };
         if is_table {
             // A table includes expected failures, and prints no warnings.
-            scenarios.push(Scenario { file, selection, testbed, fingerprint: Fingerprint::new() });
+            scenarios.push(SweepScenario {
+                file,
+                selection,
+                testbed,
+                fingerprint: Fingerprint::new(),
+            });
             continue;
         }
         let plan = testbed.base();
@@ -195,7 +205,7 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<Scenario>, C
             args.output.is_some() || args.format == Format::Json || args.cluster.is_used();
         let fingerprint =
             if is_saved { fingerprint::compute(plan, crate::VERSION) } else { Fingerprint::new() };
-        scenarios.push(Scenario { file, selection, testbed, fingerprint });
+        scenarios.push(SweepScenario { file, selection, testbed, fingerprint });
     }
     match (is_good, scenarios.is_empty()) {
         (true, false) => Ok(scenarios),
@@ -234,79 +244,6 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
         .then_some("it reproduces an expected failure of one seed; use `squall run`")
 }
 
-fn run_all(
-    args: &SweepArgs,
-    scenarios: &[Scenario],
-    output: Option<File>,
-    cluster: Option<ClusterSweep>,
-    programs: &ProgramRegistry,
-) -> Result<CommandExit, Box<dyn std::error::Error>> {
-    let settings = SweepSettings {
-        jobs: parallel::jobs(args.jobs),
-        limits: args.limits(),
-        time: args.max_time,
-        until_failure: args.until_failure,
-    };
-    let grid =
-        SweepGrid { scenarios: u32::try_from(scenarios.len())?, seeds: args.seeds_or_default() };
-    let range = args.shard.run_range(&grid);
-    let planned = u64::try_from(range.end - range.start).unwrap_or(u64::MAX);
-    let interrupt = InterruptSignal::new()?;
-    let files = scenarios.iter().map(|scenario| &scenario.file);
-    let labels = files.map(|file| squall_sweep::label(file, args.selection.variant.as_deref()));
-    let mut teller = Reporter {
-        args,
-        output,
-        tally: SweepTally::new(labels),
-        progress: SweepProgress::new(planned, args.max_time),
-        not_passed: Vec::new(),
-        sample: ReplaySample::new(args.replay_sample),
-        error: None,
-    };
-    let execute = |item: &squall_sweep::SweepRun| {
-        ChildRunResult::simulate(&scenarios[item.scenario].testbed, item.seed)
-    };
-    let on_update = |update: SweepUpdate<'_>| match update {
-        SweepUpdate::Outcome(item, ended, wall) => {
-            let Scenario { file, testbed, .. } = &scenarios[item.scenario];
-            let plan = testbed.base();
-            let mut outcome =
-                SweepOutcome::new(&printable(&plan.scenario.name), file, item.seed, ended, wall);
-            outcome.selection.clone_from(&args.selection);
-            outcome.containers = ReplacedContainers::new(&plan.outline.containers);
-            // A child that crashed reports its raw output.
-            outcome.findings.iter_mut().for_each(|one| plan.secrets.mask(&mut one.text));
-            let known = plan.scenario.allow_failure.as_ref();
-            outcome.allow_failure = known.and_then(|known| FailureAllowance::for_run(known, ended));
-            teller.report(&outcome)
-        }
-        SweepUpdate::Tick => {
-            teller.progress.show(teller.tally.counts());
-            ControlFlow::Continue(())
-        }
-    };
-    let (ended, replays) = match cluster {
-        None => (
-            squall_sweep::run(
-                &grid,
-                range,
-                &settings,
-                Some(interrupt.as_fd()),
-                execute,
-                on_update,
-            )?,
-            None,
-        ),
-        Some(mut cluster) => {
-            let ended = cluster.run(&grid, range, &settings, on_update);
-            teller.progress.clear();
-            cluster.finish(ended, args, scenarios, &teller.sample)
-        }
-    };
-    interrupt.release();
-    teller.end(planned, ended, replays, scenarios, programs)
-}
-
 /// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
 fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegistry) {
     for failure in &summary.failures {
@@ -332,9 +269,17 @@ fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegis
     }
 }
 
-/// Aggregates and prints outcomes as they arrive.
-struct Reporter<'a> {
+fn run_count(range: &Range<u128>) -> u64 {
+    u64::try_from(range.end - range.start).unwrap_or(u64::MAX)
+}
+
+/// Executes a sweep, and aggregates and prints the outcomes as they arrive.
+struct SweepRunner<'a> {
     args: &'a SweepArgs,
+    scenarios: &'a [SweepScenario],
+    grid: SweepGrid,
+    /// The numbers of this shard's runs.
+    range: Range<u128>,
     output: Option<File>,
     tally: SweepTally,
     progress: SweepProgress,
@@ -342,9 +287,110 @@ struct Reporter<'a> {
     not_passed: Vec<SweepOutcome>,
     sample: ReplaySample,
     error: Option<io::Error>,
+    /// The real time of the runs, without the repeated ones.
+    wall: Duration,
 }
 
-impl Reporter<'_> {
+/// How a sweep ended, and the results of its repeated runs.
+type SweepResult = (SweepEnding, SampledReplays);
+
+const INTERRUPTED: SweepResult =
+    (SweepEnding::Interrupted, SampledReplays { runs: 0, diverged: Vec::new() });
+
+impl<'a> SweepRunner<'a> {
+    fn new(args: &'a SweepArgs, scenarios: &'a [SweepScenario], output: Option<File>) -> Self {
+        let count = u32::try_from(scenarios.len()).expect("the scenarios fit in memory");
+        let grid = SweepGrid { scenarios: count, seeds: args.seeds_or_default() };
+        let range = args.shard.run_range(&grid);
+        Self {
+            args,
+            scenarios,
+            output,
+            tally: SweepTally::new(scenarios.iter().map(SweepScenario::label)),
+            progress: SweepProgress::new(run_count(&range), args.max_time),
+            not_passed: Vec::new(),
+            sample: ReplaySample::new(args.replay_sample),
+            error: None,
+            wall: Duration::ZERO,
+            grid,
+            range,
+        }
+    }
+
+    /// Executes the sweep locally or on a cluster. An executor's error is printed and interrupts it.
+    fn run(&mut self, cluster: Option<ClusterPool>, interrupt: BorrowedFd<'_>) -> SweepResult {
+        let (args, scenarios) = (self.args, self.scenarios);
+        let mut local = LocalPool::new(scenarios, parallel::jobs(args.jobs), args.limits());
+        let result = match cluster {
+            None => self.run_in(&mut local, interrupt),
+            Some(mut cluster) => {
+                let result = self.run_in(&mut cluster, interrupt).inspect(|(ended, _)| {
+                    cluster.finish();
+                    if *ended != SweepEnding::Interrupted {
+                        self.check_local_replay(&mut local, interrupt);
+                    }
+                });
+                result
+                    .map_err(|it| format!("{it}\n    help: repeat the command to resume the sweep"))
+            }
+        };
+        result.unwrap_or_else(|error| {
+            print_stderr(format_args!("error: {error}"));
+            INTERRUPTED
+        })
+    }
+
+    /// Executes the runs in `pool`, and then repeats the sampled ones.
+    fn run_in(
+        &mut self,
+        pool: &mut dyn RunPool,
+        interrupt: BorrowedFd<'_>,
+    ) -> Result<SweepResult, String> {
+        let (args, scenarios, grid, range) =
+            (self.args, self.scenarios, self.grid, self.range.clone());
+        let settings = SweepSettings { time: args.max_time, until_failure: args.until_failure };
+        let on_update = |update: SweepUpdate<'_>| match update {
+            SweepUpdate::Outcome(outcome) => self.report(outcome),
+            SweepUpdate::Tick => {
+                self.progress.show(self.tally.counts());
+                ControlFlow::Continue(())
+            }
+        };
+        let ended =
+            squall_sweep::run(pool, scenarios, &grid, range, &settings, interrupt, on_update);
+        self.progress.clear();
+        self.wall = self.progress.elapsed();
+        let ended = ended?;
+        if ended == SweepEnding::Interrupted {
+            return Ok(INTERRUPTED);
+        }
+        let sample = self.sample.runs();
+        let mut progress = SweepProgress::new(sample.len() as u64, None);
+        let replays = SampledReplays::run(pool, scenarios, sample, interrupt, |count| {
+            let runs = count as u64;
+            progress.show(&VerdictCounts { runs, passed: runs, ..VerdictCounts::default() });
+        });
+        progress.clear();
+        Ok(replays?.map_or(INTERRUPTED, |replays| (ended, replays)))
+    }
+
+    /// Repeats one run of each scenario on the local machine, and warns if the result differs from
+    /// the cluster's. This detects differences that fingerprints do not cover, such as libraries.
+    fn check_local_replay(&self, pool: &mut LocalPool<'_>, interrupt: BorrowedFd<'_>) {
+        let first_run = |it: &SweepScenario| self.sample.runs().iter().find(|run| it.has_run(run));
+        let runs = Vec::from_iter(self.scenarios.iter().filter_map(first_run).cloned());
+        let replays = SampledReplays::run(pool, self.scenarios, &runs, interrupt, |_| {});
+        let replays = replays.inspect_err(|error| print_stderr(format_args!("warning: {error}")));
+        for run in replays.unwrap_or_default().unwrap_or_default().diverged {
+            print_stderr(format_args!(
+                "warning: {} with seed {}: {} on the cluster, but {} on this machine, so replay \
+                 commands and the HTML report may show other runs\n    help: check that the worker \
+                 image has the same programs and libraries",
+                run.file, run.seed, run.first, run.second
+            ));
+        }
+    }
+
     fn report(&mut self, outcome: &SweepOutcome) -> ControlFlow<()> {
         self.tally.add(outcome);
         self.sample.add(outcome);
@@ -386,31 +432,19 @@ impl Reporter<'_> {
         Ok(())
     }
 
-    /// Writes the summary and the reports. Without `replays`, repeats the sampled runs locally.
+    /// Writes the summary and the reports.
     fn end(
         mut self,
-        planned: u64,
-        ended: squall_sweep::SweepEnding,
-        replays: Option<SampledReplays>,
-        scenarios: &[Scenario],
+        (ended, replays): SweepResult,
         programs: &ProgramRegistry,
     ) -> Result<CommandExit, Box<dyn std::error::Error>> {
-        self.progress.clear();
-        let wall = self.progress.elapsed();
+        let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
-        let shard = self.args.shard.to_string();
-        let mut summary = self.tally.summary(shard, planned, ended, wall_ms);
-        for Scenario { file, fingerprint, .. } in scenarios {
-            let label = squall_sweep::label(file, self.args.selection.variant.as_deref());
-            summary.fingerprints.insert(label, fingerprint.clone());
-        }
-        if ended != squall_sweep::SweepEnding::Interrupted {
-            match replays.map_or_else(|| replay::run(self.args, scenarios, self.sample.runs()), Ok)
-            {
-                Ok(replays) => summary.replays = replays,
-                Err(_) => summary.ended = squall_sweep::SweepEnding::Interrupted,
-            }
-        }
+        let summary = SweepSummary {
+            fingerprints: scenarios.iter().map(|it| (it.label(), it.fingerprint.clone())).collect(),
+            replays,
+            ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
+        };
         let result = match self.error.take() {
             Some(error) => Err(error),
             None => self.line(&print::summary_line(&summary)),
@@ -441,7 +475,7 @@ impl Reporter<'_> {
                 return Ok(exit);
             }
         }
-        if self.args.shrink && ended != squall_sweep::SweepEnding::Interrupted {
+        if self.args.shrink && ended != SweepEnding::Interrupted {
             shrink_all(self.args, &summary, programs);
         }
         Ok(print::exit(&summary))

@@ -1,6 +1,6 @@
 //! Shows the progress of a testbed on stderr.
 
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -22,6 +22,10 @@ struct Terminal {
 
 impl Frontend for Terminal {
     fn print(&self, line: &str) {
+        if std::io::stderr().is_terminal() {
+            // Erase the progress bar, which its next update redraws. A failure cannot be reported.
+            drop(std::io::stderr().write_all(b"\r\x1b[2K"));
+        }
         print_stderr(line);
     }
 

@@ -87,6 +87,15 @@ impl ImageLookup {
         Self(Arc::new(find))
     }
 
+    /// Looks up an image.
+    pub fn find(
+        &self,
+        archives: &[PathBuf],
+        image: &WantedImage,
+    ) -> Result<LocalImage, ImageUnavailable> {
+        (self.0)(archives, image)
+    }
+
     /// Returns a lookup for validation, in which a missing image that a run would pull is not an
     /// error. Plans that use it must not be run.
     #[must_use]

@@ -2,8 +2,10 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `scenario` | an opened scenario |
 //! | `grid` | the set and order of runs, and sharding |
-//! | `pool` | where runs are executed |
+//! | `pool` | the interface of executors, and the local one |
+//! | [`cluster`] | the executor on Kubernetes |
 //! | `outcome` | the result of one run, as a line of JSON |
 //! | `distribution` | the distribution of a metric over runs |
 //! | `tally` | aggregated results from one or more shards |
@@ -16,9 +18,10 @@
 //! does not depend on the number of jobs. A hung run delays the reporting of later runs, but not
 //! their execution.
 //!
-//! Out of scope: executing a run (the caller passes a closure), files and terminal output.
+//! Out of scope: opening scenarios, result files and terminal output.
 
 mod allowance;
+pub mod cluster;
 mod confidence;
 mod distribution;
 mod grid;
@@ -26,25 +29,25 @@ mod outcome;
 mod pool;
 mod property;
 mod replay;
+mod scenario;
 mod tally;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 use std::ops::{ControlFlow, Range};
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use pool::LocalPool;
-use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent};
+use squall_explore::isolated::PoolEvent;
 
 pub use allowance::{AllowedRuns, FailureAllowance};
 pub use confidence::FailureRateInterval;
 pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
 pub use outcome::{ChildRunResult, FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
-pub use pool::{RunEvent, RunPool};
+pub use pool::{LocalPool, RunEvent, RunPool};
 pub use property::{ExampleSeed, PropertyTally, SweepProperty, SweepPropertyStatus};
 pub use replay::{DivergedRun, ReplaySample, SampledReplays};
+pub use scenario::SweepScenario;
 pub use tally::{
     DistinctFailure, SweepEnding, SweepRunKey, SweepSummary, SweepTally, VerdictCounts,
 };
@@ -54,8 +57,6 @@ const TICK: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 pub struct SweepSettings {
-    pub jobs: NonZeroUsize,
-    pub limits: ChildLimits,
     /// Real time after which no new run is started. Runs in progress finish.
     pub time: Option<Duration>,
     /// Whether to stop at the first failing run, ordered by seed and then by scenario.
@@ -65,43 +66,25 @@ pub struct SweepSettings {
 /// A progress update from a running sweep.
 #[derive(Debug)]
 pub enum SweepUpdate<'a> {
-    Outcome(&'a SweepRun, &'a ChildOutcome<ChildRunResult>, Duration),
+    Outcome(&'a SweepOutcome),
     Tick,
 }
 
-/// Executes the runs in `range` of the scenario and seed combinations. `execute` performs one run
-/// in a child process. `on_update` receives the outcomes in order and can stop the sweep. The sweep
-/// also stops when `interrupt` becomes readable. No child outlives this call.
-///
-/// # Errors
-///
-/// Returns [`ForkError`] if a child cannot be started.
-pub fn run(
-    grid: &SweepGrid,
-    range: Range<u128>,
-    settings: &SweepSettings,
-    interrupt: Option<BorrowedFd<'_>>,
-    execute: impl Fn(&SweepRun) -> ChildRunResult,
-    on_update: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
-) -> Result<SweepEnding, ForkError> {
-    let children = ChildPool::new(settings.limits);
-    let mut pool = LocalPool { children, jobs: settings.jobs, execute };
-    run_in(&mut pool, grid, range, settings, interrupt, on_update)
-}
-
-/// Like [`run`], but executes the runs in `pool`, which determines their parallelism and limits.
+/// Executes the runs in `range` of `grid` in `pool`. `on_update` receives the outcomes in order and
+/// can stop the sweep. The sweep also stops when `interrupt` becomes readable.
 ///
 /// # Errors
 ///
 /// Returns the first error of the pool.
-pub fn run_in<P: RunPool>(
-    pool: &mut P,
+pub fn run(
+    pool: &mut dyn RunPool,
+    scenarios: &[SweepScenario],
     grid: &SweepGrid,
     range: Range<u128>,
     settings: &SweepSettings,
-    interrupt: Option<BorrowedFd<'_>>,
+    interrupt: BorrowedFd<'_>,
     mut on_update: impl FnMut(SweepUpdate<'_>) -> ControlFlow<()>,
-) -> Result<SweepEnding, P::Error> {
+) -> Result<SweepEnding, String> {
     let began = Instant::now();
     let is_late = || settings.time.is_some_and(|time| began.elapsed() >= time);
     let mut ready = BTreeMap::new();
@@ -116,7 +99,7 @@ pub fn run_in<P: RunPool>(
             pool.start(next, grid.item(next))?;
             next += 1;
         }
-        match pool.wait(Instant::now() + TICK, interrupt)? {
+        match pool.wait(Instant::now() + TICK, Some(interrupt))? {
             PoolEvent::Ended((number, wall), ended) => {
                 if settings.until_failure && outcome::is_failure(&ended) {
                     // Earlier runs continue, because one of them may also fail and would then be
@@ -145,9 +128,9 @@ pub fn run_in<P: RunPool>(
         {
             let (number, (ended, wall)) = entry.remove_entry();
             reported = number + 1;
-            if number < end
-                && on_update(SweepUpdate::Outcome(&grid.item(number), &ended, wall)).is_break()
-            {
+            let SweepRun { scenario, seed } = grid.item(number);
+            let outcome = scenarios[scenario].outcome(seed, &ended, wall);
+            if number < end && on_update(SweepUpdate::Outcome(&outcome)).is_break() {
                 return Ok(SweepEnding::Interrupted);
             }
         }

@@ -1,60 +1,66 @@
 //! The interface between a sweep and the processes that execute its runs.
 
+use std::error::Error;
 use std::num::NonZeroUsize;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use crate::{ChildRunResult, SweepRun};
-use squall_explore::isolated::{ChildPool, ForkError, PoolEvent};
+use squall_explore::isolated::{ChildLimits, ChildPool, ForkError, PoolEvent};
+
+use crate::{ChildRunResult, SweepRun, SweepScenario};
 
 /// An event of a [`RunPool`]. The key of an ended run is its number and its real duration.
 pub type RunEvent = PoolEvent<(u128, Duration), ChildRunResult>;
 
-/// Executes runs in any order. Each run that is started and not cancelled ends exactly once.
+/// Executes runs in any order. Each run that is started and not cancelled ends exactly once. Errors
+/// are messages for the user.
 pub trait RunPool {
-    type Error;
-
     /// Returns true if another run can be started. It must be true for an empty pool.
     fn has_capacity(&self) -> bool;
 
     /// Starts a run, which `number` identifies.
-    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), Self::Error>;
+    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String>;
 
     /// Blocks until a run ends, `interrupt` becomes readable, or `until` is reached.
     fn wait(
         &mut self,
         until: Instant,
         interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<RunEvent, Self::Error>;
+    ) -> Result<RunEvent, String>;
 
     /// Cancels the runs with this number or a higher one. They produce no further events.
     fn cancel_from(&mut self, number: u128);
 }
 
-/// Executes each run in a child process.
-pub(crate) struct LocalPool<F> {
-    pub(crate) children: ChildPool<(u128, Instant), ChildRunResult>,
-    pub(crate) jobs: NonZeroUsize,
-    pub(crate) execute: F,
+/// Executes each run in a child process. No child outlives the pool.
+pub struct LocalPool<'a> {
+    scenarios: &'a [SweepScenario],
+    jobs: NonZeroUsize,
+    children: ChildPool<(u128, Instant), ChildRunResult>,
 }
 
-impl<F: Fn(&SweepRun) -> ChildRunResult> RunPool for LocalPool<F> {
-    type Error = ForkError;
+impl<'a> LocalPool<'a> {
+    pub fn new(scenarios: &'a [SweepScenario], jobs: NonZeroUsize, limits: ChildLimits) -> Self {
+        Self { scenarios, jobs, children: ChildPool::new(limits) }
+    }
+}
 
+impl RunPool for LocalPool<'_> {
     fn has_capacity(&self) -> bool {
         self.children.len() < self.jobs.get()
     }
 
-    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), ForkError> {
-        self.children.start((number, Instant::now()), || (self.execute)(&run))
+    fn start(&mut self, number: u128, run: SweepRun) -> Result<(), String> {
+        let simulate = || ChildRunResult::simulate(&self.scenarios[run.scenario].testbed, run.seed);
+        self.children.start((number, Instant::now()), simulate).map_err(describe)
     }
 
     fn wait(
         &mut self,
         until: Instant,
         interrupt: Option<BorrowedFd<'_>>,
-    ) -> Result<RunEvent, ForkError> {
-        Ok(match self.children.wait(Some(until), interrupt)? {
+    ) -> Result<RunEvent, String> {
+        Ok(match self.children.wait(Some(until), interrupt).map_err(describe)? {
             PoolEvent::Ended((number, start), outcome) => {
                 PoolEvent::Ended((number, start.elapsed()), outcome)
             }
@@ -67,4 +73,8 @@ impl<F: Fn(&SweepRun) -> ChildRunResult> RunPool for LocalPool<F> {
     fn cancel_from(&mut self, number: u128) {
         self.children.retain(|(own, _)| *own < number);
     }
+}
+
+fn describe(error: ForkError) -> String {
+    error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
 }

@@ -1,11 +1,18 @@
 //! Selects the runs that a sweep repeats to detect nondeterminism, and compares the results.
 
 use std::collections::BTreeMap;
+use std::os::fd::BorrowedFd;
+use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
+use squall_explore::isolated::PoolEvent;
 use squall_testbed::Selection;
 
 use crate::outcome::{SweepOutcome, SweepVerdict};
+use crate::{RunPool, SweepRun, SweepScenario, TICK};
+
+/// The number of the first repeated run. It exceeds that of any run in a sweep.
+const FIRST_NUMBER: u128 = 1 << 100;
 
 /// The number of runs of a scenario from which at least one is sampled.
 const RUNS_MIN: u64 = 10;
@@ -79,9 +86,52 @@ pub struct DivergedRun {
 }
 
 impl SampledReplays {
+    /// Repeats the runs of `sample` in `pool`. Calls `on_progress` with the number of completed runs.
+    /// Returns `None` if `interrupt` becomes readable.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first error of the pool.
+    pub fn run(
+        pool: &mut dyn RunPool,
+        scenarios: &[SweepScenario],
+        sample: &[SweepOutcome],
+        interrupt: BorrowedFd<'_>,
+        mut on_progress: impl FnMut(usize),
+    ) -> Result<Option<Self>, String> {
+        let runs = sample.iter().filter_map(|first| {
+            Some((first, scenarios.iter().position(|scenario| scenario.has_run(first))?))
+        });
+        let runs = BTreeMap::from_iter((FIRST_NUMBER..).zip(runs));
+        let (mut pending, mut results) = (runs.iter(), BTreeMap::new());
+        loop {
+            while pool.has_capacity()
+                && let Some((number, &(first, scenario))) = pending.next()
+            {
+                pool.start(*number, SweepRun { scenario, seed: first.seed })?;
+            }
+            match pool.wait(Instant::now() + TICK, Some(interrupt))? {
+                PoolEvent::Ended((number, wall), ended) => {
+                    drop(results.insert(number, (ended, wall)))
+                }
+                PoolEvent::Timeout => {}
+                PoolEvent::Interrupt => return Ok(None),
+                PoolEvent::Empty => break,
+            }
+            on_progress(results.len());
+        }
+        let mut replays = Self::default();
+        for (number, (first, scenario)) in runs {
+            if let Some((ended, wall)) = results.get(&number) {
+                replays.add(first, &scenarios[scenario].outcome(first.seed, ended, *wall));
+            }
+        }
+        Ok(Some(replays))
+    }
+
     /// Compares a run with its repetition. A repetition that exceeded the time limit is ignored,
     /// because that depends on the local machine's load.
-    pub fn add(&mut self, first: &SweepOutcome, second: &SweepOutcome) {
+    fn add(&mut self, first: &SweepOutcome, second: &SweepOutcome) {
         if second.verdict == SweepVerdict::Hung {
             return;
         }

@@ -11,11 +11,12 @@ use squall_report::page::sweep::{
     self, FailureCause, PropertyRow, ScenarioRow, SeedLink, SweepOverview,
 };
 use squall_sweep::{
-    ExampleSeed, FindingKind, PropertyTally, SweepEnding, SweepOutcome, SweepSummary, label,
+    ExampleSeed, FindingKind, PropertyTally, SweepEnding, SweepOutcome, SweepScenario,
+    SweepSummary, label,
 };
 
 use super::args::SweepArgs;
-use super::{Scenario, properties};
+use super::properties;
 use crate::exit::{CommandExit, print_stderr};
 use crate::{files, origin, parallel, why};
 
@@ -29,7 +30,7 @@ type Finding<'a> = (String, FindingKind, &'a str);
 pub(super) fn write(
     file: &Path,
     args: &SweepArgs,
-    scenarios: &[Scenario],
+    scenarios: &[SweepScenario],
     summary: &SweepSummary,
     not_passed: &[SweepOutcome],
 ) -> Result<(), CommandExit> {
@@ -39,7 +40,7 @@ pub(super) fn write(
     let limits = ChildLimits { real_time: 2 * args.run_timeout, ..args.limits() };
     let run_one = |place: &usize| -> Option<RunRecord> {
         let outcome = &not_passed[*place];
-        let scenario = scenarios.iter().find(|scenario| scenario.file == outcome.file)?;
+        let scenario = scenarios.iter().find(|scenario| scenario.has_run(outcome))?;
         let run = scenario.testbed.plan(Some(outcome.seed)).ok()?;
         let replay =
             origin::replay(Path::new(&outcome.file), &outcome.selection, Some(outcome.seed));

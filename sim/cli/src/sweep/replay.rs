@@ -1,45 +1,17 @@
-//! Repeats a sample of a sweep's runs, and reports the runs that are not deterministic.
+//! Reports the runs of a sweep that are not deterministic.
 
 use std::io::{self, Write};
 use std::path::Path;
-use std::time::Duration;
 
 use squall_report::page::sweep::run_count;
 use squall_report::untrusted::printable;
-use squall_sweep::{
-    ChildRunResult, DivergedRun, SampledReplays, SweepOutcome, SweepSummary, label,
-};
+use squall_sweep::{DivergedRun, SweepSummary, label};
 
-use super::Scenario;
-use super::args::SweepArgs;
 use super::print::{BAD, OPEN};
-use crate::exit::CommandExit;
-use crate::{origin, parallel};
+use crate::origin;
 
 /// Maximum number of diverged runs in a report. JSON output includes all of them.
 const DIVERGED_MAX: usize = 3;
-
-/// Repeats the sampled runs, each in a new process. Fails if that is interrupted.
-pub(super) fn run(
-    args: &SweepArgs,
-    scenarios: &[Scenario],
-    sample: &[SweepOutcome],
-) -> Result<SampledReplays, CommandExit> {
-    let runs = sample.iter().filter_map(|first| {
-        Some((first, scenarios.iter().find(|scenario| scenario.file == first.file)?))
-    });
-    let runs: Vec<(&SweepOutcome, &Scenario)> = runs.collect();
-    let repeat = |(first, scenario): &(&SweepOutcome, &Scenario)| {
-        ChildRunResult::simulate(&scenario.testbed, first.seed)
-    };
-    let results =
-        parallel::run_all(&runs, parallel::jobs(args.jobs), args.limits(), repeat, |_| false)?;
-    let mut replays = SampledReplays::default();
-    for ((first, _), result) in runs.iter().zip(&results) {
-        replays.add(first, &SweepOutcome::new("", "", first.seed, result, Duration::ZERO));
-    }
-    Ok(replays)
-}
 
 /// Describes a diverged run, with the command that locates the difference on a second line.
 pub(super) fn describe(run: &DivergedRun) -> String {

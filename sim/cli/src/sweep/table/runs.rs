@@ -8,13 +8,12 @@ use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
 use squall_explore::isolated::ChildOutcome;
 use squall_record::{RunRecord, Summary};
-use squall_sweep::{ChildRunResult, SweepOutcome, SweepVerdict};
+use squall_sweep::{ChildRunResult, SweepOutcome, SweepScenario, SweepVerdict};
 use squall_testbed::{Selection, Testbed};
 
 use super::cells::{FIRST, LONGEST};
 use crate::exit::CommandExit;
 use crate::parallel;
-use crate::sweep::Scenario;
 use crate::sweep::args::SweepArgs;
 
 /// The client whose requests are counted by default, if it exists.
@@ -75,10 +74,10 @@ fn measure(record: &RunRecord, client: Option<&str>) -> BTreeMap<String, i64> {
 
 pub(super) fn run_all(
     args: &SweepArgs,
-    scenarios: &[Scenario],
+    scenarios: &[SweepScenario],
 ) -> Result<Vec<TableRow>, CommandExit> {
     let (mut rows, mut work) = (Vec::new(), Vec::new());
-    for (index, Scenario { file, selection, testbed, .. }) in scenarios.iter().enumerate() {
+    for (index, SweepScenario { file, selection, testbed, .. }) in scenarios.iter().enumerate() {
         let default = testbed.default_seed();
         let seeds = args.seeds.map_or(default..=default, |seeds| seeds.range());
         work.extend(seeds.map(|seed| (index, seed)));

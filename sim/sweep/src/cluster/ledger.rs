@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_sweep::SweepRun;
+use crate::SweepRun;
 
 /// After this many losses a run gets a worker to itself, because it may be their cause.
 const LOSSES_BEFORE_ISOLATION: u32 = 2;

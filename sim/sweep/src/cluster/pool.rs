@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use squall_explore::isolated::{ChildOutcome, PoolEvent};
-use squall_sweep::{ChildRunResult, RunEvent, RunPool, SweepRun};
 use squall_testbed::fingerprint::Fingerprint;
 
+use super::ClusterOptions;
 use super::connection::Connection;
 use super::environment::Expected;
 use super::job::SweepJob;
@@ -19,7 +19,7 @@ use super::journal::Journal;
 use super::ledger::{LOSSES_MAX, RunLedger};
 use super::protocol::{EndedRun, Request, Response};
 use super::status::{JobStatus, ProblemKind};
-use super::{ClusterArgs, notify};
+use crate::{ChildRunResult, RunEvent, RunPool, SweepRun};
 
 /// Maximum interval between checks of the kubectl processes.
 const TICK: Duration = Duration::from_millis(100);
@@ -33,8 +33,9 @@ const ATTEMPTS_MAX: u32 = 3;
 /// The API server's errors for a node that is down. Kubernetes will replace the node's pods.
 const NODE_UNREACHABLE: [&str; 2] = ["error sending request", "error dialing backend"];
 
-/// Executes runs on the workers of a Job. Errors are messages for the user.
-pub(super) struct ClusterPool {
+/// Executes runs on the workers of a Job. Dropping it deletes the Job, but the same command can still
+/// resume the sweep.
+pub struct ClusterPool {
     /// By name. Declared first, so that the connections are closed before the Job is deleted.
     pods: BTreeMap<String, Pod>,
     job: SweepJob,
@@ -69,24 +70,28 @@ impl ClusterPool {
         journal: Journal,
         archive: File,
         expected: Expected,
-        args: &ClusterArgs,
-        jobs: usize,
+        options: &ClusterOptions,
     ) -> Self {
         Self {
             pods: BTreeMap::new(),
             job,
             journal,
             archive,
-            ledger: RunLedger::new(jobs),
+            ledger: RunLedger::new(options.jobs.get()),
             ended: VecDeque::new(),
             expected,
             fingerprints: None,
-            workers: args.workers.into(),
-            timeout: args.worker_timeout,
+            workers: options.workers.into(),
+            timeout: options.timeout,
             last_connected: Instant::now(),
             problem: None,
             warned: BTreeSet::new(),
         }
+    }
+
+    /// Deletes the Job, and the state from which the sweep could be resumed.
+    pub fn finish(self) {
+        self.journal.remove();
     }
 
     /// Blocks until a worker is ready, and returns its fingerprints, or `None` after an interrupt.
@@ -120,7 +125,7 @@ impl ClusterPool {
         match self.job.poll(self.connections().count() >= self.workers) {
             Some(Ok(status)) => self.update_pods(status)?,
             Some(Err(error)) if self.problem.as_ref() != Some(&error) => {
-                notify(format_args!("warning: {error}"));
+                self.job.frontend.print(&format!("warning: {error}"));
                 self.problem = Some(error);
             }
             _ => {}
@@ -163,7 +168,9 @@ impl ClusterPool {
         for line in lines {
             match serde_json::from_slice(&line) {
                 Ok(Response::Ready(fingerprints)) => {
-                    self.expected.check(pod, &fingerprints)?.into_iter().for_each(notify);
+                    if let Some(warning) = self.expected.check(pod, &fingerprints)? {
+                        self.job.frontend.print(&warning);
+                    }
                     self.fingerprints.get_or_insert(fingerprints);
                     self.connection(pod).into_iter().for_each(Connection::set_ready);
                     self.ledger.add_worker(pod);
@@ -201,7 +208,7 @@ impl ClusterPool {
                 return Err(problem.message);
             }
             if self.warned.insert(problem.kind) {
-                notify(format_args!("warning: {}", problem.message));
+                self.job.frontend.print(&format!("warning: {}", problem.message));
             }
             self.problem = Some(problem.message);
         }
@@ -234,7 +241,7 @@ impl ClusterPool {
         pod.retry_at = Some(Instant::now() + Duration::from_secs(1 << pod.failures.min(6)));
         if connection.was_ready() {
             self.last_connected = Instant::now();
-            notify(format_args!(
+            self.job.frontend.print(&format!(
                 "note: lost the worker in {name}, and will repeat its runs: {reason}"
             ));
         } else if NODE_UNREACHABLE.iter().any(|text| reason.contains(text)) {
@@ -247,7 +254,7 @@ impl ClusterPool {
             if self.fingerprints.is_none() {
                 return Err(message);
             }
-            notify(format_args!("warning: {message}"));
+            self.job.frontend.print(&format!("warning: {message}"));
             self.problem = Some(message);
         }
         for number in self.ledger.remove_worker(name) {
@@ -280,8 +287,6 @@ impl ClusterPool {
 }
 
 impl RunPool for ClusterPool {
-    type Error = String;
-
     fn has_capacity(&self) -> bool {
         self.ended.is_empty() && self.ledger.has_capacity()
     }

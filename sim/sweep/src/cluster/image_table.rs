@@ -9,33 +9,30 @@ use std::{fs, io};
 use squall_container::{ImageUnavailable, LocalImage, WantedImage};
 use squall_host::Mutex;
 use squall_scenario::{ImageLookup, ProgramRegistry};
-use squall_testbed::images::{self, PullMode};
-
-use crate::terminal;
 
 /// The result of each lookup, by its [`key`].
 #[derive(Clone, Default)]
-pub(in crate::sweep) struct ImageTable(Arc<Mutex<BTreeMap<String, Lookup>>>);
+pub struct ImageTable(Arc<Mutex<BTreeMap<String, Lookup>>>);
 
 type Lookup = Result<LocalImage, ImageUnavailable>;
 
 impl ImageTable {
     /// Returns a copy of `programs` that records its lookups in this table.
-    pub(in crate::sweep) fn recording(&self, programs: &ProgramRegistry) -> ProgramRegistry {
-        let table = self.clone();
-        let lookup =
-            images::lookup(programs.permissions.clone(), PullMode::Enabled, terminal::frontend());
+    pub fn recording(&self, programs: &ProgramRegistry) -> ProgramRegistry {
         let mut programs = programs.clone();
-        programs.images = Some(ImageLookup::new(move |archives, image| {
-            let result = lookup(archives, image);
-            table.0.lock().insert(key(archives, image), result.clone());
-            result
-        }));
+        programs.images = programs.images.map(|lookup| {
+            let table = self.clone();
+            ImageLookup::new(move |archives, image| {
+                let result = lookup.find(archives, image);
+                table.0.lock().insert(key(archives, image), result.clone());
+                result
+            })
+        });
         programs
     }
 
     /// Returns a copy of `programs` that looks up images only in this table.
-    pub(super) fn replaying(self, programs: &ProgramRegistry) -> ProgramRegistry {
+    pub fn replaying(self, programs: &ProgramRegistry) -> ProgramRegistry {
         let mut programs = programs.clone();
         programs.images = Some(ImageLookup::new(move |archives, image| {
             let entry = self.0.lock().get(&key(archives, image)).cloned();
@@ -55,7 +52,12 @@ impl ImageTable {
         Ok(serde_json::to_string(&*self.0.lock())?)
     }
 
-    pub(super) fn read(path: &Path) -> io::Result<Self> {
+    /// Reads the table of the client on a worker.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is unreadable or invalid.
+    pub fn read(path: &Path) -> io::Result<Self> {
         Ok(Self(Arc::new(Mutex::new(serde_json::from_slice(&fs::read(path)?)?))))
     }
 }

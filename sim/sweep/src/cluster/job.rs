@@ -4,15 +4,17 @@
 //! Kubernetes ends and deletes the Job of a client that was killed.
 
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
 use squall_platform_common::CleanupReport;
+use squall_testbed::Frontend;
 
+use super::ClusterOptions;
 use super::journal::{JobRecord, Journal};
 use super::kubectl::{ApiCall, Kubectl};
 use super::manifest::{HEARTBEAT, LABEL, WorkerSpec, renewal};
-use super::notify;
 use super::status::{JobStatus, is_active};
 
 /// The first Kubernetes 1.x with `appArmorProfile`. Per-index backoff is older.
@@ -30,6 +32,7 @@ const SLOW_STATUS_INTERVAL: Duration = Duration::from_secs(30);
 /// A Job on the cluster. Dropping it deletes the Job.
 pub(super) struct SweepJob {
     pub(super) kubectl: Kubectl,
+    pub(super) frontend: Arc<dyn Frontend>,
     record: JobRecord,
     renewal: PeriodicCall,
     status: PeriodicCall,
@@ -64,7 +67,11 @@ pub(super) fn preflight(kubectl: &Kubectl, spec: &WorkerSpec) -> Result<(), Stri
 }
 
 /// Deletes the Jobs of clients that have exited, and the local state of their sweeps.
-pub(crate) fn clean(context: &str) -> Result<CleanupReport, String> {
+///
+/// # Errors
+///
+/// Returns the error of kubectl.
+pub fn clean(context: &str) -> Result<CleanupReport, String> {
     let kubectl = Kubectl::new(context);
     let jobs =
         kubectl.call(&["get", "jobs", "--selector", LABEL, "--output=json"], &Value::Null)?;
@@ -93,20 +100,23 @@ pub(crate) fn clean(context: &str) -> Result<CleanupReport, String> {
 impl SweepJob {
     /// Returns the journal's Job if it is active and has the payload `stamp`, or else a new Job.
     pub(super) fn attach(
-        kubectl: Kubectl,
+        options: &ClusterOptions,
         spec: &WorkerSpec,
         journal: &mut Journal,
         stamp: u64,
     ) -> Result<Self, String> {
+        let (kubectl, frontend) = (Kubectl::new(&options.context), options.frontend.clone());
         if let Some(old) = journal.job() {
             if old.stamp == stamp {
-                notify(format_args!("note: resuming after {} runs", journal.saved_count()));
+                frontend.print(&format!("note: resuming after {} runs", journal.saved_count()));
                 let get = ["get", "job", &old.name, "--ignore-not-found", "--output=json"];
                 if is_active(&kubectl.call(&get, &Value::Null)?) {
-                    return Ok(Self::new(kubectl, old));
+                    return Ok(Self::new(kubectl, frontend, old));
                 }
             } else {
-                notify("note: files have changed since the unfinished sweep, so it starts again");
+                frontend.print(
+                    "note: files have changed since the unfinished sweep, so it starts again",
+                );
             }
             delete(&kubectl, &old.name)?;
         }
@@ -117,11 +127,17 @@ impl SweepJob {
         saved.map_err(|error| format!("{}: {error}", journal.directory().display()))?;
         let manifest = spec.job(&record.name, record.created_s);
         kubectl.call(&["create", "--filename=-", "--validate=false"], &manifest)?;
-        Ok(Self::new(kubectl, record))
+        Ok(Self::new(kubectl, frontend, record))
     }
 
-    fn new(kubectl: Kubectl, record: JobRecord) -> Self {
-        Self { kubectl, record, renewal: PeriodicCall::default(), status: PeriodicCall::default() }
+    fn new(kubectl: Kubectl, frontend: Arc<dyn Frontend>, record: JobRecord) -> Self {
+        Self {
+            kubectl,
+            frontend,
+            record,
+            renewal: PeriodicCall::default(),
+            status: PeriodicCall::default(),
+        }
     }
 
     pub(super) fn name(&self) -> &str {
@@ -154,7 +170,8 @@ impl Drop for SweepJob {
     fn drop(&mut self) {
         if let Err(error) = delete(&self.kubectl, self.name()) {
             let name = self.name();
-            notify(format_args!("warning: cannot delete job/{name}, which will expire: {error}"));
+            self.frontend
+                .print(&format!("warning: cannot delete job/{name}, which will expire: {error}"));
         }
     }
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use squall_explore::isolated::ChildOutcome;
-use squall_sweep::ChildRunResult;
 use squall_testbed::fingerprint::Fingerprint;
+
+use crate::ChildRunResult;
 
 /// Maximum interval between the messages of a ready worker.
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);

@@ -14,13 +14,15 @@ use std::process::Command;
 
 use xxhash_rust::xxh3::Xxh3;
 
-use super::ImageTable;
 use super::file_list::{FileList, image_archives};
-use crate::sweep::Scenario;
-use crate::sweep::args::SweepArgs;
+use super::{ClusterOptions, ImageTable};
+use crate::SweepScenario;
 
 /// The directory of Squall's own files on a worker.
 const DIRECTORY: &str = "/.squall";
+
+/// The file of the client's [`ImageTable`] on a worker.
+pub const IMAGE_TABLE: &str = "/.squall/images.json";
 
 /// The script that starts a worker.
 pub(super) const LAUNCHER: &str = "/.squall/start.sh";
@@ -53,8 +55,8 @@ pub(super) struct Payload {
 
 impl Payload {
     pub(super) fn new(
-        args: &SweepArgs,
-        scenarios: &[Scenario],
+        options: &ClusterOptions,
+        scenarios: &[SweepScenario],
         images: &ImageTable,
     ) -> io::Result<Self> {
         let mut files = FileList::default();
@@ -68,12 +70,12 @@ impl Payload {
             files.add_path(path)?;
         }
         let libraries = libraries()?;
-        let launcher = launcher(args, scenarios, libraries.first())?;
+        let launcher = launcher(options, scenarios, libraries.first())?;
         let image_table = images.to_json()?;
         // An image's path contains its digest, so its files need not be part of the stamp.
         let mut hasher = Xxh3::new();
         hasher.update(format!("{launcher} {:?}", images.roots()).as_bytes());
-        hash_metadata(&mut hasher, &files, args);
+        hash_metadata(&mut hasher, &files);
         for root in images.roots() {
             files.add_tree(&root, &|_| true)?;
         }
@@ -96,7 +98,7 @@ impl Payload {
             fs::copy(library, own.join(library.file_name().unwrap_or_default()))?;
         }
         fs::write(staging.path().join(&LAUNCHER[1..]), &self.launcher)?;
-        fs::write(own.join("images.json"), &self.image_table)?;
+        fs::write(staging.path().join(&IMAGE_TABLE[1..]), &self.image_table)?;
         let mut list = Vec::new();
         for path in &self.files.0 {
             list.write_all(&[b".", path.as_os_str().as_bytes(), b"\0"].concat())?;
@@ -122,14 +124,9 @@ impl Payload {
     }
 }
 
-/// Hashes the names, sizes and times of the files and the executable, except the sweep's outputs.
-fn hash_metadata(hasher: &mut Xxh3, files: &FileList, args: &SweepArgs) {
-    let outputs =
-        [&args.output, &args.html, &args.junit].into_iter().flatten().map(PathBuf::as_path);
-    let outputs = outputs.chain(["/proc/self/fd/1", "/proc/self/fd/2"].map(Path::new));
-    let outputs = Vec::from_iter(outputs.filter_map(|path| path.canonicalize().ok()));
-    let inputs = files.0.iter().filter(|path| !outputs.contains(path));
-    let inputs = inputs.map(|path| (path.as_path(), path.symlink_metadata()));
+/// Hashes the names, sizes and times of the files and the executable.
+fn hash_metadata(hasher: &mut Xxh3, files: &FileList) {
+    let inputs = files.0.iter().map(|path| (path.as_path(), path.symlink_metadata()));
     for (path, metadata) in inputs.chain([(Path::new(EXECUTABLE), fs::metadata(EXECUTABLE))]) {
         // The time of a directory changes whenever an output is created in it.
         let file = metadata.ok().filter(|it| !it.is_dir());
@@ -158,8 +155,8 @@ fn parse_libraries(trace: &str) -> Vec<PathBuf> {
 
 /// Returns the script that starts a worker with the client's directory, variables and options.
 fn launcher(
-    args: &SweepArgs,
-    scenarios: &[Scenario],
+    options: &ClusterOptions,
+    scenarios: &[SweepScenario],
     loader: Option<&PathBuf>,
 ) -> io::Result<String> {
     let directory = std::env::current_dir()?;
@@ -185,22 +182,8 @@ fn launcher(
         command.extend(["--library-path", DIRECTORY].map(str::to_owned));
     }
     command.push(format!("{DIRECTORY}/squall"));
-    command.extend(worker_args(args, scenarios));
+    command.extend(options.worker_args.iter().cloned());
     Ok(format!("{script}exec {}\n", Vec::from_iter(command.iter().map(|it| quote(it))).join(" ")))
-}
-
-/// Returns the arguments with which a worker plans the same scenarios.
-fn worker_args(args: &SweepArgs, scenarios: &[Scenario]) -> Vec<String> {
-    let mut words = vec![
-        "sweep".to_owned(),
-        format!("--serve={DIRECTORY}/images.json"),
-        format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
-        format!("--memory-limit={}", args.memory_limit),
-    ];
-    words.extend(crate::origin::options(&args.selection, None));
-    words.push("--".to_owned());
-    words.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
-    words
 }
 
 /// Quotes a word for a POSIX shell.

@@ -8,13 +8,10 @@ use std::{fs, io};
 use rustix::fs::{Access, access};
 use squall_platform_simulated::{GuestInputs, MountCache};
 use squall_scenario::ScenarioPlan;
+use squall_view::{ProjectView, has_dependencies};
 
 /// Maximum number of symlinks in a path, as in path_resolution(7).
 const SYMLINKS_MAX: u32 = 40;
-
-/// Directories of installed dependencies and caches, and files that mark such directories.
-const DEPENDENCY_DIRECTORIES: [&str; 2] = ["__pycache__", "node_modules"];
-const DEPENDENCY_MARKERS: [&str; 2] = ["CACHEDIR.TAG", "pyvenv.cfg"];
 
 /// Absolute paths of files, symlinks and directories. A directory does not imply its contents.
 #[derive(Default)]
@@ -27,18 +24,21 @@ impl FileList {
         let inputs = &plan.inputs;
         let source = plan.permissions.source(&inputs.directory);
         let mut paths = inputs.files.clone();
-        let cache = MountCache::default();
+        let cache = MountCache::new(inputs.view.clone());
         for guest in inputs.guests.iter().filter_map(|spec| GuestInputs::new(spec, &cache)) {
             paths.extend(guest.paths.into_iter().chain(guest.executables));
         }
         for path in paths.iter().filter(|path| source.check(path).is_ok()) {
-            self.add_tree(path, &|path| !path.ends_with(".git"))?;
+            self.add_tree(path, &|path| !path.ends_with(".git") && is_listed(&inputs.view, path))?;
         }
         // Planning also lists directories, and runs `helm` and `kustomize` on their files.
         self.add_path(Path::new(&*plan.scenario.file))?;
         let archives = Vec::from_iter(image_archives(plan).filter_map(|it| it.canonicalize().ok()));
         self.add_tree(&inputs.directory, &|path| {
-            is_source(path) && source.check(path).is_ok() && !archives.iter().any(|it| it == path)
+            is_source(path)
+                && is_listed(&inputs.view, path)
+                && source.check(path).is_ok()
+                && !archives.iter().any(|it| it == path)
         })
     }
 
@@ -103,13 +103,17 @@ pub(super) fn image_archives(plan: &ScenarioPlan) -> impl Iterator<Item = PathBu
     plan.scenario.system.images.iter().map(|archive| plan.inputs.directory.join(&archive.value))
 }
 
+/// Returns false for Squall's output, and for files that are newer than the view.
+fn is_listed(view: &ProjectView, path: &Path) -> bool {
+    let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else { return true };
+    view.list(directory).is_ok_and(|names| names.binary_search(&name.to_owned()).is_ok())
+}
+
 /// Returns false for hidden files, which often contain credentials, and for build directories.
 fn is_source(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_hidden = name.starts_with('.') && name != ".helmignore";
-    !is_hidden
-        && !DEPENDENCY_DIRECTORIES.contains(&&*name)
-        && !DEPENDENCY_MARKERS.iter().any(|marker| path.join(marker).exists())
+    !is_hidden && name != "__pycache__" && !has_dependencies(path)
 }
 
 #[cfg(test)]

@@ -1,39 +1,26 @@
-//! The worker process: plans the scenarios, and executes the runs that the client requests on stdin.
+//! The worker process: executes the runs that the client requests on stdin.
 
 use std::error::Error;
 use std::io;
 use std::os::fd::AsFd;
-use std::path::Path;
 use std::time::Instant;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde_json::value::RawValue;
-use squall_explore::isolated::{ChildPool, PoolEvent};
-use squall_scenario::ProgramRegistry;
-use squall_sweep::ChildRunResult;
+use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
 
-use super::ImageTable;
 use super::protocol::{EndedRun, HEARTBEAT_INTERVAL, LineReader, Request, Response, send};
-use crate::exit::{CommandExit, CommandResult, setup_error, simulator_error};
-use crate::sweep::args::SweepArgs;
-use crate::sweep::{Scenario, open};
+use crate::{ChildRunResult, SweepScenario};
 
-/// Runs a worker until its stdin is closed. `images` is the file of the client's [`ImageTable`].
-pub(in crate::sweep) fn serve(
-    args: &SweepArgs,
-    images: &Path,
-    programs: &ProgramRegistry,
-) -> CommandResult {
-    let programs = ImageTable::read(images).map_err(setup_error)?.replaying(programs);
-    let scenarios = open(args, &programs)?;
-    execute_requests(args, &scenarios).map_err(simulator_error)?;
-    Ok(CommandExit::Passed)
-}
-
-fn execute_requests(args: &SweepArgs, scenarios: &[Scenario]) -> Result<(), Box<dyn Error>> {
+/// Runs a worker until its stdin is closed.
+///
+/// # Errors
+///
+/// Fails if a request is invalid, a child cannot be started, or the connection breaks.
+pub fn serve(scenarios: &[SweepScenario], limits: ChildLimits) -> Result<(), Box<dyn Error>> {
     let respond = |response: Response<Box<RawValue>>| send(&mut io::stdout(), &response);
     respond(Response::Ready(scenarios.iter().map(|it| it.fingerprint.clone()).collect()))?;
-    let mut children: ChildPool<(u128, Instant), Box<RawValue>> = ChildPool::new(args.limits());
+    let mut children: ChildPool<(u128, Instant), Box<RawValue>> = ChildPool::new(limits);
     let (stdin, mut reader) = (io::stdin(), LineReader::default());
     loop {
         let event =

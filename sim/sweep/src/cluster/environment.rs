@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use squall_testbed::fingerprint::{self, Fingerprint};
 
-use crate::sweep::Scenario;
+use crate::SweepScenario;
 
 /// The prefixes of the fingerprint entries for what the payload provides.
 const UPLOADED: [&str; 5] = ["directory ", "file ", "image ", "rendered ", "variable "];
@@ -21,7 +21,7 @@ pub(super) struct Expected {
 }
 
 impl Expected {
-    pub(super) fn new(scenarios: &[Scenario]) -> Self {
+    pub(super) fn new(scenarios: &[SweepScenario]) -> Self {
         let scenarios = scenarios.iter().map(|it| (it.file.clone(), it.fingerprint.clone()));
         Self { scenarios: scenarios.collect(), reported: BTreeSet::new() }
     }

@@ -1,0 +1,53 @@
+//! A scenario of a sweep.
+
+use std::time::Duration;
+
+use squall_explore::isolated::ChildOutcome;
+use squall_record::ReplacedContainers;
+use squall_record::untrusted::printable;
+use squall_testbed::fingerprint::Fingerprint;
+use squall_testbed::{Selection, Testbed};
+
+use crate::{ChildRunResult, FailureAllowance, SweepOutcome, label};
+
+/// An opened scenario, with the file and the options that select it.
+pub struct SweepScenario {
+    /// The path as the user gave it.
+    pub file: String,
+    pub selection: Selection,
+    pub testbed: Testbed,
+    /// Empty if no output of the sweep includes it.
+    pub fingerprint: Fingerprint,
+}
+
+impl SweepScenario {
+    /// See [`label`].
+    pub fn label(&self) -> String {
+        label(&self.file, self.selection.variant.as_deref())
+    }
+
+    /// Returns true if `outcome` is that of one of this scenario's runs.
+    pub fn has_run(&self, outcome: &SweepOutcome) -> bool {
+        self.file == outcome.file && self.selection == outcome.selection
+    }
+
+    /// Returns the masked outcome of a run, from its child's result and its real duration.
+    pub fn outcome(
+        &self,
+        seed: u64,
+        ended: &ChildOutcome<ChildRunResult>,
+        wall: Duration,
+    ) -> SweepOutcome {
+        let plan = self.testbed.base();
+        let known = plan.scenario.allow_failure.as_ref();
+        let mut outcome = SweepOutcome {
+            selection: self.selection.clone(),
+            containers: ReplacedContainers::new(&plan.outline.containers),
+            allow_failure: known.and_then(|known| FailureAllowance::for_run(known, ended)),
+            ..SweepOutcome::new(&printable(&plan.scenario.name), &self.file, seed, ended, wall)
+        };
+        // A child that crashed reports its raw output.
+        outcome.findings.iter_mut().for_each(|finding| plan.secrets.mask(&mut finding.text));
+        outcome
+    }
+}
