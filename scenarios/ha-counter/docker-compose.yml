@@ -92,17 +92,6 @@ services:
     ports:
       - "8080:80"
 
-  # Test workload for etcd itself. Not part of the application.
-  witness:
-    image: squall/etcd-workload
-    build:
-      context: ../..
-      dockerfile: scenarios/ha-counter/images/etcd-workload.Dockerfile
-    container_name: witness
-    profiles: [witness]
-    environment:
-      ETCD_ENDPOINTS: http://etcd0:2379,http://etcd1:2379,http://etcd2:2379
-
 volumes:
   etcd0:
   etcd1:

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter, squall/etcd-workload: etcd-workload}
+  programs: {squall/etcd: etcd, squall/counter: counter}
 
 network: {latency: 1ms, jitter: 250us}
 

@@ -12,7 +12,7 @@ expected: {failures: [counter/linearizable]}
 system:
   compose: docker-compose.yml
   environment: {INCREMENT_MODE: lock-early-release}
-  programs: {squall/counter: counter, squall/etcd: etcd, squall/etcd-workload: etcd-workload}
+  programs: {squall/counter: counter, squall/etcd: etcd}
   exclude: etcd1
 
 network: {latency: 2ms, jitter: 500us}

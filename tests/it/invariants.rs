@@ -85,7 +85,7 @@ fn invariants_of_the_example_systems_are_unchanged_after_writing_and_parsing() {
         "bank/clear-settles: {clear: full, transfers: load, accounts: full}",
         "counter/linearizable: {increments: full, from: first-read}",
         "counter/increments-add-up: {increments: full, reads: full, from: -3}",
-        "etcd/durable",
+        "etcd/one-leader-per-term",
         "postgres/bounded-loss: {maximum_lag_bytes: 18446744073709551615, ttl: 1s}",
         "postgres/available: {within: 1s}",
         "postgres/no-failback: {store: '1', within: 1s}",
@@ -101,8 +101,8 @@ fn invariants_of_the_example_systems_are_unchanged_after_writing_and_parsing() {
 fn invalid_invariant_is_reported_with_file_and_line() {
     for (entry, expected) in [
         (
-            "etcd/durabel",
-            "8: invariants[0]: unknown invariant `etcd/durabel`\n    help: did you mean `etcd/durable`?",
+            "postgres/durabel",
+            "8: invariants[0]: unknown invariant `postgres/durabel`\n    help: did you mean `postgres/durable`?",
         ),
         (
             "postgres/availabel: {within: 1s}",

@@ -9,6 +9,7 @@
 //! | `determinism` | a seed gives the same trace in different processes |
 //! | `docs` | generated pages and tables of the book are up to date |
 //! | `engine` | time, network, disk and CPU as observed by a simulated host |
+//! | `etcd_watch` | an etcd watch delivers every write once while members fail |
 //! | `fuzz` | SplitDim and the counter under fault schedules that proptest generates |
 //! | `injected_bugs` | deliberately injected bugs are detected |
 //! | `invariants` | registered invariants parse and serialize |
@@ -30,6 +31,7 @@ mod dates;
 mod determinism;
 mod docs;
 mod engine;
+mod etcd_watch;
 mod fuzz;
 #[cfg(debug_assertions)] // Release builds contain no injected bugs.
 mod injected_bugs;

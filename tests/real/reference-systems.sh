@@ -18,6 +18,7 @@ postgres-k8s/demo-failover haproxy postgres
 postgres-k8s/demo-failover-as-published nginx
 splitdim/steady nginx
 ha-counter/steady nginx etcd
+ha-counter/explore-etcd etcd
 weather-patroni/alert nginx haproxy etcd patroni
 END
 exit $status

@@ -234,22 +234,6 @@ pub fn programs() -> BTreeMap<&'static str, BuiltinProgram> {
                     Writes return 200: applied; 400, 404, 422, 503: not applied; 500, 504: indeterminate.",
             load: built!("weather-api", squall_weather_api::load),
         },
-        BuiltinProgram {
-            name: "etcd-workload",
-            description: "Runs a workload against an etcd cluster and logs the history",
-            usage: "squall-service etcd-workload\n\n\
-                    ETCD_ENDPOINTS             the members: http://etcd0:2379,http://etcd1:2379\n\
-                    LISTEN                     /healthz, /metrics and POST /stop (0.0.0.0:8090)\n\
-                    KEYS                       how many keys are written, at most 32 (8)\n\
-                    RATE                       reads and writes a second (20)\n\
-                    LEASE_TTL_S                requested lease TTL (5)\n\
-                    DURATION_S                 seconds until it stops (never)\n\
-                    CALL_TIMEOUT_MS            for one call (5000)\n\
-                    STOP_TIMEOUT_MS            for all work after a stop request (20000)\n\n\
-                    One line of JSON for each operation; the invariants etcd/durable,\n\
-                    etcd/watch-complete, etcd/no-early-expiry and etcd/consistent-reads check them. Keys begin with /witness/.",
-            load: built!("etcd-workload", squall_etcd_workload::load),
-        },
     ];
     all.into_iter().map(|program| (program.name, program)).collect()
 }

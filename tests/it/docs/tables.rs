@@ -21,7 +21,7 @@ fn assert_table(page: &str, header: &str, rows: &[String]) {
 #[test]
 fn invariant_table_matches_the_registry() {
     let rows = crate::invariants::table_rows();
-    assert!(rows.len() >= 30);
+    assert!(rows.len() >= 15);
     assert_table("docs/src/scenarios.md", "| name | condition | parameters |", &rows);
 }
 

@@ -194,14 +194,13 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "etcd",
-        summary: "The emulator behaves as etcd does, and the invariants pass on etcd",
+        summary: "The emulator behaves as etcd does",
         tier: Tier::Nightly,
         needs: &[&[SQUALL, CURL, ETCD, Debian("etcdctl", "etcd-client")]],
         timeout: Duration::from_mins(30),
         command: "
             sh services/emulators/etcd/differential/run.sh
-            services/emulators/etcd/differential/store.sh
-            services/apps/etcd-workload/tests/real.sh",
+            services/emulators/etcd/differential/store.sh",
     },
     Check {
         name: "patroni",

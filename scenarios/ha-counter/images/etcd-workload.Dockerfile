@@ -1,8 +1,0 @@
-# Build the binary first, in the repository root: cargo build --release --bin squall-service
-FROM debian:bookworm-slim
-
-COPY target/release/squall-service /usr/local/bin/squall-service
-
-USER nobody
-EXPOSE 8090
-CMD ["squall-service", "etcd-workload"]
