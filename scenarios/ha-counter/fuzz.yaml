@@ -19,8 +19,8 @@ clients:
     no_effect: [400-499, 503]
     rate: 5/s
     timeout: 30s
-    value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 1s, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 1s, timeout: 30s, operation: {f: read, value: *count}}
 
 phases:
   # etcd members that start simultaneously first query each other, for up to 2 s.
@@ -37,8 +37,8 @@ phases:
     load: {increments: off}
 
 invariants:
-  - counter/linearizable
-  - counter/increments-add-up
+  - linearizable
+  - counter: {max_lag: 0s}
   - etcd/one-leader-per-term
 
 variants:

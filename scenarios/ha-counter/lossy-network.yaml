@@ -19,8 +19,8 @@ clients:
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
-    value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, operation: {f: read, value: *count}}
 
 roles:
   leader: {among: 'etcd*', last_logged: became leader at term}
@@ -37,7 +37,7 @@ phases:
     load: {increments: off}
 
 invariants:
-  - counter/linearizable
-  - counter/increments-add-up
+  - linearizable
+  - counter: {max_lag: 0s}
   - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}

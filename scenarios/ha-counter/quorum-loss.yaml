@@ -20,8 +20,8 @@ clients:
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
-    value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, operation: {f: read, value: *count}}
   - {name: health, get: 'http://localhost:8080/healthz', think_time: 1s, timeout: 30s}
   - {name: alive, get: 'http://localhost:8080/livez', think_time: 1s, timeout: 30s}
 
@@ -42,8 +42,8 @@ phases:
     load: {increments: off}
 
 invariants:
-  - counter/linearizable
-  - counter/increments-add-up
+  - linearizable
+  - counter: {max_lag: 0s}
   - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}
 
@@ -55,4 +55,4 @@ variants:
     system: {environment: {INCREMENT_MODE: lock}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    expected: {failures: [counter/linearizable, counter/increments-add-up]}
+    expected: {failures: [linearizable, counter]}

@@ -17,8 +17,8 @@ clients:
     think_time: 200ms
     users: 3
     timeout: 30s
-    value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:30180/fetch', think_time: 1s, backend: $.pod, value: {matches: 'count value = ([0-9]+)'}}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:30180/fetch', think_time: 1s, backend: $.pod, operation: {f: read, value: *count}}
 
 phases:
   - phase: endpoints propagate
@@ -55,5 +55,5 @@ phases:
 
 # etcd/one-leader-per-term is omitted: a cluster restored from a snapshot is a new cluster and starts at term 1.
 invariants:
-  - counter/linearizable
-  - counter/increments-add-up
+  - linearizable
+  - counter: {max_lag: 0s}

@@ -1,4 +1,4 @@
-# Failed check: counter/linearizable
+# Failed check: linearizable
 # Replay: squall run scenarios/ha-counter/shrunk-lock-early-release.yaml
 
 scenario: shrunk-lock-early-release
@@ -7,7 +7,7 @@ description: >
   same value and both write its successor, so two clients receive the same count.
 
 seed: 1
-expected: {failures: [counter/linearizable]}
+expected: {failures: [linearizable]}
 
 system:
   compose: docker-compose.yml
@@ -23,16 +23,16 @@ clients:
     no_effect: [400-499, 503]
     think_time: 400ms
     users: 6
-    value: {matches: "count value = ([0-9]+)"}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
 
   - name: fetches
     get: http://localhost:8080/fetch
     think_time: 500ms
-    value: {matches: "count value = ([0-9]+)"}
+    operation: {f: read, value: *count}
 
 phases:
   - phase: increments
     for: 2.9s
 
 invariants:
-  - counter/linearizable
+  - linearizable

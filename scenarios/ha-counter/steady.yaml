@@ -20,8 +20,8 @@ clients:
     users: 6
     timeout: 30s
     backend: {header: X-Upstream-Addr}
-    value: {matches: 'count value = ([0-9]+)'}
-  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, value: {matches: 'count value = ([0-9]+)'}}
+    operation: {f: increment, value: &count {matches: 'count value = ([0-9]+)'}}
+  - {name: fetches, get: 'http://localhost:8080/fetch', think_time: 500ms, timeout: 30s, operation: {f: read, value: *count}}
 
 phases:
   # etcd members that start simultaneously first query each other, for up to 2 s.
@@ -41,8 +41,8 @@ phases:
     load: {increments: off}
 
 invariants:
-  - counter/linearizable
-  - counter/increments-add-up
+  - linearizable
+  - counter: {max_lag: 0s}
   - etcd/one-leader-per-term
   - answered-within: {client: increments, deadline: 12s}
 
@@ -54,4 +54,4 @@ variants:
     system: {environment: {INCREMENT_MODE: lock}}
   lock-early-release:
     system: {environment: {INCREMENT_MODE: lock-early-release}}
-    expected: {failures: [counter/linearizable, counter/increments-add-up]}
+    expected: {failures: [linearizable, counter]}

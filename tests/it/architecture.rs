@@ -131,7 +131,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ("squall-chaos", &["squall-fault", "squall-host", "squall-yaml"]),
         ("squall-check", &["squall-history", "squall-record", "squall-units", "squall-yaml"]),
         // The invariants of the reference systems. Only `squall` and `squall-cli` import them.
-        ("squall-ha-counter-invariants", &["squall-check", "squall-record", "squall-yaml"]),
+        ("squall-ha-counter-invariants", &["squall-check"]),
         ("squall-splitdim-invariants", &["squall-check", "squall-record"]),
         ("squall-weather-patroni-invariants", &["squall-check", "squall-history", "squall-record"]),
         ("squall-load", &["squall-clients", "squall-host", "squall-record", "squall-units"]),

@@ -25,7 +25,7 @@ fn counter_with_batched_increments_stays_correct_under_random_faults() {
 
 #[test]
 fn failure_caused_by_early_lock_release_shrinks_to_one_fault() {
-    counter().assert_shrinks_to_one_fault("lock-early-release", "counter/linearizable");
+    counter().assert_shrinks_to_one_fault("lock-early-release", "linearizable");
 }
 
 fn splitdim() -> System {

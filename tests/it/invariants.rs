@@ -83,8 +83,6 @@ fn invariants_of_the_example_systems_are_unchanged_after_writing_and_parsing() {
     for entry in [
         "bank/balances-sum-to-zero: {transfers: load, accounts: full, settle: 1500ms}",
         "bank/clear-settles: {clear: full, transfers: load, accounts: full}",
-        "counter/linearizable: {increments: full, from: first-read}",
-        "counter/increments-add-up: {increments: full, reads: full, from: -3}",
         "etcd/one-leader-per-term",
         "postgres/bounded-loss: {maximum_lag_bytes: 18446744073709551615, ttl: 1s}",
         "postgres/available: {within: 1s}",
@@ -132,8 +130,7 @@ fn invalid_invariant_is_reported_with_file_and_line() {
             "bank/clear-settles: {clear: load}",
             "8: the client `load` does not store response bodies",
         ),
-        ("counter/increments-add-up", "8: `counter/increments-add-up` needs a client `increments`"),
-        ("counter/linearizable: {increments: load}", "8: the client `load` has no `value`"),
+        ("monotonic-reads: {writes: load, reads: load}", "8: the client `load` has no `value`"),
     ] {
         let errors = read(entry, &invariants()).unwrap_err().to_string();
         assert!(errors.contains(&format!("x.yaml:{expected}")), "{entry}: {errors}");

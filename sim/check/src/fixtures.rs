@@ -1,15 +1,11 @@
 //! Builders of run records for the unit tests of invariants. Times are in whole seconds.
 
-mod linearizability;
-
 use squall_record::{
     Event, Failure, HttpResult, Log, Phase, Pod, RequestRecord, RunRecord, State, StateChange,
     Summary, TimedEvent, Verdict,
 };
 
 use crate::{CheckedRun, InvariantCheck, InvariantResult};
-
-pub use linearizability::is_linearizable;
 
 /// Checks one invariant against a record.
 pub fn evaluate(invariant: &impl InvariantCheck, record: &RunRecord) -> InvariantResult {

@@ -11,8 +11,8 @@ use squall_record::Outcome;
 use crate::text::{no_successful_read, read_error, seconds};
 use crate::{Anomaly, Entry, Finding, History};
 
-/// The functions that the checker reads.
-pub const FUNCTIONS: &[&str] = &["add", "read"];
+/// The functions that the checker reads. `increment` is an alias of `add`.
+pub const FUNCTIONS: &[&str] = &["add", "read", "increment"];
 
 /// The parameters of the counter checker.
 #[derive(Clone, Copy, Debug, Default)]
@@ -114,7 +114,7 @@ struct Bounds {
 impl Bounds {
     fn new(entries: &[Entry<'_>]) -> Result<Self, String> {
         let (mut possible, mut acknowledged, mut sum) = (Vec::new(), Vec::new(), 0);
-        let adds = entries.iter().filter(|one| one.f.as_str() == "add");
+        let adds = entries.iter().filter(|one| matches!(one.f.as_str(), "add" | "increment"));
         for add in adds.filter(|one| one.outcome != Outcome::Failed) {
             let amount = if add.input.is_null() { 1 } else { integer(add, &add.input)? };
             if amount < 0 {

@@ -5,7 +5,9 @@
 //! | `register` | the sequential model, and the operations on one key |
 //! | `search` | the search for a linearization |
 //! | `minimize` | the reduction of a failure to a few operations |
+//! | `increments` | keys with `increment` operations, which need no search |
 
+mod increments;
 mod minimize;
 mod register;
 mod search;
@@ -16,12 +18,14 @@ use crate::budget::Budget;
 use crate::text::{seconds, short};
 use crate::violations::spans_sources;
 use crate::{Anomaly, Entry, Finding, History, Limits};
-use register::Register;
+use increments::is_increment;
+use register::{Register, is_read, is_relevant};
 use search::Search;
 
 /// The functions that the checker reads. `get` is an alias of `read`; `put` and `set` are aliases
 /// of `write`.
-pub const FUNCTIONS: &[&str] = &["read", "write", "cas", "get", "put", "set", "append", "delete"];
+pub const FUNCTIONS: &[&str] =
+    &["read", "write", "cas", "get", "put", "set", "append", "delete", "increment"];
 
 /// The maximum number of operations that a detail lists.
 const LISTED: usize = 6;
@@ -34,26 +38,41 @@ pub fn check(history: &History<'_>, initial: &Value, limits: Limits) -> Finding 
     let keys = history.by_key(FUNCTIONS);
     for entries in &keys {
         let depends_on_timing = spans_sources(entries);
-        let checked = Register::new(entries, initial, &mut budget).and_then(|register| {
-            operation_count += register.calls.len();
-            has_observation |= register.has_observation();
-            let search = Search::new(&register, &mut budget)?;
-            let required = register.calls.iter().map(|one| one.entry.end_index() < u64::MAX);
-            let required: Vec<bool> = required.collect();
-            let Some(stuck) = search.run(&required, &mut budget)? else { return Ok(()) };
+        // The example is computed only if it will be reported.
+        let mut add_violation = |example: &dyn Fn() -> (String, Vec<usize>)| {
             count += 1;
             if anomaly.as_ref().is_none_or(|one| one.depends_on_timing && !depends_on_timing) {
-                let example = minimize::example(&register, &search, stuck, limits);
+                let (class, (detail, operations)) = ("non-linearizable", example());
                 anomaly = Some(Anomaly {
-                    class: "non-linearizable",
-                    detail: describe(register.calls[stuck].entry, &example, initial),
-                    operations: example.iter().map(|entry| entry.id).collect(),
+                    class,
+                    detail,
+                    operations,
                     depends_on_timing,
                     ..Anomaly::default()
                 });
             }
-            Ok(())
-        });
+        };
+        operation_count += entries.iter().filter(|one| is_relevant(one)).count();
+        let checked = if entries.iter().any(is_increment) {
+            has_observation |= entries.iter().any(|one| is_increment(one) && one.is_ok());
+            increments::check(entries, initial).map(|violation| {
+                violation.iter().for_each(|violation| add_violation(&|| violation.clone()));
+            })
+        } else {
+            Register::new(entries, initial, &mut budget).and_then(|register| {
+                has_observation |= register.has_observation();
+                let search = Search::new(&register, &mut budget)?;
+                let required = register.calls.iter().map(|one| one.entry.end_index() < u64::MAX);
+                let required: Vec<bool> = required.collect();
+                let Some(stuck) = search.run(&required, &mut budget)? else { return Ok(()) };
+                add_violation(&|| {
+                    let example = minimize::example(&register, &search, stuck, limits);
+                    let detail = describe(register.calls[stuck].entry, &example, initial);
+                    (detail, example.iter().map(|entry| entry.id).collect())
+                });
+                Ok(())
+            })
+        };
         problem = problem.or(checked.err());
     }
     match (anomaly, problem) {
@@ -74,7 +93,6 @@ pub fn check(history: &History<'_>, initial: &Value, limits: Limits) -> Finding 
 
 /// Describes the operation that no linearization can include, and the rest of the example.
 fn describe(stuck: Entry<'_>, example: &[Entry<'_>], initial: &Value) -> String {
-    let is_read = |entry: &Entry<'_>| matches!(entry.f.as_str(), "read" | "get");
     let value =
         |entry: &Entry<'_>| short(if is_read(entry) { &entry.output } else { entry.argument() });
     let others = example.iter().filter(|entry| entry.id != stuck.id).map(|entry| {

@@ -8,7 +8,8 @@ use squall_yaml::SingleOrMany;
 use crate::history::check_history;
 use crate::prelude::*;
 
-/// The `read`, `write`, `cas`, `append` and `delete` operations on each key are linearizable.
+/// The `read`, `write`, `cas`, `append`, `delete` and `increment` operations on each key are
+/// linearizable.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default)]
 pub struct LinearizableInvariant {

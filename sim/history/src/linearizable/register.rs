@@ -52,11 +52,7 @@ impl<'a> Register<'a> {
         let (calls, parents, children) = (Vec::new(), vec![(EMPTY, 0)], FxHashMap::default());
         let mut register = Self { calls, initial: EMPTY, parents, children };
         let mut tokenizer = Tokenizer::new(entries);
-        for entry in entries {
-            let is_read = matches!(entry.f.as_str(), "read" | "get");
-            if entry.outcome == Outcome::Failed || (is_read && !entry.is_ok()) {
-                continue;
-            }
+        for entry in entries.iter().filter(|entry| is_relevant(entry)) {
             let (observed, update) = tokenizer.parse(*entry)?;
             budget.spend(1 + observed.as_ref().map_or(0, Vec::len), register.memory_bytes())?;
             let observes = observed.map(|tokens| register.insert(&tokens));
@@ -110,6 +106,15 @@ impl<'a> Register<'a> {
     }
 }
 
+pub(super) fn is_read(entry: &Entry<'_>) -> bool {
+    matches!(entry.f.as_str(), "read" | "get")
+}
+
+/// Returns true for a successful read, or an update that may have taken effect.
+pub(super) fn is_relevant(entry: &Entry<'_>) -> bool {
+    entry.is_ok() || (entry.outcome == Outcome::Indeterminate && !is_read(entry))
+}
+
 /// The root of the trie: null, or an absent key.
 const EMPTY: State = 0;
 
@@ -131,9 +136,7 @@ enum Unit {
 
 impl<'a> Tokenizer<'a> {
     fn new(entries: &[Entry<'a>]) -> Self {
-        let is_list = |one: &Entry<'_>| {
-            matches!(one.f.as_str(), "read" | "get") && one.is_ok() && one.output.is_array()
-        };
+        let is_list = |one: &Entry<'_>| is_read(one) && one.is_ok() && one.output.is_array();
         let unit = if entries.iter().all(|entry| entry.f.as_str() != "append") {
             Unit::Value
         } else if entries.iter().any(is_list) {

@@ -12,7 +12,7 @@ pub(crate) const TINY_LIMITS: [Limits; 2] =
 
 /// Returns a successful operation. Times are both indexes and seconds.
 pub(crate) fn operation(start: u64, end: u64, f: &str, value: Value) -> Operation {
-    let is_query = matches!(f, "read" | "get" | "dequeue" | "drain");
+    let is_query = matches!(f, "read" | "get" | "dequeue" | "drain" | "increment");
     let (input, output) = if is_query { (Value::Null, value) } else { (value, Value::Null) };
     Operation {
         source: "tests".into(),

@@ -47,6 +47,31 @@ fn finds_non_linearizable_histories() {
 }
 
 #[test]
+fn increments_must_return_consecutive_values() {
+    assert_verdicts(
+        run,
+        &[
+            ("read; increment 2 at=2-5; increment 1 at=3-6; read 2", "valid"),
+            ("increment 1; increment info; increment 3", "valid"),
+            ("increment 1; increment 3; increment info", INVALID),
+            ("increment 1; increment fail; increment 3", INVALID),
+            ("increment 1; increment 2; read 1", INVALID),
+            ("increment 0", INVALID),
+            ("increment", "inconclusive"),
+            ("increment info; read 0", "inconclusive"),
+            ("write 5; increment 6", "inconclusive"),
+        ],
+    );
+    let found = anomaly(run("increment 1; increment 2 at=2-5; increment 2 at=3-6"));
+    let expected = "the increment by tests/0 at 3.000 s cannot return 2, because the increment by \
+                    tests/0 at 2.000 s returned it too";
+    assert_eq!((found.detail.as_str(), found.operations), (expected, vec![1, 2]));
+    let operations = parse("increment 42");
+    let finding = check(&History::from_operations(&operations), &json!("41"), Limits::default());
+    assert_eq!(verdict(&finding), "valid");
+}
+
+#[test]
 fn example_is_minimal_and_includes_the_write_of_a_stale_value() {
     let found = anomaly(run("write 1; read 1; write 3; write 1; write 2; read 1; write 4; read 4"));
     let expected = "the read by tests/0 at 10.000 s cannot return 1, given write 1 (6.000 s to 6.000 s), \
@@ -100,6 +125,13 @@ pub(crate) fn is_linearizable(state: &str, operations: &[&Operation]) -> bool {
             "cas" if text(&one.input[0]) == state => text(&one.input[1]),
             "write" | "delete" => text(&one.input),
             "append" => state.to_owned() + &text(&one.input),
+            "increment" => {
+                let next = (state.parse::<i64>().unwrap() + 1).to_string();
+                if one.outcome == Outcome::Ok && text(&one.output) != next {
+                    return false;
+                }
+                next
+            }
             _ => return false,
         };
         one.outcome != Outcome::Failed
@@ -125,6 +157,22 @@ fn calls(has_appends: bool) -> impl Strategy<Value = (&'static str, Value)> {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 3000, ..config() })]
+
+    #[test]
+    fn increments_agree_with_brute_force(
+        mut operations in histories(prop::sample::select(&["increment", "read"][..]).prop_map(|f| (f, Value::Null)), 7),
+        errors in prop::collection::vec(prop_oneof![6 => Just(0), 1 => -2..3_i64], 7),
+    ) {
+        // The values are those of a sequential execution, with a few errors.
+        let mut count = 0;
+        for (one, error) in operations.iter_mut().zip(errors) {
+            count += i64::from(one.f.as_str() == "increment" && one.outcome != Outcome::Failed);
+            one.output = json!(count + error);
+        }
+        let finding = check(&History::from_operations(&operations), &json!(0), Limits::default());
+        let expected = is_linearizable("0", &operations.iter().collect::<Vec<_>>());
+        prop_assert_eq!(verdict(&finding) != INVALID, expected);
+    }
 
     #[test]
     fn agrees_with_brute_force(

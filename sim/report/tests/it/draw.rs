@@ -37,7 +37,7 @@ fn line(at_us: u64, host: &str, op: &str, value: i64) -> Line {
 
 fn record(samples: Vec<RequestRecord>, lines: Vec<Line>, blames: Vec<usize>) -> RunRecord {
     let broken = Invariant {
-        name: "counter/linearizable".to_owned(),
+        name: "linearizable".to_owned(),
         passed: Some(false),
         detail: "2 increments answered 13, sent at 12.340 s and 12.341 s".to_owned(),
         metrics: BTreeMap::new(),
