@@ -66,10 +66,11 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 5s}
   - postgres/alerts: {expect: [{alert: pg_down, phase: fault, fires_within: 60s, resolves_within: 60s}]}
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   races:

@@ -66,12 +66,13 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 60s}
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   degrade: {}
   crash:
     system: {environment: {ON_DATABASE_LOSS: crash}}
-    expected: {failures: [never-restarts, 'success in "fault"']}
+    expected: {failures: [no-unexpected-exit, 'success in "fault"']}

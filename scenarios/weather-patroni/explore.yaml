@@ -114,6 +114,6 @@ variants:
     invariants:
       - postgres/one-primary
       - postgres/no-failback: {within: 60s}
-      - never-restarts: {target: 'weather*'}
       - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
       - postgres/available: {within: 130s}
+    default_properties: {no-unexpected-exit: {strict: 'weather*'}}

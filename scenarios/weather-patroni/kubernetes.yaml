@@ -53,11 +53,10 @@ phases:
     expect:
       success: 100%
 
-invariants:
-  - never-restarts: {target: 'weather-api*'}
+default_properties: {no-unexpected-exit: {strict: 'weather-api*'}}
 
 variants:
   degrade: {}
   crash:
     system: {kubernetes: [k8s/etcd.yaml, k8s/postgres.yaml, k8s/weather.yaml, k8s/crash.yaml]}
-    expected: {failures: [never-restarts]}
+    expected: {failures: [no-unexpected-exit]}

@@ -68,9 +68,10 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 45s}
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   short: {}

@@ -65,9 +65,10 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 35s}
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   two: {}
@@ -76,5 +77,4 @@ variants:
     invariants:
       - postgres/one-primary
       - postgres/no-failback: {within: 60s}
-      - never-restarts: {target: 'weather*'}
       - postgres/durable

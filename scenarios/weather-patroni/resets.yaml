@@ -80,9 +80,10 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 10s}
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   alone:

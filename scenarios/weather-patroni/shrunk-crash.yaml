@@ -1,10 +1,10 @@
-# Failed check: never-restarts
+# Failed check: no-unexpected-exit
 # Replay: squall run scenarios/weather-patroni/shrunk-crash.yaml
 
 scenario: shrunk-crash
-description: "Shrunk from both-down (crash): never-restarts fails."
+description: "Shrunk from both-down (crash): no-unexpected-exit fails."
 seed: 1
-expected: {failures: [never-restarts]}
+expected: {failures: [no-unexpected-exit]}
 
 system:
   compose: docker-compose.yml
@@ -30,5 +30,4 @@ phases:
     steps:
       - {at: 5s, kill: [pg0, pg1], for: 40s}
 
-invariants:
-  - never-restarts: {target: [weather*]}
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}

@@ -49,10 +49,11 @@ phases:
 invariants:
   - postgres/one-primary
   - postgres/no-failback: {within: 60s}
-  - never-restarts: {target: 'weather*'}
   - postgres/bounded-loss: {maximum_lag_bytes: 1048576, ttl: 30s}
   - postgres/available: {within: 1s}
   - postgres/alerts
+
+default_properties: {no-unexpected-exit: {strict: 'weather*'}}
 
 variants:
   two: {}
@@ -61,5 +62,4 @@ variants:
     invariants:
       - postgres/one-primary
       - postgres/no-failback: {within: 60s}
-      - never-restarts: {target: 'weather*'}
       - postgres/durable

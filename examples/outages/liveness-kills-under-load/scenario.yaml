@@ -29,10 +29,9 @@ phases:
     for: 25s
     expect: {success: '>= 99%'}
 
-invariants:
-  - never-restarts: {target: 'api*'}
+default_properties: {no-unexpected-exit: {strict: 'api*'}}
 
-expected: {failures: [success in "normal load again", never-restarts]}
+expected: {failures: [success in "normal load again", no-unexpected-exit]}
 
 variants:
   fixed:

@@ -19,10 +19,9 @@ phases:
     for: 20s
     expect: {success: 100%}
 
-invariants:
-  - never-restarts: {target: api}
+default_properties: {no-unexpected-exit: {strict: api}}
 
-expected: {failures: [success in "the database is back", never-restarts, no-unexpected-exit]}
+expected: {failures: [success in "the database is back", no-unexpected-exit]}
 
 variants:
   fixed:

@@ -27,7 +27,6 @@ system:
   compose: docker-compose.yml
   programs: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
 phases: [{phase: all, for: 5s}]
-invariants: [{never-restarts: {target: one}}]
 END
     "$squall" sweep race.yaml --seeds 0..40 --until-failure --shrink >sweep.txt 2>&1 || true
     shrunk=$(echo "$language"-seed-*-shrunk.yaml)

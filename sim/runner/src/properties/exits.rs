@@ -5,10 +5,10 @@
 //! status 2 on SIGTERM.
 
 use serde_json::Value;
-use squall_check::targets::{ended_us, is_among, names};
+use squall_check::targets::{ended_us, is_among, is_called, names};
 use squall_record::{Event, Pod, PropertyExample, PropertyKind, RunRecord, State, TimedEvent};
-use squall_scenario::file::DefaultProperties;
 use squall_scenario::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
+use squall_scenario::file::{DefaultProperties, Located};
 
 use super::PropertyTable;
 
@@ -28,13 +28,13 @@ const LAST_LINES: usize = 10;
 
 /// Evaluates the enabled default properties on the events until `end_us`.
 pub(crate) fn evaluate(
-    enabled: DefaultProperties,
+    enabled: &DefaultProperties,
     record: &RunRecord,
     end_us: u64,
     table: &mut PropertyTable,
 ) {
     let all = [
-        (NO_UNEXPECTED_EXIT, enabled.no_unexpected_exit),
+        (NO_UNEXPECTED_EXIT, enabled.no_unexpected_exit()),
         (NO_CRASH, enabled.no_crash),
         (NO_OOM_KILL, enabled.no_oom_kill),
     ];
@@ -44,12 +44,16 @@ pub(crate) fn evaluate(
     }
     for (index, event) in record.events.iter().enumerate() {
         if let Some(reason) = doubtful_exit(record, index).filter(|_| event.at_us <= end_us)
-            && enabled.no_unexpected_exit
+            && enabled.no_unexpected_exit()
         {
             table.entry(NO_UNEXPECTED_EXIT, PropertyKind::Default).mark_inconclusive(reason);
         }
-        let found = violation(record, index, end_us).filter(|_| event.at_us <= end_us);
-        if let Some((name, detail)) = found.filter(|(name, _)| pending.contains(name)) {
+        let strict = strict_violation(record, index, enabled.strict_exits());
+        let found = violation(record, index, end_us).into_iter().chain(strict);
+        for (name, detail) in found.filter(|_| event.at_us <= end_us) {
+            if !pending.contains(&name) {
+                continue;
+            }
             pending.retain(|other| *other != name);
             let details = last_lines(record, event);
             let example =
@@ -95,6 +99,25 @@ fn violation(record: &RunRecord, index: usize, end_us: u64) -> Option<(&'static 
         let detail = format!("{host} exits with status {status} after each restart");
         is_crash_loop(record, index, end_us).then_some((NO_UNEXPECTED_EXIT, detail))
     }
+}
+
+/// Returns the violation if an event ends a container that matches `strict`, and no step caused it.
+fn strict_violation(
+    record: &RunRecord,
+    index: usize,
+    strict: &[Located<String>],
+) -> Option<(&'static str, String)> {
+    let (before, event) = (&record.events[..index], &record.events[index]);
+    let host = &event.host;
+    let detail = match event.event {
+        Event::Unhealthy => format!("{host} was killed because its probe failed"),
+        Event::ContainerExited(status) if !was_stopped_by_step(record, before, event) => {
+            format!("{host} exited with status {status}, although no step stopped it")
+        }
+        _ => return None,
+    };
+    let is_strict = strict.iter().any(|pattern| is_called(record, host.as_str(), pattern));
+    is_strict.then_some((NO_UNEXPECTED_EXIT, detail))
 }
 
 /// Returns the non-terminating signal that a step sent to the container just before its exit.
@@ -192,17 +215,29 @@ fn crash_signal(status: i32) -> Option<&'static str> {
 
 /// Returns true if a step, the orchestrator or the OOM killer ended the container's process.
 fn was_stopped(record: &RunRecord, before: &[TimedEvent], exit: &TimedEvent) -> bool {
+    let is_kill = exit.event == Event::ContainerExited(137);
+    let mut own = since_start(before, exit).filter(|event| event.host == exit.host);
+    own.any(|own| own.event == Event::Unhealthy || (own.event == Event::OomKilled && is_kill))
+        || was_stopped_by_step(record, before, exit)
+}
+
+/// Returns true if a step or the deletion of its pod ended the container's process.
+fn was_stopped_by_step(record: &RunRecord, before: &[TimedEvent], exit: &TimedEvent) -> bool {
     let names = names(record, exit.host.as_str());
+    since_start(before, exit)
+        .any(|step| step.event.ends_processes() && is_among(&names, &step.targets))
+        || states(record, exit)
+            .any(|(at_us, pod)| at_us <= exit.at_us && pod.status.as_str() == "Terminating")
+}
+
+/// Returns the events since the last start of the container that exits, latest first.
+fn since_start<'a>(
+    before: &'a [TimedEvent],
+    exit: &'a TimedEvent,
+) -> impl Iterator<Item = &'a TimedEvent> {
     let is_start =
         |event: &TimedEvent| event.host == exit.host && event.event == Event::ContainerStarted;
-    let mut since_start = before.iter().rev().take_while(|event| !is_start(event));
-    let is_kill = exit.event == Event::ContainerExited(137);
-    since_start.any(|event| match event.event {
-        Event::Unhealthy => event.host == exit.host,
-        Event::OomKilled => event.host == exit.host && is_kill,
-        ref other => other.ends_processes() && is_among(&names, &event.targets),
-    }) || states(record, exit)
-        .any(|(at_us, pod)| at_us <= exit.at_us && pod.status.as_str() == "Terminating")
+    before.iter().rev().take_while(move |event| !is_start(event))
 }
 
 /// Returns true if the container starts again, is replaced by a new pod, or is waiting for its
@@ -261,8 +296,12 @@ mod tests {
     }
 
     fn failures(events: Vec<TimedEvent>) -> Vec<String> {
+        failures_with(&DefaultProperties::default(), events)
+    }
+
+    fn failures_with(enabled: &DefaultProperties, events: Vec<TimedEvent>) -> Vec<String> {
         let (record, mut table) = (RunRecord { events, ..record(vec![]) }, Default::default());
-        evaluate(DefaultProperties::default(), &record, 500_000_000, &mut table);
+        evaluate(enabled, &record, 500_000_000, &mut table);
         let results = table.into_results().0.into_iter();
         results.filter(|result| result.passed != Some(true)).map(|result| result.name).collect()
     }
@@ -323,6 +362,32 @@ mod tests {
             |at_s| vec![at(5, "db", Event::Killed), at(at_s, "w", Event::ContainerExited(0))];
         assert_eq!(failures(exit(6)), [NO_UNEXPECTED_EXIT]);
         assert!(failures(exit(9)).is_empty());
+    }
+
+    #[test]
+    fn strict_container_may_exit_only_when_a_step_stops_it() {
+        let text = "{no-unexpected-exit: {strict: 'api*'}, no-oom-kill: false}";
+        let strict: DefaultProperties = squall_yaml::read("x.yaml", text).unwrap();
+        let cycle = |host, status| {
+            vec![
+                at(51, host, Event::ContainerExited(status)),
+                at(52, host, Event::ContainerStarted),
+            ]
+        };
+        let after = |host, cause, exits| [vec![at(50, host, cause)], exits].concat();
+        for (events, fails) in [
+            (after("api1", Event::Killed, cycle("api1", 137)), false),
+            (after("db", Event::Killed, cycle("worker", 1)), false),
+            (after("db", Event::Killed, cycle("api1", 1)), true),
+            (after("api1", Event::Killed, [cycle("api1", 137), cycle("api1", 1)].concat()), true),
+            (after("api1", Event::Unhealthy, Vec::new()), true),
+            (after("api1", Event::OomKilled, cycle("api1", 137)), true),
+            (cycle("api1", 0), true),
+        ] {
+            assert!(!failures(events.clone()).contains(&NO_UNEXPECTED_EXIT.to_owned()));
+            let expected = Vec::from_iter(fails.then_some(NO_UNEXPECTED_EXIT));
+            assert_eq!(failures_with(&strict, events.clone()), expected, "{events:?}");
+        }
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub(super) fn finish(
             None => state.skip(format!("no log line matches `{pattern}`")),
         }
     }
-    exits::evaluate(scenario.default_properties, record, end_us, &mut reports.properties);
+    exits::evaluate(&scenario.default_properties, record, end_us, &mut reports.properties);
     let summary = &mut record.summary;
     let (mut results, unmet) = reports.properties.into_results();
     // Scenarios that do not use properties list a default property only if it fails.

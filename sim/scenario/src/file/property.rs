@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_record::PropertyKind;
-use squall_yaml::{FileProblems, InvalidValue, MergedFields};
+use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields};
 
 use super::values::{CommandLine, NonEmptyList, RawNames, all, non_default};
 use super::{ExecStep, Located};
@@ -62,12 +62,12 @@ pub enum PropertySchedule {
 }
 
 /// The properties that every run checks. Set one to `false` to turn it off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct DefaultProperties {
     /// No container exits with a non-zero status, unless it was stopped, or it is restarted after
     /// exiting within 30s of startup or 60s of a fault. Default: true.
-    pub no_unexpected_exit: bool,
+    no_unexpected_exit: Either<bool, ExitSettings>,
     /// No container dies of SIGSEGV, SIGABRT, SIGBUS, SIGILL or SIGFPE. Default: true.
     pub no_crash: bool,
     /// No process is killed for exceeding its memory limit. Default: true.
@@ -76,10 +76,34 @@ pub struct DefaultProperties {
     pub commands_succeed: bool,
 }
 
+impl DefaultProperties {
+    /// Returns true if `no-unexpected-exit` is enabled.
+    pub fn no_unexpected_exit(&self) -> bool {
+        self.no_unexpected_exit != Either::Left(false)
+    }
+
+    /// Returns the patterns of the containers that must not exit, even if they are restarted.
+    pub fn strict_exits(&self) -> &[Located<String>] {
+        match &self.no_unexpected_exit {
+            Either::Left(_) => &[],
+            Either::Right(settings) => &settings.strict.0,
+        }
+    }
+}
+
 impl Default for DefaultProperties {
     fn default() -> Self {
-        Self { no_unexpected_exit: true, no_crash: true, no_oom_kill: true, commands_succeed: true }
+        let no_unexpected_exit = Either::Left(true);
+        Self { no_unexpected_exit, no_crash: true, no_oom_kill: true, commands_succeed: true }
     }
+}
+
+/// The settings of `no-unexpected-exit`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
+struct ExitSettings {
+    /// The services or containers that may exit only when a step stops them. Any other exit fails,
+    /// even with status 0 or a restart, as does a kill by a liveness probe. Names may contain `*`.
+    strict: RawNames,
 }
 
 pub(super) type RawProperty = MergedFields<RawCondition, RawPropertyName>;
@@ -284,6 +308,16 @@ mod tests {
             assert!(text.contains(part), "{part} is missing from {text}");
         }
         assert_eq!(write(&Scenario::read("x.yaml".into(), &text).unwrap(), ""), text);
+    }
+
+    #[test]
+    fn settings_of_default_properties_survive_serialization() {
+        let text = "scenario: x\nsystem: {compose: c.yaml}\nphases: [{phase: p, for: 1s}]\n\
+                    default_properties: {no-unexpected-exit: {strict: 'api*'}}";
+        let text = write(&Scenario::read("x.yaml".into(), text).unwrap(), "");
+        let settings = Scenario::read("x.yaml".into(), &text).unwrap().default_properties;
+        assert!(settings.no_unexpected_exit());
+        assert_eq!(settings.strict_exits()[0].value, "api*");
     }
 
     #[test]

@@ -82,7 +82,7 @@ pub(super) struct RawScenario {
     /// Named checks on log lines and on the results of commands. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     properties: Vec<Located<RawProperty>>,
-    /// Turns off properties that every run checks. Default: all are on.
+    /// Configures or turns off the properties that every run checks. Default: all are on.
     #[serde(serialize_with = "changes")]
     default_properties: Option<Located<DefaultProperties>>,
 }
@@ -272,7 +272,7 @@ pub(super) fn to_raw(scenario: &Scenario) -> RawScenario {
         properties: scenario.properties.iter().map(property::to_raw).collect(),
         default_properties: non_default(
             Default::default(),
-            scenario.default_properties,
+            scenario.default_properties.clone(),
             Into::into,
         ),
     }

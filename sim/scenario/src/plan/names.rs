@@ -82,6 +82,8 @@ pub(super) fn check(
             }
         }
     }
+    let strict = scenario.default_properties.strict_exits().iter();
+    strict.filter(|name| !outline.is_target(name)).for_each(|pattern| lookup.pattern(pattern));
     for phase in &scenario.phases {
         if let Some(exec) = phase.length.workload() {
             lookup.command(&exec.target, &exec.command);

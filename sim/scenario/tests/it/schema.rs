@@ -348,9 +348,11 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
             ],
         ),
         (
-            with("phases:\n  - {phase: p, for: 1s}\ninvariants: [never-restarts]\n"),
+            with(
+                "phases:\n  - {phase: p, for: 1s}\ndefault_properties: {no-unexpected-exit: {strict: []}}\n",
+            ),
             &[
-                "8: invariants[0]: `never-restarts` needs `target` / write `never-restarts: {target: …}`",
+                "8: default_properties.no-unexpected-exit.strict: the list is empty / write at least one",
             ],
         ),
         (

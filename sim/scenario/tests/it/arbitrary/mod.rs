@@ -660,7 +660,6 @@ fn invariant(clients: &[ScenarioClient]) -> impl Strategy<Value = Invariant> + u
         Just(NoFailedRequest.into()),
         Just(NoServerError.into()),
         Just(NoEmptySuccess::default().into()),
-        vec(text(), 1..3).prop_map(|of| NeverRestarts { target: SingleOrMany(of) }.into()),
         within.clone().prop_map(|within| Recovers { within: within.into() }.into()),
         (within, fraction()).prop_map(|(within, tolerance)| {
             BalancedAfterRecovery { within: within.into(), tolerance: units::Share(tolerance) }
