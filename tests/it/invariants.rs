@@ -54,9 +54,11 @@ fn parameter((key, schema): (&String, &Value)) -> String {
     }
 }
 
-/// Returns the rows of the book's table of invariants.
-pub(crate) fn table_rows() -> Vec<String> {
-    let rows = all().into_iter().map(|(name, what, own)| {
+/// Returns the table rows of the invariants named `PREFIX/…`, or of the generic ones for `None`.
+pub(crate) fn table_rows(prefix: Option<&str>) -> Vec<String> {
+    let mut all = all();
+    all.retain(|(name, ..)| name.split_once('/').map(|(prefix, _)| prefix) == prefix);
+    let rows = all.into_iter().map(|(name, what, own)| {
         let parameters = own["properties"].as_object().into_iter().flatten();
         let parameters: Vec<String> = parameters.map(parameter).collect();
         format!("| `{name}` | {what} | {} |", parameters.join(", "))

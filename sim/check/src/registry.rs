@@ -8,7 +8,7 @@ use std::marker::PhantomData;
 
 use serde::de::{Deserialize, Deserializer, EnumAccess, IgnoredAny, VariantAccess, Visitor};
 use serde_json::{Value, json};
-use squall_yaml::{FileProblems, Located, YamlKey, YamlNode, YamlValue, suggestion};
+use squall_yaml::{FileProblems, Located, YamlKey, YamlNode, YamlValue, nearest};
 
 use crate::{Invariant, InvariantCheck};
 
@@ -100,22 +100,18 @@ impl InvariantRegistry {
         if let Some(known) = names.iter().find_map(find) {
             return (known.parse)(path, entry, problems);
         }
-        if let Some(name @ (&"no-lost-write" | &"no-repeated-write")) = names.first() {
-            let help = "use `set`, or `counter` if the system only returns a count, and give each \
-                client an `operation` such as `{f: add, value: '${id}'}`";
-            problems.add_with_help(entry.line, format!("{path}: `{name}` was removed"), help);
-            return None;
-        }
         let message = match names.first() {
             Some(name) => format!("{path}: unknown invariant `{name}`"),
             None => format!("{path}: expected the name of an invariant"),
         };
-        let known: Vec<&str> = self.0.iter().map(|known| known.name).collect();
-        problems.add_with_help(
-            entry.line,
-            message,
-            suggestion(names.first().unwrap_or(&""), &known),
-        );
+        let known = self.0.iter().map(|known| known.name);
+        let help = match names.first().and_then(|name| nearest(name, known)) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => "write one such as `recovers` or `linearizable`; see \"Invariants\" in \
+                     docs/src/scenarios.md for all"
+                .to_owned(),
+        };
+        problems.add_with_help(entry.line, message, help);
         None
     }
 }

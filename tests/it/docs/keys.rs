@@ -66,7 +66,7 @@ fn documented_scenario_keys_match_the_schema() {
     let stub = squall_stub::schema();
     let schema = schema(
         &[("stub", stub), ("run", squall_guest::schema())].into(),
-        &squall_tests::invariants(),
+        &squall_check::InvariantRegistry::default(),
     );
     let (seen, text) = (BTreeSet::new(), HEAD.to_owned());
     let mut rows = Rows { schema: schema.clone(), seen, text };

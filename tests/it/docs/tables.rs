@@ -19,10 +19,16 @@ fn assert_table(page: &str, header: &str, rows: &[String]) {
 }
 
 #[test]
-fn invariant_table_matches_the_registry() {
-    let rows = crate::invariants::table_rows();
-    assert!(rows.len() >= 15);
-    assert_table("docs/src/scenarios.md", "| name | condition | parameters |", &rows);
+fn invariant_tables_match_the_registry() {
+    for (page, prefix) in [
+        ("docs/src/scenarios.md", None),
+        ("scenarios/splitdim/README.md", Some("bank")),
+        ("scenarios/weather-patroni/README.md", Some("postgres")),
+    ] {
+        let rows = crate::invariants::table_rows(prefix);
+        assert!(!rows.is_empty());
+        assert_table(page, "| name | condition | parameters |", &rows);
+    }
 }
 
 #[cfg(debug_assertions)] // Release builds contain no injected bugs.
