@@ -122,7 +122,6 @@ pub fn pod_of(name: &str, workload: &str) -> StateChange {
         name: name.into(),
         workload: workload.into(),
         node: None,
-        address: None,
         status: "running".into(),
         ready: true,
         restarts: 0,

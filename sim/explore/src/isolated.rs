@@ -2,7 +2,7 @@
 //! affecting the parent.
 //!
 //! A child inherits everything that the parent has loaded, so it starts in milliseconds, and
-//! process-wide state cannot leak from one job to the next. [`run`] waits for one child; a
+//! process-wide state cannot leak from one job to the next. [`run_in_test`] waits for one child; a
 //! [`ChildPool`] manages several.
 //!
 //! The parent must be single-threaded: `fork` copies only the calling thread, so a lock held by
@@ -104,20 +104,8 @@ pub enum ForkError {
     System { what: &'static str, source: io::Error },
 }
 
-/// Runs `work` in a child process and waits for it.
-///
-/// # Errors
-///
-/// Returns [`ForkError`] if the child cannot be started. Failures of the child itself are reported
-/// as a [`ChildOutcome`].
-pub fn run<T>(limits: &ChildLimits, work: impl FnOnce() -> T) -> Result<ChildOutcome<T>, ForkError>
-where
-    T: Serialize + DeserializeOwned,
-{
-    wait_for_one(ChildPool::new(*limits), work)
-}
-
-/// Like [`run`], but for a process with other threads, such as a test binary. The child's output goes to the test's.
+/// Runs `work` in a child process and waits for it, in a process that may have other threads, such as a test binary.
+/// The child's output goes to the test's.
 ///
 /// A lock that another thread holds at the moment of the fork stays locked in the child forever. Any lock can be affected:
 /// SQLite's allocator while another test validates an init script, a `LazyLock` that is being initialized, or the one
@@ -147,16 +135,7 @@ where
         first_deadlock.get_or_insert_with(Instant::now);
     }
     // The engine's watchdog reports which host blocks.
-    wait_for_one(ChildPool::in_test(*limits), work)
-}
-
-fn wait_for_one<T>(
-    mut pool: ChildPool<(), T>,
-    work: impl FnOnce() -> T,
-) -> Result<ChildOutcome<T>, ForkError>
-where
-    T: Serialize + DeserializeOwned,
-{
+    let mut pool = ChildPool::in_test(*limits);
     pool.start((), work)?;
     loop {
         if let PoolEvent::Ended((), ended) = pool.wait(None, None)? {

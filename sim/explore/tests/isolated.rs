@@ -7,8 +7,10 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, getpid, kill_process};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use squall_explore::isolated::{
-    ChildFailure, ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent, run,
+    ChildFailure, ChildLimits, ChildOutcome, ChildPool, ForkError, PoolEvent,
 };
 
 /// Limits far above what any terminating job in these tests needs.
@@ -46,6 +48,20 @@ fn main() {
         } else if wanted.is_empty() || wanted.iter().any(|part| name.contains(*part)) {
             test();
             println!("{name}: ok");
+        }
+    }
+}
+
+/// Runs `work` in a pool of its own and waits for it.
+fn run<T: Serialize + DeserializeOwned>(
+    limits: &ChildLimits,
+    work: impl FnOnce() -> T,
+) -> Result<ChildOutcome<T>, ForkError> {
+    let mut pool = ChildPool::new(*limits);
+    pool.start((), work)?;
+    loop {
+        if let PoolEvent::Ended((), ended) = pool.wait(None, None)? {
+            return Ok(ended);
         }
     }
 }

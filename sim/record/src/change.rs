@@ -35,8 +35,6 @@ pub struct Pod {
     /// The pod's node, or `None` under Compose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Name>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub address: Option<Name>,
     /// The STATUS column: `Pending`, `Init:0/1`, `Running`, `Terminating`, `CrashLoopBackOff`.
     pub status: Name,
     /// Whether the pod is ready for traffic.

@@ -186,12 +186,10 @@ impl DockerContainer {
     /// Returns the container's `docker ps` status as an entry for the run record.
     pub(crate) fn pod(&self) -> Pod {
         let (phase, health) = (self.phase, self.health);
-        let address = self.addresses().next();
         Pod {
             name: Name::from(self.name.as_str()),
             workload: Name::from(self.service.as_str()),
             node: None,
-            address: address.map(|address| address.to_string().into()),
             status: squall_compose::daemon::status(phase, health).into(),
             ready: phase == ContainerPhase::Running
                 && matches!(health, None | Some(ContainerHealth::Healthy)),

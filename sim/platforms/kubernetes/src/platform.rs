@@ -25,7 +25,7 @@ use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::packets;
 use squall_platform_common::path::ClientPath;
 use squall_platform_common::{ClientView, LABEL, RealPlatform, RunOwner, RunStart, RunningClient};
-use squall_record::{Event, Name};
+use squall_record::Event;
 use squall_runner::journal::Journal;
 use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
@@ -102,8 +102,6 @@ struct State {
     /// The pod behind each forwarded port.
     forwarded: BTreeMap<u16, NodeId>,
     faults: PodFaults,
-    /// The ready endpoints of each service.
-    slices: BTreeMap<Name, Vec<Name>>,
     /// Ids of the containers whose logs are being followed.
     followed_logs: BTreeSet<String>,
     /// Uids of the Kubernetes events that have been recorded.
@@ -157,7 +155,7 @@ impl ClusterPlatform {
             state: Mutex::default(),
         }));
         for namespace in namespaces {
-            for kind in ["pods", "endpointslices", "events"] {
+            for kind in ["pods", "events"] {
                 tokio::spawn(real.clone().watch_objects(kind, namespace.clone()));
             }
         }

@@ -155,7 +155,6 @@ impl ClusterPod {
             name: Name::from(self.name.as_str()),
             workload: Name::from(self.workload.as_str()),
             node: self.node.as_deref().map(Name::from),
-            address: self.address.map(|address| address.to_string().into()),
             status: Name::from(self.status.as_str()),
             ready: self.is_ready() && !self.is_terminating,
             restarts: self.containers.iter().map(|one| one.restarts).sum(),

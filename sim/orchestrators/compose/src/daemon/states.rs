@@ -38,7 +38,6 @@ fn pod(member: &SupervisedContainer) -> Pod {
         name: Name::from(container.name.as_str()),
         workload: Name::from(container.service.name.as_str()),
         node: None,
-        address: member.is_up().then(|| container.address.to_string().into()),
         status: status(member.phase, member.health).into(),
         ready: member.phase == ContainerPhase::Running
             && matches!(member.health, None | Some(ContainerHealth::Healthy)),

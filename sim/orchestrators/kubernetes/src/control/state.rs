@@ -238,7 +238,6 @@ impl KubeState {
                 name: self.shown(pod).into(),
                 workload: self.owners[pod.owner].shown.as_str().into(),
                 node: pod.node.map(|node| self.nodes[node].name.as_str().into()),
-                address: pod.address.map(|address| address.to_string().into()),
                 status: pod.status_column().into(),
                 ready: pod.ready.is_some() && !pod.terminating(),
                 restarts: pod.restarts(),

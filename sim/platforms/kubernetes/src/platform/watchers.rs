@@ -1,9 +1,8 @@
-//! Watches pods, EndpointSlices and events, and appends them to the run record.
+//! Watches pods and events, and appends them to the run record.
 
-use itertools::Itertools;
 use serde_json::Value;
 use squall_platform_common::split_timestamp;
-use squall_record::{Event, Name, State as Seen};
+use squall_record::{Event, State as Seen};
 use squall_runner::platform::Platform;
 
 use super::{ClusterPlatform, State};
@@ -14,7 +13,6 @@ impl ClusterPlatform {
         let what = format!("{kind} --namespace {namespace}");
         let on_event = |object: &Value, is_gone| match kind {
             "pods" => self.on_pod(object, is_gone),
-            "endpointslices" => self.on_endpoint_slice(object, is_gone),
             _ => self.on_cluster_event(object),
         };
         self.system().kubectl.watch(&what, on_event).await;
@@ -98,25 +96,6 @@ impl ClusterPlatform {
             if let Some((at, text)) = split_timestamp(&line) {
                 self.0.journal.record_line(at.saturating_sub(self.0.began.1), &host, text);
             }
-        }
-    }
-
-    /// Handles a change in a service's ready endpoints. An EndpointSlice holds up to 100 endpoints,
-    /// so each service is assumed to have a single slice.
-    fn on_endpoint_slice(&self, slice: &Value, is_gone: bool) {
-        let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-        let service = slice["metadata"]["labels"]["kubernetes.io/service-name"].as_str();
-        let service = Name::from(service.unwrap_or_default());
-        let ready = list(&slice["endpoints"]).into_iter();
-        let ready = ready.filter(|one| !is_gone && one["conditions"]["ready"] != false);
-        let addresses: Vec<Value> = ready.flat_map(|one| list(&one["addresses"])).collect();
-        let ports = list(&slice["ports"]);
-        let ready = addresses.iter().cartesian_product(&ports).filter_map(|(address, port)| {
-            Some(Name::from(format!("{}:{}", address.as_str()?, port["port"])))
-        });
-        let ready: Vec<Name> = ready.sorted().collect();
-        if self.lock().slices.insert(service.clone(), ready.clone()) != Some(ready.clone()) {
-            self.0.journal.record_state(self.now(), Seen::Endpoints { service, ready });
         }
     }
 
