@@ -91,7 +91,8 @@ fn services_do_not_depend_on_simulator_or_other_services() {
 fn simulator_crates_import_only_their_allowed_dependencies() {
     let allowed: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("squall-fault", &[] as &[&str]),
-        ("squall-image", &[]),
+        ("squall-subprocess", &[]),
+        ("squall-image", &["squall-subprocess"]),
         ("squall-tracer", &[]),
         ("squall-unsupported", &[]),
         ("squall-record", &[]),
@@ -126,7 +127,14 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ),
         (
             "squall-kubernetes",
-            &["squall-container", "squall-fault", "squall-host", "squall-record", "squall-yaml"],
+            &[
+                "squall-container",
+                "squall-fault",
+                "squall-host",
+                "squall-record",
+                "squall-subprocess",
+                "squall-yaml",
+            ],
         ),
         ("squall-chaos", &["squall-fault", "squall-host", "squall-yaml"]),
         ("squall-check", &["squall-history", "squall-record", "squall-units", "squall-yaml"]),
@@ -194,6 +202,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
+                "squall-subprocess",
             ],
         ),
         (
@@ -210,6 +219,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
+                "squall-subprocess",
             ],
         ),
         (
@@ -225,6 +235,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
+                "squall-subprocess",
                 "squall-yaml",
             ],
         ),
@@ -256,6 +267,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
                 "squall-record",
                 "squall-runner",
                 "squall-scenario",
+                "squall-subprocess",
                 "squall-testbed",
                 "squall-view",
             ],

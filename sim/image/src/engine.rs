@@ -6,14 +6,14 @@ use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Deserialize;
+use squall_subprocess::{Subprocess, SubprocessOutput};
 
 use crate::ImageError;
 use crate::name::is_digest;
-use crate::subprocess::run;
 
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 const CONFIG_TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,13 +61,13 @@ impl Engine {
         if ["no such image", "image not known"].iter().any(|error| errors.contains(error)) {
             return Ok(None);
         }
-        let ended = ended.check(&command)?;
+        let text = ended.into_text()?;
         let failed = |reason| ImageError::Program {
             command: format!("{} image inspect {name}", self.name()),
             reason: format!("cannot parse its output: {reason}"),
         };
         let image: EngineImage =
-            serde_json::from_str(&ended.stdout).map_err(|error| failed(error.to_string()))?;
+            serde_json::from_str(&text).map_err(|error| failed(error.to_string()))?;
         if !is_digest(&image.digest()) {
             return Err(failed(format!("{:?} is not a digest", image.id)));
         }
@@ -78,7 +78,11 @@ impl Engine {
     /// engine accepts the `Id` that it reports.
     pub(crate) fn save(&self, name: &str, archive: &File) -> Result<(), ImageError> {
         let mut command = self.command(&["save", name]);
-        run(&mut command, Some(archive), SAVE_TIMEOUT)?.check(&command).map(drop)
+        let archive = archive.try_clone().map_err(|error| ImageError::Program {
+            command: format!("{} save {name}", self.name()),
+            reason: error.to_string(),
+        })?;
+        Ok(run(&mut command, Some(archive), SAVE_TIMEOUT)?.into_text().map(drop)?)
     }
 
     /// Pulls an image. On a terminal, the engine draws its own progress bars.
@@ -86,7 +90,7 @@ impl Engine {
         let mut command = self.command(&["pull", "--platform", platform, name]);
         let terminal = io::stderr().as_fd().try_clone_to_owned().ok().map(File::from);
         let terminal = terminal.filter(File::is_terminal);
-        run(&mut command, terminal.as_ref(), PULL_TIMEOUT)?.check(&command).map(drop)
+        Ok(run(&mut command, terminal, PULL_TIMEOUT)?.into_text().map(drop)?)
     }
 
     pub(crate) fn build(
@@ -98,7 +102,7 @@ impl Engine {
     ) -> Result<(), ImageError> {
         let mut command = self.compose_project(files, project, env)?;
         command.args(["build", service]);
-        run(&mut command, None, BUILD_TIMEOUT)?.check(&command).map(drop)
+        Ok(run(&mut command, None, BUILD_TIMEOUT)?.into_text().map(drop)?)
     }
 
     /// Returns the Compose files as a build reads them: merged and interpolated.
@@ -110,7 +114,7 @@ impl Engine {
     ) -> Result<String, ImageError> {
         let mut command = self.compose_project(files, project, env)?;
         command.arg("config");
-        Ok(run(&mut command, None, CONFIG_TIMEOUT)?.check(&command)?.stdout)
+        Ok(run(&mut command, None, CONFIG_TIMEOUT)?.into_text()?)
     }
 
     /// Returns a Compose command for all services of a project, with only the variables in `env`.
@@ -155,6 +159,19 @@ impl Engine {
         command.args(args);
         command
     }
+}
+
+/// Runs a command to completion. Its stdout goes to `output` if given, and is captured otherwise.
+fn run(
+    command: &mut Command,
+    output: Option<File>,
+    timeout: Duration,
+) -> Result<SubprocessOutput, ImageError> {
+    let process = match output {
+        Some(file) => Subprocess::spawn_with(command, Stdio::null(), file.into()),
+        None => Subprocess::spawn(command, ""),
+    };
+    Ok(process?.wait(Some(timeout))?)
 }
 
 impl EngineImage {

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
+use squall_subprocess::SubprocessError;
+
 use crate::ARCHITECTURE;
 
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +27,12 @@ pub enum ImageError {
     /// An I/O error on the store or on an archive that the user specified.
     #[error("{}: {reason}", path.display())]
     File { path: PathBuf, reason: io::Error },
+}
+
+impl From<SubprocessError> for ImageError {
+    fn from(SubprocessError { command, reason }: SubprocessError) -> Self {
+        Self::Program { command, reason }
+    }
 }
 
 /// An invalid part of an archive. [`ImageError::InvalidArchive`] adds the image name.

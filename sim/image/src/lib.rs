@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `finder` | the lookup order for images, and pulls |
 //! | `name` | normalization of names such as `redis:7` |
-//! | `engine`, `subprocess` | the Docker or Podman CLI, and subprocesses with a timeout |
+//! | `engine` | the Docker or Podman CLI |
 //! | `registry` | downloading an image without an engine (feature `registry`) |
 //! | `archive`, `compression`, `catalogue` | reading `docker save` archives and OCI layouts, and listing their images |
 //! | `unpack`, `layer`, `tree`, `budget` | applying layers, size limits, and sharing files between images |
@@ -31,8 +31,6 @@ mod name;
 mod registry;
 mod safe_open;
 mod store;
-mod subprocess;
-mod sys;
 mod tree;
 mod unpack;
 

@@ -16,7 +16,6 @@
 //! | `job` | creates, renews and deletes the Job; `squall clean` |
 //! | `manifest` | the Job's manifest, including the workers' privileges |
 //! | `status` | interprets the status of the pods |
-//! | `kubectl` | runs `kubectl` without blocking |
 //! | `payload` | the archive with the executable, the project and the images |
 //! | `file_list` | selects the files of the payload |
 //! | `image_table` | repeats the client's image lookups on a worker |
@@ -30,7 +29,6 @@ mod file_list;
 mod image_table;
 mod job;
 mod journal;
-mod kubectl;
 mod ledger;
 mod manifest;
 mod payload;
@@ -45,12 +43,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_explore::isolated::ChildLimits;
+use squall_subprocess::kubectl::Kubectl;
 use squall_testbed::Frontend;
 
 use crate::SweepScenario;
 use job::SweepJob;
 use journal::Journal;
-use kubectl::Kubectl;
 use manifest::WorkerSpec;
 use payload::Payload;
 

@@ -9,8 +9,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::Deserialize;
-
-use crate::subprocess::run_with_input;
+use squall_subprocess::Subprocess;
 
 /// The key under which Docker stores the credentials for Docker Hub.
 const HUB_SERVER: &str = "https://index.docker.io/v1/";
@@ -78,12 +77,13 @@ fn entry<'a, T>(entries: &'a BTreeMap<String, T>, registry: &str) -> Option<&'a 
 fn run_helper(helper: &str, registry: &str) -> Result<Option<Credentials>, String> {
     let program = format!("docker-credential-{helper}");
     let server = if registry == "docker.io" { HUB_SERVER } else { registry };
-    let output = run_with_input(Command::new(&program).arg("get"), server, None, HELPER_TIMEOUT);
-    let output = output.map_err(|error| error.to_string())?;
-    if !output.status.success() && output.stdout.contains("credentials not found") {
+    let process = Subprocess::spawn(Command::new(&program).arg("get"), server)?;
+    let output = process.wait(Some(HELPER_TIMEOUT))?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    if !output.status.success() && stdout.contains("credentials not found") {
         return Ok(None);
     }
-    let parsed = serde_json::from_str(&output.stdout).ok().filter(|_| output.status.success());
+    let parsed = serde_json::from_str(&stdout).ok().filter(|_| output.status.success());
     let HelperOutput { username, secret } =
         parsed.ok_or_else(|| format!("`{program} get` returned no credentials"))?;
     Ok(match username.as_str() {

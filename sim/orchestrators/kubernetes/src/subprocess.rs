@@ -1,20 +1,17 @@
 //! Runs the installed programs that render manifests, with limits and a minimal environment.
 
-use std::fs::File;
-use std::io::{self, Read, Seek};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use squall_subprocess::{Subprocess, SubprocessOutput};
 
 /// Maximum time for one rendering.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum size of the rendered manifests.
-const OUTPUT_MAX_BYTES: u64 = 16 << 20;
+const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// Maximum length of the program's error output in a message, in characters.
 const ERROR_CHARS_MAX: usize = 2_000;
@@ -60,66 +57,23 @@ fn output_within(
     directory: &Path,
     timeout: Duration,
 ) -> Result<String, String> {
-    let run = || {
-        // Unlike pipes, files need no concurrent reader.
-        let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
-        // The shims of version managers need these.
-        let inherited = ["HOME", "PATH"].map(|name| Some((name, std::env::var_os(name)?)));
-        let mut child = Command::new("/bin/sh")
-            .args(["-c", WITH_LIMITS])
-            .arg(program)
-            .args(args)
-            .current_dir(directory)
-            .env_clear()
-            .envs(inherited.into_iter().flatten())
-            .envs(ENVIRONMENT)
-            .stdin(Stdio::null())
-            .stdout(stdout.try_clone()?)
-            .stderr(stderr.try_clone()?)
-            .spawn()?;
-        let status = wait(&mut child, timeout);
-        if !matches!(status, Ok(Some(_))) {
-            child.kill()?;
-            child.wait()?;
-        }
-        io::Result::Ok((status?, contents(stdout)?, contents(stderr)?))
-    };
-    let (status, stdout, stderr) = run().map_err(|error| error.to_string())?;
-    let status = status.ok_or_else(|| format!("timed out after {} s", timeout.as_secs()))?;
-    if stdout.len() as u64 > OUTPUT_MAX_BYTES {
+    // The shims of version managers need these.
+    let inherited = ["HOME", "PATH"].map(|name| Some((name, std::env::var_os(name)?)));
+    let mut command = Command::new("/bin/sh");
+    command.args(["-c", WITH_LIMITS]).arg(program).args(args).current_dir(directory);
+    command.env_clear().envs(inherited.into_iter().flatten()).envs(ENVIRONMENT);
+    let output = Subprocess::spawn(&mut command, "").and_then(|it| it.wait(Some(timeout)));
+    let SubprocessOutput { status, stdout, stderr, .. } = output.map_err(|error| error.reason)?;
+    if stdout.len() > OUTPUT_MAX_BYTES {
         return Err(format!("the output exceeds the limit of {OUTPUT_MAX_BYTES} bytes"));
     }
     if !status.success() {
-        let stderr = String::from_utf8_lossy(&stderr);
         // Warnings precede the error.
         let error = stderr.find("Error: ").map_or(&*stderr, |start| &stderr[start + 7..]).trim();
         let error: String = error.chars().take(ERROR_CHARS_MAX).collect();
         return Err(if error.is_empty() { status.to_string() } else { error });
     }
     String::from_utf8(stdout).map_err(|_| "the output is not UTF-8".to_owned())
-}
-
-/// Returns the child's exit status, or `None` after the timeout.
-fn wait(child: &mut Child, timeout: Duration) -> io::Result<Option<ExitStatus>> {
-    let deadline = Instant::now() + timeout;
-    let process = pidfd_open(Pid::from_child(child), PidfdFlags::empty())?;
-    loop {
-        let remaining = deadline.saturating_duration_since(Instant::now());
-        let remaining = Timespec::try_from(remaining).map_err(io::Error::other)?;
-        match poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&remaining)) {
-            Ok(0) => return Ok(None),
-            Ok(_) => return child.wait().map(Some),
-            Err(rustix::io::Errno::INTR) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-}
-
-fn contents(mut file: File) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    file.rewind()?;
-    file.take(OUTPUT_MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    Ok(bytes)
 }
 
 #[cfg(test)]

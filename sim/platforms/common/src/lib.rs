@@ -15,7 +15,6 @@
 //! | [`shape`] | delay, rate limits and reordering with `tc` |
 //! | [`stress`] | busy loops in a container |
 //! | [`needs`] | the tools and kernel features that faults require |
-//! | [`tool`] | runs local commands |
 //! | `busy` | discounts failures on an overloaded machine |
 //!
 //! Out of scope: anything that only one platform needs.
@@ -36,7 +35,6 @@ pub mod path;
 pub mod run;
 pub mod shape;
 pub mod stress;
-pub mod tool;
 
 pub use clients::{ClientView, RunningClient};
 pub use logs::split_timestamp;

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-use crate::tool;
-
 /// Runs a command with the given stdin in a container's network namespace on a remote machine.
 /// Returns its stdout, or a user-facing error message.
 pub type RemoteShell =
@@ -26,7 +24,8 @@ impl ContainerNetwork {
         match self {
             Self::Local(pid) => {
                 let network = format!("--net={}", path(*pid)?);
-                tool::run_async("nsenter", &[&[network.as_str()], command].concat(), input).await
+                let words = [&["nsenter", &network], command].concat();
+                Ok(squall_subprocess::run_async(&words, input).await?)
             }
             Self::Remote(shell) => shell(command, input).await,
         }

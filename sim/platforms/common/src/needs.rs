@@ -1,13 +1,11 @@
 //! Checks for the privileges, tools and kernel features that network faults on containers require.
 
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::process::{Command, Stdio};
 
 use squall_fault::LinkFault;
 use squall_fault::link::PacketLoss;
 
 use crate::namespace::RemoteShell;
-use crate::tool;
 
 /// The capability that a network fault requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,11 +115,8 @@ const UNSHARED: [&str; 2] = ["unshare", "--net"];
 
 /// Returns a user-facing message if the kernel lacks a module.
 fn missing_module((module, needs_it): &(&str, &str)) -> Option<String> {
-    let mut command = Command::new(UNSHARED[0]);
-    command.arg(UNSHARED[1]).args(needs_it.split(' '));
-    command.stdout(Stdio::null()).stderr(Stdio::null());
-    let is_there = command.status().is_ok_and(|status| status.success());
-    (!is_there).then(|| no_module(module))
+    let words = Vec::from_iter(UNSHARED.into_iter().chain(needs_it.split(' ')));
+    squall_subprocess::run(&words, "").is_err().then(|| no_module(module))
 }
 
 fn no_module(module: &str) -> String {
@@ -149,7 +144,8 @@ fn cannot_reset() -> Option<String> {
         let address = listener.local_addr().map_err(message)?;
         let _connected = TcpStream::connect(address).map_err(message)?;
         let which = format!("dport = :{}", address.port());
-        tool::run("ss", &["--kill", "--tcp", "--no-header", &which], "")
+        squall_subprocess::run(&["ss", "--kill", "--tcp", "--no-header", &which], "")
+            .map_err(String::from)
     };
     match reset() {
         Ok(closed) if !closed.trim().is_empty() => None,

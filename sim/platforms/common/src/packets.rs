@@ -12,7 +12,6 @@ use squall_fault::Link;
 use squall_fault::link::PacketLoss;
 
 use crate::namespace::ContainerNetwork;
-use crate::tool;
 
 /// The link faults for packets to and from a container.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -144,7 +143,7 @@ async fn nft(network: &ContainerNetwork, script: &str) -> Result<(), String> {
 }
 
 fn nft_here(script: &str) -> Result<(), String> {
-    tool::run("nft", &["-f", "-"], script).map(drop)
+    Ok(squall_subprocess::run(&["nft", "-f", "-"], script).map(drop)?)
 }
 
 #[cfg(test)]

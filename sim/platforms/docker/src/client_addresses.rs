@@ -14,7 +14,6 @@ use squall_host::launch::BoxError;
 
 use crate::containers::{DockerContainer, PROJECT};
 use crate::preflight;
-use squall_platform_common::tool;
 
 /// Assigns an address to each client on each Docker network, and returns the ids of those networks.
 /// The error is a user-facing message.
@@ -53,6 +52,6 @@ pub(crate) async fn assign<'a>(
         }
         seats.insert(network.clone());
     }
-    tool::run_async("ip", &["-batch", "-"], &commands).await?;
+    squall_subprocess::run_async(&["ip", "-batch", "-"], &commands).await?;
     Ok(seats)
 }

@@ -11,8 +11,6 @@ use std::path::Path;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::io::Errno;
 
-use squall_platform_common::tool;
-
 /// Capacity of a disk in bytes. The backing file is sparse.
 const SIZE_BYTES: u64 = 4 << 30;
 
@@ -32,13 +30,14 @@ impl LoopDisk {
         let made = File::create_new(file).and_then(|made| made.set_len(SIZE_BYTES));
         made.map_err(|error| format!("{}: {error}", file.display()))?;
         let file = file.display().to_string();
-        tool::run("mkfs.ext4", &["-q", "-m0", &file], "")?;
+        squall_subprocess::run(&["mkfs.ext4", "-q", "-m0", &file], "")?;
         // Databases refuse to initialize a directory that is not empty.
-        tool::run("debugfs", &["-w", "-R", "rmdir lost+found", &file], "")?;
-        let device = tool::run("losetup", &["--find", "--show", &file], "")?.trim().to_owned();
+        squall_subprocess::run(&["debugfs", "-w", "-R", "rmdir lost+found", &file], "")?;
+        let device =
+            squall_subprocess::run(&["losetup", "--find", "--show", &file], "")?.trim().to_owned();
         let open = File::open(&device).map_err(|error| format!("{device}: {error}"));
         // The device is open, so the kernel defers the detach until its last user closes it.
-        tool::run("losetup", &["--detach", &device], "")?;
+        squall_subprocess::run(&["losetup", "--detach", &device], "")?;
         Ok(Self { _open: open?, device })
     }
 }

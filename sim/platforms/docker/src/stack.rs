@@ -12,8 +12,9 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::Command;
 use std::sync::Arc;
 
 use bollard::Docker;
@@ -25,7 +26,7 @@ use squall_container::FileSource;
 use squall_platform_common::{LABEL, RunOwner};
 use squall_scenario::file::SystemManifests;
 use squall_scenario::{Scenario, ScenarioPlan};
-use tokio::process::Command;
+use squall_subprocess::Subprocess;
 
 use crate::clean::COMPOSE;
 use crate::containers::is_gone;
@@ -63,7 +64,7 @@ pub enum StackError {
     )]
     NoCompose,
     /// A Compose command failed.
-    #[error("`{command}` failed{}", output_suffix(.output))]
+    #[error("`{command}` failed: {output}")]
     CommandFailed { command: String, output: String },
     #[error("{}", path.display())]
     File { path: PathBuf, source: io::Error },
@@ -104,13 +105,6 @@ impl StackError {
     fn for_path(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         |source| Self::File { path, source }
-    }
-}
-
-fn output_suffix(output: &str) -> String {
-    match output.trim() {
-        "" => String::new(),
-        output => format!(": {output}"),
     }
 }
 
@@ -390,21 +384,16 @@ impl ComposeStack {
 
     /// Runs a Compose command to completion and returns its stdout.
     async fn run(&self, mut command: Command, what: &str) -> Result<String, StackError> {
-        let ended = command.stdin(Stdio::null()).output().await;
-        let output = ended.map_err(StackError::for_path(self.program[0]))?;
-        if output.status.success() {
-            Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-        } else {
-            Err(StackError::CommandFailed {
-                command: format!("{} {what}", self.program.join(" ")),
-                output: last_lines(&String::from_utf8_lossy(&output.stderr)),
-            })
-        }
+        let text = async { Subprocess::spawn(&mut command, "")?.wait_async().await?.into_text() };
+        text.await.map_err(|error| StackError::CommandFailed {
+            command: format!("{} {what}", self.program.join(" ")),
+            output: error.reason,
+        })
     }
 
     fn compose(&self) -> Command {
         let mut command = Command::new(self.program[0]);
-        command.args(&self.program[1..]).kill_on_drop(true);
+        command.args(&self.program[1..]);
         command.env_clear().envs(files::inherited_environment());
         // Use a separate process group, so that Ctrl-C in the terminal does not reach Compose.
         command.process_group(0);
@@ -419,21 +408,9 @@ impl Drop for ComposeStack {
     }
 }
 
-/// Number of trailing stderr lines included in a Compose error.
-const LINES_MAX: usize = 12;
-
-fn last_lines(text: &str) -> String {
-    let lines = text.lines().map(str::trim_end);
-    let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    lines[lines.len().saturating_sub(LINES_MAX)..].join("\n")
-}
-
 async fn program() -> Result<Vec<&'static str>, StackError> {
     for program in [vec!["docker", "compose"], vec!["docker-compose"]] {
-        let mut command = Command::new(program[0]);
-        command.args(&program[1..]).arg("version").stdin(Stdio::null());
-        command.stdout(Stdio::null()).stderr(Stdio::null());
-        if command.status().await.is_ok_and(|status| status.success()) {
+        if squall_subprocess::run_async(&[&program[..], &["version"]].concat(), "").await.is_ok() {
             return Ok(program);
         }
     }

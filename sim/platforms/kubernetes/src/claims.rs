@@ -7,8 +7,8 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 use squall_platform_common::{LABEL, RunOwner};
+use squall_subprocess::kubectl::Kubectl;
 
-use crate::kubectl::Kubectl;
 use crate::objects::create;
 use crate::processes;
 

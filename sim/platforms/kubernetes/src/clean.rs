@@ -12,10 +12,10 @@ use std::time::{Duration, SystemTime};
 use itertools::Itertools;
 use serde_json::Value;
 use squall_platform_common::{CleanupReport, LABEL, RunOwner};
+use squall_subprocess::kubectl::Kubectl;
 use tokio::time::sleep;
 
 use crate::ClusterContext;
-use crate::kubectl::Kubectl;
 use crate::power;
 use crate::run::{self, Error};
 

@@ -1,8 +1,6 @@
 //! Selects the kubectl context, and guards against using a shared cluster by accident.
 
-use std::process::Command;
-
-use crate::kubectl::Kubectl;
+use squall_subprocess::kubectl::Kubectl;
 
 /// Context name prefixes of disposable local clusters: kind, k3d, minikube and any named after
 /// Squall.
@@ -37,7 +35,7 @@ impl ClusterContext {
     }
 
     pub(crate) fn kubectl(&self) -> Kubectl {
-        Kubectl { context: self.0.clone() }
+        Kubectl::new(&self.0)
     }
 }
 
@@ -46,16 +44,11 @@ fn is_local(context: &str) -> bool {
 }
 
 fn current() -> Result<String, String> {
-    let missing = |error| format!("kubectl: {error}; Squall needs it to access a cluster");
-    let asked = Command::new("kubectl").args(["config", "current-context"]).output();
-    let asked = asked.map_err(missing)?;
-    let name = String::from_utf8_lossy(&asked.stdout).trim().to_owned();
-    if name.is_empty() {
-        return Err("kubectl has no current context: create a cluster, for example with `kind create cluster`, or select one with \
-                    `--context`"
-            .to_owned());
-    }
-    Ok(name)
+    Kubectl::current_context()?.ok_or_else(|| {
+        "kubectl has no current context: create a cluster, for example with `kind create cluster`, or select one with \
+         `--context`"
+            .to_owned()
+    })
 }
 
 #[cfg(test)]

@@ -4,10 +4,6 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::Stdio;
-
-use squall_platform_common::tool;
-use tokio::process::Command;
 
 /// A script that imports an image into containerd, unless it already has the same image under that
 /// name.
@@ -33,9 +29,10 @@ pub(crate) async fn build(name: &str, dockerfile: &str) -> Result<(), String> {
     if succeeds(&["docker", "image", "inspect", name]).await {
         return Ok(());
     }
-    let built = tool::run_async("docker", &["build", "--tag", name, "-"], dockerfile).await;
-    built.map(drop).map_err(|output| {
-        let why = output.lines().last().unwrap_or_default();
+    let built =
+        squall_subprocess::run_async(&["docker", "build", "--tag", name, "-"], dockerfile).await;
+    built.map(drop).map_err(|error| {
+        let why = error.reason.lines().last().unwrap_or_default();
         format!("cannot build the image {name}: {why}")
     })
 }
@@ -78,10 +75,7 @@ fn runtime_socket(command: &str) -> Option<String> {
 }
 
 async fn succeeds(command: &[&str]) -> bool {
-    let mut running = Command::new(command[0]);
-    running.args(&command[1..]).kill_on_drop(true);
-    running.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    running.status().await.is_ok_and(|status| status.success())
+    squall_subprocess::run_async(command, "").await.is_ok()
 }
 
 #[cfg(test)]

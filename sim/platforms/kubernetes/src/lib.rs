@@ -9,7 +9,7 @@
 //! | [`run()`] | one run, including setup and teardown |
 //! | `preflight` | rejects unsupported steps before anything starts |
 //! | `context` | selects the cluster |
-//! | `kubectl` | runs `kubectl` |
+//! | `pod_shell` | runs commands in a container |
 //! | `objects` | adapts the manifests: labels and namespaces |
 //! | `images` | loads local Docker images into the nodes |
 //! | `claims` | provisions volumes if the cluster cannot |
@@ -32,11 +32,11 @@ pub mod clean;
 mod context;
 mod forward;
 mod images;
-mod kubectl;
 mod links;
 mod nodes;
 mod objects;
 mod platform;
+mod pod_shell;
 mod pods;
 mod power;
 mod preflight;

@@ -15,8 +15,8 @@ use squall_platform_common::network::{AppliedNetworkFaults, NetworkFaults, Netwo
 use squall_platform_common::path::PathState;
 use squall_platform_common::stress::AppliedStress;
 
-use crate::kubectl::PodShell;
 use crate::platform::ClusterSystem;
+use crate::pod_shell::PodShell;
 use crate::pods::ClusterPod;
 
 /// The desired faults of all pods.

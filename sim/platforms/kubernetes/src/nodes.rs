@@ -13,10 +13,11 @@ use serde_json::{Value, json};
 use squall_platform_common::namespace::{ContainerNetwork, RemoteShell};
 use squall_platform_common::needs::NetworkRequirement;
 use squall_platform_common::{LABEL, RunOwner};
+use squall_subprocess::kubectl::Kubectl;
 
 use crate::images;
-use crate::kubectl::{Kubectl, PodShell};
 use crate::objects::{DRY_RUN, create};
+use crate::pod_shell::PodShell;
 use crate::pods::{ClusterPod, PodContainer};
 use crate::processes;
 

@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use squall_host::Diagnostic;
 use squall_kubernetes::{KubePlan, SourceObject};
 use squall_platform_common::{LABEL, RunOwner};
-
-use crate::kubectl::Kubectl;
+use squall_subprocess::kubectl::Kubectl;
 
 /// Kinds that are not namespaced.
 pub(crate) const CLUSTER_WIDE: [&str; 7] = [

@@ -31,11 +31,11 @@ use squall_runner::platform::{
     CommandFuture, ContainerCommand, Platform, PodHosts, SystemFuture, SystemUnderTest,
 };
 use squall_scenario::file::{KubectlCommand, KubectlVerb, KubernetesManifests, ProcessAction};
+use squall_subprocess::kubectl::Kubectl;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::TaskTracker;
 
-use crate::kubectl::Kubectl;
 use crate::links::{AppliedPodFaults, PodFaults};
 use crate::nodes::NodeAccess;
 use crate::objects::{create, namespace};

@@ -7,8 +7,8 @@
 use rustix::process::Signal;
 use squall_platform_common::namespace::{self, ContainerNetwork};
 use squall_platform_common::packets::{self, TrafficBlock};
+use squall_subprocess::kubectl::Kubectl;
 
-use crate::kubectl::Kubectl;
 use crate::processes;
 
 /// Returns the reason if a node cannot be powered off.

@@ -1,7 +1,6 @@
 //! Finds and signals the processes of pods and nodes that run on the local machine.
 
 use std::fs;
-use std::process::Command;
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -31,10 +30,8 @@ pub(crate) fn kubelet(node: &str) -> Option<i32> {
 }
 
 fn machine_name(pid: i32) -> Option<String> {
-    let mut command = Command::new("nsenter");
-    let output =
-        command.args(["--uts", "--target", &pid.to_string(), "uname", "--nodename"]).output();
-    Some(String::from_utf8_lossy(&output.ok()?.stdout).trim().to_owned())
+    let words = ["nsenter", "--uts", "--target", &pid.to_string(), "uname", "--nodename"];
+    Some(squall_subprocess::run(&words, "").ok()?.trim().to_owned())
 }
 
 /// Returns true if an API server runs on the same node as `kubelet`.

@@ -12,8 +12,8 @@ use squall_platform_common::{RunOwner, RunStart, unless_interrupted};
 use squall_record::{PlatformKind, RunRecord};
 use squall_runner::{ProgressListener, RunOptions};
 use squall_scenario::ScenarioPlan;
+use squall_subprocess::kubectl::Kubectl;
 
-use crate::kubectl::Kubectl;
 use crate::nodes::NodeAccess;
 use crate::objects::AppliedObjects;
 use crate::platform::{ClusterPlatform, ClusterSystem};

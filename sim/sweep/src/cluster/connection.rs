@@ -6,7 +6,9 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::kubectl::{Kubectl, KubectlProcess};
+use squall_subprocess::Subprocess;
+use squall_subprocess::kubectl::Kubectl;
+
 use super::payload::{LAUNCHER, PROBE, UNPACK};
 use super::protocol::{LineReader, Request, send};
 
@@ -17,7 +19,7 @@ const PLANNING_TIMEOUT: Duration = Duration::from_secs(3_600);
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Connection {
-    process: KubectlProcess,
+    process: Subprocess,
     stage: Stage,
     reader: LineReader,
     last_progress: Instant,
@@ -42,23 +44,23 @@ enum Stage {
 impl Connection {
     pub(super) fn open(kubectl: &Kubectl, pod: &str) -> io::Result<Self> {
         let args = [&["exec", pod, "--"][..], &PROBE].concat();
-        Ok(Self::new(kubectl.spawn(&args, Stdio::null(), Stdio::null())?, Stage::Probing))
+        Ok(Self::new(kubectl.spawn_with(&args, Stdio::null(), Stdio::null())?, Stage::Probing))
     }
 
     fn upload(kubectl: &Kubectl, pod: &str, archive: &File) -> io::Result<Self> {
         // Unlike a duplicated fd, a reopened file has its own offset.
         let archive = File::open(format!("/proc/self/fd/{}", archive.as_raw_fd()))?;
         let args = [&["exec", "--stdin", pod, "--"][..], &UNPACK].concat();
-        let process = kubectl.spawn(&args, archive.try_clone()?.into(), Stdio::null())?;
+        let process = kubectl.spawn_with(&args, archive.try_clone()?.into(), Stdio::null())?;
         Ok(Self::new(process, Stage::Uploading { archive, offset: 0 }))
     }
 
     fn start_worker(kubectl: &Kubectl, pod: &str) -> io::Result<Self> {
         let args = ["exec", "--stdin", pod, "--", "sh", LAUNCHER];
-        Ok(Self::new(kubectl.spawn(&args, Stdio::piped(), Stdio::piped())?, Stage::Planning))
+        Ok(Self::new(kubectl.spawn_with(&args, Stdio::piped(), Stdio::piped())?, Stage::Planning))
     }
 
-    fn new(process: KubectlProcess, stage: Stage) -> Self {
+    fn new(process: Subprocess, stage: Stage) -> Self {
         Self { process, stage, reader: LineReader::default(), last_progress: Instant::now() }
     }
 
@@ -111,21 +113,14 @@ impl Connection {
     ) -> Result<(), String> {
         // Results can remain in the pipe after kubectl has exited.
         if self.output().is_none()
-            && let Some(status) = self.process.child.try_wait().map_err(|it| it.to_string())?
+            && let Some(ended) = self.process.try_wait()?
         {
-            let next = match (&self.stage, status.success()) {
+            let next = match (&self.stage, ended.status.success()) {
                 (Stage::Probing | Stage::Uploading { .. }, true) => {
                     Self::start_worker(kubectl, pod)
                 }
                 (Stage::Probing, false) => Self::upload(kubectl, pod, archive),
-                _ => {
-                    let error = self.process.error();
-                    return Err(if error.is_empty() {
-                        "the connection closed".into()
-                    } else {
-                        error
-                    });
-                }
+                _ => return Err(ended.last_errors().unwrap_or("the connection closed".into())),
             };
             *self = next.map_err(|error| error.to_string())?;
         }

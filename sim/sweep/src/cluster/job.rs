@@ -9,11 +9,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
 use squall_platform_common::CleanupReport;
+use squall_subprocess::kubectl::{ApiCall, Kubectl};
 use squall_testbed::Frontend;
 
 use super::ClusterOptions;
 use super::journal::{JobRecord, Journal};
-use super::kubectl::{ApiCall, Kubectl};
 use super::manifest::{HEARTBEAT, LABEL, WorkerSpec, renewal};
 use super::status::{JobStatus, is_active};
 
@@ -150,8 +150,10 @@ impl SweepJob {
         let JobRecord { name, created_s, .. } = &self.record;
         let renewed = self.renewal.poll(RENEWAL_INTERVAL, || {
             let patch = renewal(*created_s, now_s()).to_string();
-            self.kubectl
-                .start(&["patch", "job", name, "--type=merge", "--patch", &patch], &Value::Null)
+            self.kubectl.start_call(
+                &["patch", "job", name, "--type=merge", "--patch", &patch],
+                &Value::Null,
+            )
         });
         // The status shows a missing Job.
         if let Some(error) = renewed.and_then(Result::err).filter(|it| !it.contains("(NotFound)")) {
@@ -160,7 +162,7 @@ impl SweepJob {
         let interval = if has_all_workers { SLOW_STATUS_INTERVAL } else { FAST_STATUS_INTERVAL };
         let list = self.status.poll(interval, || {
             let selector = format!("--selector={LABEL}={name}");
-            self.kubectl.start(&["get", "jobs,pods", &selector, "--output=json"], &Value::Null)
+            self.kubectl.start_call(&["get", "jobs,pods", &selector, "--output=json"], &Value::Null)
         })?;
         Some(list.and_then(|list| JobStatus::from_list(&list)))
     }

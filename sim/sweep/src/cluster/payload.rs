@@ -10,8 +10,9 @@ use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
+use squall_subprocess::Subprocess;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::file_list::{FileList, image_archives};
@@ -112,13 +113,15 @@ impl Payload {
         tar.arg("--directory").arg(staging.path()).arg(&DIRECTORY[1..]);
         tar.args(["--directory=/", "--no-recursion", "--null", "--files-from"]);
         tar.arg(std::path::absolute(staging.path().join("list"))?).env_remove("TAR_OPTIONS");
-        let output = tar.stdout(archive.try_clone()?).output();
-        let output =
-            output.map_err(|error| io::Error::other(format!("cannot run tar: {error}")))?;
+        let tar = Subprocess::spawn_with(&mut tar, Stdio::null(), archive.try_clone()?.into());
+        let output = tar.and_then(|tar| tar.wait(None)).map_err(io::Error::other)?;
         // Status 1 means that a file, such as a log, changed while it was read.
         if !matches!(output.status.code(), Some(0 | 1)) {
-            let stderr = String::from_utf8_lossy(&output.stderr);
-            return Err(io::Error::other(format!("tar: {}\n{}", output.status, stderr.trim())));
+            return Err(io::Error::other(format!(
+                "tar: {}\n{}",
+                output.status,
+                output.stderr.trim()
+            )));
         }
         Ok(archive)
     }

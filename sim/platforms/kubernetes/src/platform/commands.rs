@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{ClusterPlatform, POLL_INTERVAL};
-use crate::kubectl::PodShell;
+use crate::pod_shell::PodShell;
 use crate::wrapper::{self, StderrLine};
 
 /// How long the API server may take to report that a container has stopped, after a command in that
