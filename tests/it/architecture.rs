@@ -95,7 +95,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
         ("squall-image", &["squall-subprocess"]),
         ("squall-tracer", &[]),
         ("squall-unsupported", &[]),
-        ("squall-record", &[]),
+        ("squall-record", &["squall-fault"]),
         ("squall-view", &[]),
         ("squall-antithesis", &[]),
         ("squall-history", &["squall-record"]),
@@ -227,7 +227,6 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             &[
                 "squall-antithesis",
                 "squall-platform-common",
-                "squall-chaos",
                 "squall-compose",
                 "squall-container",
                 "squall-fault",

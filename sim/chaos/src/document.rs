@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use squall_fault::{LinkFault, MachineFault};
+use squall_fault::Fault;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_yaml::{
     FileProblems, InvalidValue, Located, OrderedMap, YamlNode, YamlValue, suggestion, unsupported,
@@ -39,39 +39,13 @@ pub struct ChaosExperiment {
     /// The document's `kind`.
     pub kind: &'static str,
     pub target: ChaosTarget,
-    pub fault: ChaosFault,
+    pub fault: Fault,
+    /// For a link fault, the direction of the affected packets.
+    pub direction: LinkDirection,
+    /// For a link fault, the other ends of the affected links; empty for all hosts.
+    pub peers: Vec<LinkPeer>,
     /// Duration of the fault; `None` if it lasts until deleted or is one-shot.
     pub duration: Option<Duration>,
-}
-
-/// The fault that is injected into the selected pods.
-#[derive(Clone, Debug, PartialEq)]
-pub enum ChaosFault {
-    /// Deletes the pod with this grace period. Its controller starts a replacement.
-    Kill {
-        /// Time between SIGTERM and SIGKILL. If zero, SIGKILL is sent immediately.
-        grace: Duration,
-    },
-    /// Replaces the pod's image: the pod keeps its address, but no process listens.
-    Fail,
-    /// Kills a container. The kubelet restarts it.
-    KillContainer,
-    Links {
-        /// Direction of the affected packets.
-        direction: LinkDirection,
-        /// The other ends of the affected links; empty for all hosts.
-        peers: Vec<LinkPeer>,
-        faults: Vec<LinkFault>,
-    },
-    /// A fault on the pod's host. Each pod has its own simulated host.
-    Machine(MachineFault),
-}
-
-impl ChaosFault {
-    /// Returns true if the fault is instantaneous (Chaos Mesh's `IsOneShot`).
-    pub fn is_one_shot(&self) -> bool {
-        matches!(self, Self::Kill { .. } | Self::KillContainer)
-    }
 }
 
 /// The direction of the packets that a network fault affects.

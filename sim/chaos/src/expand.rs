@@ -80,7 +80,7 @@ impl Expander<'_> {
         Lifetime { from, deleted }: Lifetime,
     ) -> EndTime {
         self.step()?;
-        let is_at_once = chaos.fault.is_one_shot();
+        let is_at_once = chaos.fault.undo().is_none();
         let until = earlier(chaos.duration.map(|lasts| from + lasts), deleted);
         let until = until.filter(|_| !is_at_once);
         if from < self.end && deleted.is_none_or(|deleted| from < deleted) {
@@ -115,7 +115,7 @@ impl Expander<'_> {
         // their end; those without one end immediately.
         if let DocumentBody::Chaos(chaos) = &*schedule.body
             && chaos.duration.is_none()
-            && !chaos.fault.is_one_shot()
+            && chaos.fault.undo().is_some()
         {
             let ends = fired.iter().skip(schedule.history_limit);
             for (injection, end) in self.injections[first..].iter_mut().zip(ends) {

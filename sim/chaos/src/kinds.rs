@@ -13,11 +13,14 @@ mod pod;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use squall_fault::Fault;
 use squall_yaml::{Located, MergedFields, YamlNode, unsupported};
 
-use crate::document::{ChaosExperiment, ChaosFault, DocumentBody, DocumentContext, DocumentHeader};
+use crate::document::{
+    ChaosExperiment, DocumentBody, DocumentContext, DocumentHeader, LinkDirection,
+};
 use crate::quantity::GoDuration;
-use crate::select::{ChaosTarget, PodSelection, PodSelectorSpec};
+use crate::select::{ChaosTarget, LinkPeer, PodSelection, PodSelectorSpec};
 use crate::{schedule, workflow};
 
 macro_rules! kinds {
@@ -111,21 +114,27 @@ trait ChaosKind {
     /// Whether this kind accepts `containerNames`.
     const HAS_CONTAINERS: bool = true;
 
+    /// Returns the direction and the other ends of the links that a link fault affects.
+    fn links(&mut self, _: &mut DocumentContext) -> (LinkDirection, Vec<LinkPeer>) {
+        Default::default()
+    }
+
     /// Returns the fault to inject into the selected pods, or `None` after reporting errors.
-    fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault>;
+    fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<Fault>;
 }
 
 impl<K: ChaosKind> DocumentSpec for Of<K> {
     fn body(self, kind: &'static str, context: &mut DocumentContext) -> Option<DocumentBody> {
-        let MergedFields { common: pods, own: MergedFields { common, own } } = self;
+        let MergedFields { common: pods, own: MergedFields { common, mut own } } = self;
         if let (Some(first), false) = (common.container_names.first(), K::HAS_CONTAINERS) {
             let message = format!("{kind} targets whole pods and does not accept `containerNames`");
             context.error(first.line, message, "remove them");
         }
         let selection = pods.selection(common.container_names, context);
+        let (direction, peers) = own.links(context);
         let fault = own.fault(&selection, context)?;
         // `duration` has no effect on one-shot faults.
-        let lasts = common.duration.filter(|_| !fault.is_one_shot());
+        let lasts = common.duration.filter(|_| fault.undo().is_some());
         if let Some(zero) = lasts.filter(|lasts| lasts.value.0.is_zero()) {
             context.error(zero.line, "`duration` must be greater than 0", "write for example 30s");
         }
@@ -133,6 +142,8 @@ impl<K: ChaosKind> DocumentSpec for Of<K> {
             kind,
             target: ChaosTarget::Selected(selection),
             fault,
+            direction,
+            peers,
             duration: lasts.map(|lasts| lasts.value.0),
         })))
     }

@@ -28,8 +28,7 @@ pub mod select;
 pub mod workflow;
 
 pub use document::{
-    ChaosDocument, ChaosExperiment, ChaosFault, DocumentBody, LinkDirection, is_chaos, read,
-    read_node,
+    ChaosDocument, ChaosExperiment, DocumentBody, LinkDirection, is_chaos, read, read_node,
 };
 pub use expand::{Injection, TooManyInjections, expand};
 pub use kinds::SUPPORTED_KINDS;

@@ -1,8 +1,8 @@
 //! Builders of run records for the unit tests of invariants. Times are in whole seconds.
 
 use squall_record::{
-    Event, Failure, HttpResult, Log, Phase, Pod, RequestRecord, RunRecord, State, StateChange,
-    Summary, TimedEvent, Verdict,
+    Event, Failure, Fault, HttpResult, Log, Phase, Pod, RequestRecord, RunRecord, State,
+    StateChange, Summary, TimedEvent, Verdict,
 };
 
 use crate::{CheckedRun, InvariantCheck, InvariantResult};
@@ -84,7 +84,7 @@ pub fn read(at_s: u64, value: i64) -> RequestRecord {
 }
 
 pub fn fault(at_s: u64) -> TimedEvent {
-    event_at(at_s, Event::Fault("changed".to_owned()))
+    event_at(at_s, Event::Fault { fault: Fault::Reset, description: "changed".to_owned() })
 }
 
 pub fn repair(at_s: u64) -> TimedEvent {

@@ -63,5 +63,5 @@ pub fn ended_us(record: &RunRecord, step: &TimedEvent) -> u64 {
 
 /// Returns true if the event was caused by a scenario step rather than by the system.
 pub fn is_step(step: &TimedEvent) -> bool {
-    step.event.cause() != Cause::Note || step.event.ends_processes()
+    step.event.cause() != Cause::Note
 }

@@ -10,7 +10,7 @@ use squall_fault::SeededRandom;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_runner::event_counts::{EventClass, EventCount, STARTUP_WINDOW, ServiceEvents};
 use squall_scenario::file::{
-    Failpoint, FailpointEvent, ProcessAction, ScenarioStep, StepAction, SyscallPattern,
+    Failpoint, FailpointEvent, Fault, ProcessAction, ScenarioStep, StepAction, SyscallPattern,
 };
 
 /// Probability of a restart, if the slot has time for one.
@@ -53,7 +53,7 @@ pub fn generate_failpoint(
     let Some((class, count)) = choose_class(&classes, random) else { return Vec::new() };
     let (action, stall, duration) = choose_action(class, slot, random);
     let busy = match action {
-        StepAction::Stall(time) => time,
+        StepAction::Fault(Fault::Stall(time), _) => time,
         _ => stall.unwrap_or_default() + duration.unwrap_or_default(),
     };
     // The failpoint is armed once the restarted process is dead.
@@ -82,7 +82,7 @@ pub fn generate_failpoint(
         let victim = slot.peer.filter(|_| random.coin()).unwrap_or(slot.target);
         // A peer stays down for long enough to be replaced as the leader.
         let downtime = if victim == slot.target { DOWNTIME } else { slot.duration / 2 };
-        let action = StepAction::Process(ProcessAction::Kill, vec![victim.to_owned().into()]);
+        let action = StepAction::on_hosts(ProcessAction::Kill, vec![victim.to_owned().into()]);
         ScenarioStep { line: 0, at: slot.at, when: None, action, duration: Some(downtime) }
     });
     restart.into_iter().chain([step]).collect()
@@ -136,16 +136,16 @@ fn choose_action(
     let stall = Duration::from_millis(random.choose(&STALLS_MS)).min(quarter);
     let is_lock = kind(class) == Some(SyscallClass::Lock);
     if random.chance(if is_lock { 0.8 } else { 0.15 }) {
-        return (StepAction::Stall(stall), None, None);
+        return (StepAction::on_hosts(Fault::Stall(stall), Vec::new()), None, None);
     }
     let is_file = matches!(class, EventClass::File(..));
     if !is_file && random.chance(0.3) {
-        return (StepAction::Process(ProcessAction::Pause, targets), None, Some(quarter * 2));
+        return (StepAction::on_hosts(ProcessAction::Pause, targets), None, Some(quarter * 2));
     }
     let action = if slot.may_power_off && random.chance(0.7) {
-        StepAction::Power(targets, false)
+        StepAction::on_hosts(Fault::PowerOff, targets)
     } else {
-        StepAction::Process(ProcessAction::Kill, targets)
+        StepAction::on_hosts(ProcessAction::Kill, targets)
     };
     (action, random.coin().then_some(stall), Some(quarter))
 }
@@ -187,7 +187,7 @@ mod tests {
             let when = step.when.as_ref().unwrap();
             let busy = when.stall.unwrap_or_default() + step.duration.unwrap_or_default();
             assert!(step.at >= at && step.at + when.within.unwrap() + busy <= at + duration);
-            assert!(!matches!(step.action, StepAction::Power(..)));
+            assert_ne!(step.action.fault(), Some(&Fault::PowerOff));
             let FailpointEvent::Syscall(syscall) = &when.event else { panic!("{step}") };
             let path = syscall.path.as_deref().unwrap_or("/epoch");
             assert_eq!(steps.len() == 2, path == "/epoch", "{step}");

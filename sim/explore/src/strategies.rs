@@ -2,7 +2,7 @@
 //!
 //! A [`Budget`] limits the kinds, targets, concurrency and timing of faults. Every generated
 //! schedule is valid: faults end in time, and a service that is down is not killed again. Values
-//! shrink towards fewer faults, simpler kinds (in [`FaultKind`] order), the first target, and
+//! shrink towards fewer faults, simpler kinds (in the order of `kinds`), the first target, and
 //! earlier and shorter faults, in whole milliseconds.
 //!
 //! Out of scope: running the schedule and reporting failures (see the `squall` crate).
@@ -15,45 +15,19 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed};
 use squall_fault::link::PacketLoss;
-use squall_fault::{LinkDelay, LinkFault};
+use squall_fault::{Fault, FaultClass, LinkDelay, LinkFault};
 use squall_scenario::file::client::FlowRequest;
 use squall_scenario::file::{
     HttpUrl, Links, Located, ProcessAction, RequestPace, ScenarioClient, ScenarioStep, StepAction,
 };
 
-/// A kind of fault, ordered from simplest to most complex.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum FaultKind {
-    /// The process is killed with SIGKILL and restarted.
-    Kill,
-    /// The process is suspended, but its kernel still responds.
-    Pause,
-    /// The host loses power, and with it any data not synced to disk.
-    PowerOff,
-    /// All packets between the target and one or all other hosts are dropped.
-    Partition,
-    /// Packets between the target and one or all other hosts are delayed.
-    Latency,
-    /// Some packets between the target and one or all other hosts are lost.
-    Loss,
-}
-
-impl FaultKind {
-    /// All fault kinds, simplest first.
-    pub const ALL: [Self; 6] =
-        [Self::Kill, Self::Pause, Self::PowerOff, Self::Partition, Self::Latency, Self::Loss];
-
-    /// Returns true if the fault stops the service itself rather than affecting its links.
-    fn takes_down(self) -> bool {
-        matches!(self, Self::Kill | Self::Pause | Self::PowerOff)
-    }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Budget {
     /// Names of the services to target. Link faults can also target clients.
     pub targets: Vec<String>,
-    pub kinds: Vec<FaultKind>,
+    /// The faults to generate, simplest first. The latency or loss rate of one is its maximum. Link
+    /// faults apply between a target and one or all other hosts.
+    pub kinds: Vec<Fault>,
     pub faults_max: usize,
     /// Maximum number of targets that are down (killed, paused or powered off) at the same time.
     pub down_max: usize,
@@ -63,12 +37,19 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Creates the default limits: up to four faults of any kind, one target down at a time, and
-    /// each fault lasting at most a third of `within`.
+    /// Creates the default limits: up to four kills, pauses, power losses, partitions, delays or
+    /// packet losses, one target down at a time, and each fault lasting at most a third of `within`.
     pub fn new<T: Into<String>>(targets: impl IntoIterator<Item = T>, within: Duration) -> Self {
         Self {
             targets: targets.into_iter().map(Into::into).collect(),
-            kinds: FaultKind::ALL.to_vec(),
+            kinds: vec![
+                ProcessAction::Kill.into(),
+                ProcessAction::Pause.into(),
+                Fault::PowerOff,
+                LinkFault::Cut.into(),
+                LinkFault::Latency(LinkDelay::steady(ms(DELAY_MAX_MS))).into(),
+                LinkFault::Loss(PacketLoss::independent(1.0)).into(),
+            ],
             faults_max: 4,
             down_max: 1,
             within,
@@ -80,46 +61,49 @@ impl Budget {
 /// Minimum fault duration. Faults shorter than a retransmission timeout have little effect.
 const LASTS_MIN_MS: u64 = 50;
 
-/// Maximum injected delay in milliseconds, which exceeds most timeouts between services.
+/// The number of distinct latencies.
+const LEVELS: u64 = 2_000;
+
+/// Default maximum delay in milliseconds, which exceeds most timeouts between services.
 const DELAY_MAX_MS: u64 = 2_000;
 
 /// A generated fault that has not yet been checked against the limits in [`Budget`].
 #[derive(Clone, Debug)]
 struct Draft {
-    kind: FaultKind,
+    kind: Fault,
     target: usize,
     /// Index of the link's other end. An index past the last target means all hosts.
     peer: usize,
     at_ms: u64,
     lasts_ms: u64,
-    delay_ms: u64,
+    /// The fraction of the maximum latency, in units of 1/[`LEVELS`].
+    level: u64,
+    /// The percentage of the maximum loss rate.
     percent: u64,
 }
 
 /// Generates time-ordered fault schedules within `budget`, which must have at least one target and
 /// one kind.
 pub fn faults(budget: Budget) -> impl Strategy<Value = Vec<ScenarioStep>> + Clone {
-    let mut kinds = budget.kinds.clone();
-    kinds.sort_unstable();
     let targets = budget.targets.len();
     let within_ms = millis(budget.within).max(LASTS_MIN_MS + 1);
     let lasts_max_ms = millis(budget.lasts_max).clamp(LASTS_MIN_MS, within_ms - 1);
     let draft = (
-        select(kinds),
+        select(budget.kinds.clone()),
         0..targets,
         0..=targets,
         0..within_ms - LASTS_MIN_MS,
         LASTS_MIN_MS..=lasts_max_ms,
-        1..=DELAY_MAX_MS,
+        1..=LEVELS,
         1..=100_u64,
     );
-    let draft = draft.prop_map(|(kind, target, peer, at_ms, lasts_ms, delay_ms, percent)| Draft {
+    let draft = draft.prop_map(|(kind, target, peer, at_ms, lasts_ms, level, percent)| Draft {
         kind,
         target,
         peer,
         at_ms,
         lasts_ms,
-        delay_ms,
+        level,
         percent,
     });
     vec(draft, 0..=budget.faults_max).prop_map(move |drafts| schedule(&budget, drafts, within_ms))
@@ -185,7 +169,7 @@ fn schedule(budget: &Budget, mut drafts: Vec<Draft>, within_ms: u64) -> Vec<Scen
     }
     let mut kept: Vec<Draft> = Vec::new();
     for draft in drafts {
-        if !draft.kind.takes_down() || fits(budget, &kept, &draft) {
+        if !takes_down(&draft.kind) || fits(budget, &kept, &draft) {
             kept.push(draft);
         }
     }
@@ -199,7 +183,7 @@ const COOLDOWN_MS: u64 = 1_000;
 
 fn fits(budget: &Budget, kept: &[Draft], draft: &Draft) -> bool {
     let overlaps = |other: &&Draft| {
-        other.kind.takes_down()
+        takes_down(&other.kind)
             && other.at_ms < draft.at_ms + draft.lasts_ms + COOLDOWN_MS
             && draft.at_ms < other.at_ms + other.lasts_ms + COOLDOWN_MS
     };
@@ -216,27 +200,41 @@ fn step(budget: &Budget, draft: &Draft) -> ScenarioStep {
         Some(_) => Links::between(Some(target.clone()), peer.clone()),
         None => Links::between(None, Some(target.clone())),
     };
-    let act = match draft.kind {
-        FaultKind::Kill => StepAction::Process(ProcessAction::Kill, target),
-        FaultKind::Pause => StepAction::Process(ProcessAction::Pause, target),
-        FaultKind::PowerOff => StepAction::Power(target, false),
-        FaultKind::Partition => StepAction::Link(links(), LinkFault::Cut),
-        FaultKind::Latency => {
-            let delay = LinkDelay::steady(ms(draft.delay_ms));
-            StepAction::Link(links(), LinkFault::Latency(delay))
+    let action = match &draft.kind {
+        Fault::Link(faults) => {
+            let faults = faults.iter().map(|fault| scaled(*fault, draft));
+            StepAction::on_links(Fault::Link(faults.collect()), links())
         }
-        FaultKind::Loss => {
-            let loss = PacketLoss::independent(draft.percent as f64 / 100.0);
-            StepAction::Link(links(), LinkFault::Loss(loss))
-        }
+        Fault::Reset => StepAction::on_links(Fault::Reset, links()),
+        fault => StepAction::on_hosts(fault.clone(), target),
     };
     ScenarioStep {
         line: 0,
         at: ms(draft.at_ms),
         when: None,
-        action: act,
-        duration: Some(ms(draft.lasts_ms)),
+        duration: action.can_be_undone().then(|| ms(draft.lasts_ms)),
+        action,
     }
+}
+
+/// Reduces a maximum latency or loss rate to the generated fraction.
+fn scaled(fault: LinkFault, draft: &Draft) -> LinkFault {
+    match fault {
+        LinkFault::Latency(delay) => {
+            let latency =
+                ms((millis(delay.latency) * draft.level / LEVELS).max(1)).min(delay.latency);
+            LinkFault::Latency(LinkDelay { latency, ..delay })
+        }
+        LinkFault::Loss(PacketLoss::Random(max)) => {
+            LinkFault::Loss(PacketLoss::independent(max.probability * draft.percent as f64 / 100.0))
+        }
+        other => other,
+    }
+}
+
+/// Returns true if the fault stops the service itself.
+fn takes_down(fault: &Fault) -> bool {
+    matches!(fault.class(), FaultClass::Termination | FaultClass::Suspension)
 }
 
 fn ms(ms: u64) -> Duration {

@@ -1,6 +1,11 @@
 //! Clock skew of a host.
 
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClockSkew {
     /// Offset added to the wall clock, in nanoseconds. May be negative. The monotonic clock does
     /// not jump.
@@ -8,4 +13,14 @@ pub struct ClockSkew {
     /// Oscillator error in parts per million; positive is fast. It affects the wall clock, the
     /// monotonic clock and timers.
     pub drift_ppm: f64,
+}
+
+impl fmt::Display for ClockSkew {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.offset_ns < 0 { '-' } else { '+' };
+        let offset = Duration::from_nanos(self.offset_ns.unsigned_abs());
+        let offset = (self.offset_ns != 0).then(|| format!("{sign}{offset:?}"));
+        let drift = (self.drift_ppm != 0.0).then(|| format!("drifts {} ppm", self.drift_ppm));
+        f.write_str(&Vec::from_iter(offset.into_iter().chain(drift)).join(" "))
+    }
 }

@@ -1,6 +1,11 @@
 //! The CPU model of a host, and CPU stress.
 
+use std::fmt;
 use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Percent;
 
 /// The CPU resources of a host, as seen by its processes.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -16,9 +21,15 @@ pub struct CpuModel {
 }
 
 /// Busy loops that share the process's CPU limit (`stress-ng --cpu WORKERS --cpu-load LOAD`).
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CpuLoad {
     pub workers: u32,
     /// Fraction of a core that each loop tries to use, from 0 to 1.
     pub load: f64,
+}
+
+impl fmt::Display for CpuLoad {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} x {}", self.workers, Percent(self.load))
+    }
 }

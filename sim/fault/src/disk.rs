@@ -1,11 +1,12 @@
 //! Disk performance and disk faults.
 
+use std::fmt;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::RuleHit;
+use crate::{Percent, RuleHit};
 
 /// The performance of a disk in the absence of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +55,7 @@ impl DiskOperation {
 }
 
 /// A disk fault and the operations that it affects.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DiskRule {
     /// Pattern for the affected files (see `squall_host::pattern::path`); `None` for all files.
     pub path: Option<String>,
@@ -63,10 +64,12 @@ pub struct DiskRule {
     /// Probability that a matching operation is affected, from 0 to 1.
     pub probability: f64,
     pub effect: DiskEffect,
+    #[serde(skip)]
     pub hit: RuleHit,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum DiskEffect {
     /// Delays the operation without blocking other operations.
     Delay(Duration),
@@ -89,7 +92,8 @@ pub enum ByteFilling {
 
 /// A permanent change to the files of a stopped container. A `path` is a pattern for the candidate
 /// files (see `squall_host::pattern::text`), of which the seed selects one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum FileDamage {
     /// Removes everything that the container wrote.
     Wipe,
@@ -107,5 +111,19 @@ impl FileDamage {
             Self::BitFlip { .. } => "bit_flip",
             Self::Truncate { .. } => "truncate",
         }
+    }
+}
+
+impl fmt::Display for DiskRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.effect {
+            DiskEffect::Delay(delay) => write!(f, "{delay:?} slower")?,
+            DiskEffect::Errno(errno) => write!(f, "fails with error {errno}")?,
+            DiskEffect::Corrupt { .. } => f.write_str("corrupts reads and writes")?,
+        }
+        if self.probability < 1.0 {
+            write!(f, " ({})", Percent(self.probability))?;
+        }
+        Ok(())
     }
 }

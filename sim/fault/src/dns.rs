@@ -1,17 +1,20 @@
 //! DNS faults on one host: lookups that fail or return random addresses.
 
+use std::fmt;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::RuleHit;
 
 /// A DNS fault and the lookups that it affects.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsRule {
     /// Patterns for the affected names: a trailing `*` matches any suffix, and `?` matches one
     /// character. Empty for all names.
     pub patterns: Vec<String>,
     pub effect: DnsEffect,
+    #[serde(skip)]
     pub hit: RuleHit,
 }
 
@@ -24,4 +27,17 @@ pub enum DnsEffect {
     Error,
     /// The name server returns a random address.
     Random,
+}
+
+impl fmt::Display for DnsRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.effect {
+            DnsEffect::Error => "fails",
+            DnsEffect::Random => "returns random addresses",
+        })?;
+        if !self.patterns.is_empty() {
+            write!(f, " for {}", self.patterns.join(", "))?;
+        }
+        Ok(())
+    }
 }

@@ -1,6 +1,7 @@
 //! Faults that delay, modify or abort a host's inbound HTTP requests and their responses (Chaos
 //! Mesh's HTTPChaos, Istio's fault injection).
 
+use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,11 +10,12 @@ use regex::Regex;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::RuleHit;
+use crate::{Percent, RuleHit};
 
 /// An HTTP fault and the messages that it affects. Effects apply in the order abort, delay,
-/// replace, patch.
-#[derive(Clone, Debug, PartialEq)]
+/// replace, patch. Conditions and message parts are not serialized, because they may contain
+/// credentials.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HttpRule {
     /// The listening port that the rule affects. `None` selects all of the program's ports, as
     /// service mesh faults do.
@@ -21,12 +23,15 @@ pub struct HttpRule {
     /// Whether the rule acts on the request or the response.
     pub side: MessageSide,
     /// The exchanges that the rule affects.
+    #[serde(skip)]
     pub matches: HttpMatch,
     /// Exchanges that are excluded because an earlier route matches them.
+    #[serde(skip)]
     pub unless: Vec<HttpMatch>,
     /// Probability that a matching exchange is affected, from 0 to 1.
     pub probability: f64,
     pub effect: HttpEffect,
+    #[serde(skip)]
     pub hit: RuleHit,
 }
 
@@ -111,7 +116,7 @@ impl PartialEq for TextRegex {
 
 impl Eq for TextRegex {}
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpEffect {
     /// Closes the connection instead of delivering the message.
     pub abort: bool,
@@ -119,8 +124,10 @@ pub struct HttpEffect {
     /// Responds with this status without forwarding the request (Istio's abort).
     pub respond: Option<u16>,
     /// Parts of the message to replace.
+    #[serde(skip)]
     pub replace: MessageParts,
     /// Parts to add to the message.
+    #[serde(skip)]
     pub patch: MessageParts,
 }
 
@@ -134,4 +141,23 @@ pub struct MessageParts {
     pub body: Option<Vec<u8>>,
     pub queries: Vec<(String, String)>,
     pub headers: Vec<(String, String)>,
+}
+
+impl fmt::Display for HttpRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (effect, unchanged) = (&self.effect, MessageParts::default());
+        let port = self.port.map_or("every port".to_owned(), |port| format!("port {port}"));
+        let words = [
+            self.matches.method.clone(),
+            self.matches.path.clone(),
+            Some(format!("on {port}:")),
+            effect.abort.then(|| "aborted".to_owned()),
+            effect.delay.map(|delay| format!("{delay:?} later")),
+            effect.respond.map(|status| format!("answered {status}")),
+            (effect.replace != unchanged).then(|| "replaced".to_owned()),
+            (effect.patch != unchanged).then(|| "patched".to_owned()),
+            (self.probability < 1.0).then(|| format!("({})", Percent(self.probability))),
+        ];
+        f.write_str(&Vec::from_iter(words.into_iter().flatten()).join(" "))
+    }
 }

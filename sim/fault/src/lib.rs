@@ -1,38 +1,62 @@
-//! Plain data types that describe host and network faults.
+//! The [`Fault`] type, and the models of links, CPUs and disks that faults change.
 //!
-//! Scenarios, chaos documents, exploration and the engine share these types. Each value describes a
-//! *state* ("this link loses 25% of its packets"), not an event. The scenario determines when it
-//! applies, and the engine implements its effect on packets and processes.
+//! Scenario steps, chaos documents and fault generators construct a [`Fault`], the runner applies
+//! it, and the run record stores it. The module of each family defines its parameters, its
+//! classification, its undo and its description.
 //!
 //! | module | purpose |
 //! |---|---|
+//! | `process`, `signal` | kills, restarts, pauses and signals |
+//! | `deployment` | `kubectl` commands and PodChaos |
+//! | [`network`] | faults on a link, and how concurrent ones combine |
 //! | [`link`] | one direction of a link: latency, loss, bandwidth, reordering |
+//! | [`machine`] | faults on a host, and how concurrent ones combine |
 //! | [`cpu`] | the CPU model and CPU stress |
-//! | [`disk`] | disk performance and faults |
+//! | [`disk`] | disk performance, disk faults and file damage |
 //! | [`clock`] | clock skew |
 //! | [`http`] | delayed, modified or aborted HTTP messages |
 //! | [`dns`] | failed or random DNS lookups |
 //! | [`failpoint`] | the syscalls at which a step can fire |
 //! | [`hit`] | tracks whether a fault affected anything |
 //! | [`random`] | a seeded random number generator |
-//! | [`combine`] | individual faults, and how concurrent ones combine |
 //!
-//! Scenarios and chaos documents deserialize some enums, such as distributions and disk operations,
-//! directly. Out of scope: selectors, timing, quantities with units, and any behaviour other than
-//! random number generation.
+//! Out of scope: targets, timing, scenario syntax, and the effect of a fault on a platform.
 
 pub mod clock;
-pub mod combine;
 pub mod cpu;
+mod deployment;
 pub mod disk;
 pub mod dns;
 pub mod failpoint;
+mod fault;
 pub mod hit;
 pub mod http;
+mod kind;
 pub mod link;
+pub mod machine;
+pub mod network;
+mod process;
 pub mod random;
+mod signal;
 
-pub use combine::{Kind, LinkDelay, LinkFault, MachineFault};
+use std::fmt;
+
+pub use deployment::{KubectlVerb, PodFault};
+pub use fault::{Fault, FaultClass, Undo};
 pub use hit::RuleHit;
+pub use kind::Kind;
 pub use link::Link;
+pub use machine::MachineFault;
+pub use network::{LinkDelay, LinkFault};
+pub use process::ProcessAction;
 pub use random::SeededRandom;
+pub use signal::ProcessSignal;
+
+/// Formats a probability as a percentage, without floating-point noise.
+struct Percent(f64);
+
+impl fmt::Display for Percent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}%", (self.0 * 1e8).round() / 1e6)
+    }
+}

@@ -70,7 +70,7 @@ pub enum JitterDistribution {
 }
 
 /// The probability of a per-packet event, optionally correlated with the previous packet.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PacketProbability {
     /// Probability of the event, from 0 to 1.
     pub probability: f64,
@@ -86,7 +86,8 @@ impl PacketProbability {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum PacketLoss {
     Random(PacketProbability),
     /// Bursty loss: a good and a bad state, each with its own loss rate.
@@ -104,7 +105,7 @@ impl PacketLoss {
 
 /// The Gilbert-Elliott loss model (netem's `gemodel p r 1-h 1-k`). All probabilities are from 0 to
 /// 1.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GilbertElliott {
     /// Per-packet probability of moving from the good state to the bad state.
     pub to_bad: f64,
@@ -118,7 +119,7 @@ pub struct GilbertElliott {
 
 /// Packet reordering: selected packets are sent immediately, ahead of earlier packets that are
 /// still delayed.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PacketReorder {
     pub chance: PacketProbability,
     /// Only every Nth packet can be reordered. 0 and 1 mean every packet.
@@ -130,7 +131,7 @@ impl PacketReorder {
 }
 
 /// A bandwidth limit: a token bucket with a queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkRate {
     pub bytes_per_second: u64,
     /// Bucket size: the bytes that can be sent at once after an idle period.

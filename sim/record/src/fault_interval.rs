@@ -1,15 +1,17 @@
 //! The interval in which each fault was active. Every report takes its intervals from here.
 //!
-//! A link or host fault, or a pause, lasts until a step ends it. A step that terminates processes
-//! lasts until its pods, or their replacements, are ready again. A signal or a connection reset is
-//! an instant.
+//! A link or host fault, a pause or a cordon lasts until a step ends it. A step that terminates
+//! processes, such as a kill or a rollout, lasts until its pods, or their replacements, are ready
+//! again. Any other fault or signal is an instant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Event, Name, Pod, RunRecord, State, StateChange, TimedEvent};
+use squall_fault::{Fault, KubectlVerb, ProcessAction};
+
+use crate::{Name, Pod, RunRecord, State, StateChange, TimedEvent};
 
 /// One fault, restart or signal. Times are microseconds since the start of the run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct FaultInterval<'a> {
     /// The event that began the interval.
     pub event: &'a TimedEvent,
@@ -60,12 +62,11 @@ impl RunRecord {
             let ends_outage = |one: &FaultInterval<'_>| {
                 one.event.host == event.host && one.restored_us == Some(event.at_us)
             };
-            let begins_interval = match event.event {
-                Event::RestartRequested | Event::Recreated => {
+            let begins_interval = match event.event.fault() {
+                Some(Fault::Process(ProcessAction::Restart | ProcessAction::Recreate)) => {
                     !event.ends.is_empty() || !all.iter().any(ends_outage)
                 }
-                Event::Signalled(_) => true,
-                _ => event.is_fault() || event.begins.is_some(),
+                _ => event.is_fault() || event.event.signal().is_some(),
             };
             if begins_interval {
                 let (restored_us, to_us) = find_end(event, &self.events[index + 1..], &pods);
@@ -84,13 +85,15 @@ fn find_end(
     pods: &PodHistories<'_>,
 ) -> (Option<u64>, Option<u64>) {
     let healed = fault.begins.map(|id| later.iter().find(|one| one.ends.contains(&id)));
+    let restored_us = later.iter().find(|step| restores(step, fault)).map(|step| step.at_us);
     if !fault.event.ends_processes() {
         return match healed {
             // A pause also ends when its target is killed, which restores nothing.
             Some(end) => {
-                let restored = end.filter(|end| !end.is_fault());
+                let restored = end.filter(|end| end.is_repair());
                 (restored.map(|end| end.at_us), end.map(|end| end.at_us))
             }
+            None if fault.event.is(KubectlVerb::Cordon) => (restored_us, restored_us),
             None => (None, Some(fault.at_us)),
         };
     }
@@ -103,23 +106,27 @@ fn find_end(
         });
         return (restored_us, to_us);
     }
-    let restored_us = later.iter().find(|step| restores(step, fault)).map(|step| step.at_us);
     match pods.recovery(fault, later) {
         // Pods that recovered before the step were restarted by the control plane.
         PodRecovery::At(ready_us) => (restored_us.filter(|us| *us <= ready_us), Some(ready_us)),
         PodRecovery::Never => (restored_us, None),
-        PodRecovery::NotDown if pods.0.is_empty() && fault.is_fault() => (restored_us, restored_us),
+        PodRecovery::NotDown if pods.0.is_empty() && !fault.is_repair() => {
+            (restored_us, restored_us)
+        }
         PodRecovery::NotDown => (None, Some(fault.at_us)),
     }
 }
 
-/// Returns true if `step` starts the processes that `fault` terminated.
+/// Returns true if `step` starts the processes that `fault` terminated, or uncordons its node.
 fn restores(step: &TimedEvent, fault: &TimedEvent) -> bool {
     step.host == fault.host
-        && fault.is_fault()
-        && match step.event {
-            Event::Started | Event::RestartRequested | Event::Recreated | Event::Scaled(_) => true,
-            Event::Uncordoned => fault.event == Event::Drained,
+        && !fault.is_repair()
+        && match step.event.fault() {
+            Some(Fault::Process(action)) => action.starts_processes(),
+            Some(Fault::Scale(_)) => true,
+            Some(Fault::Kubectl(KubectlVerb::Uncordon)) => {
+                fault.event.is(KubectlVerb::Drain) || fault.event.is(KubectlVerb::Cordon)
+            }
             _ => false,
         }
 }

@@ -166,13 +166,11 @@ impl EditText for HttpExchange {
 impl EditText for TimedEvent {
     fn edit_text(&mut self, editor: TextEditor<'_>) {
         edit_names(editor, Identifier, [&mut self.host]);
-        if let Event::ImageSet(text)
-        | Event::Signalled(text)
+        if let Event::Fault { fault, .. } = &mut self.event {
+            edit(editor, Message, fault.texts_mut());
+        }
+        if let Event::Fault { description: text, .. }
         | Event::Ran(text)
-        | Event::PodKilled(text)
-        | Event::ContainerKilled(text)
-        | Event::PodFails(text)
-        | Event::Fault(text)
         | Event::Healed(text)
         | Event::ProcessFailed(text)
         | Event::ServerChanged(text)

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::event::{Cause, Event};
 use crate::name::Name;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TimedEvent {
     /// Microseconds since the start of the run.
     pub at_us: u64,
@@ -48,8 +48,9 @@ impl TimedEvent {
         self.event.cause() == Cause::Fault
     }
 
-    /// Returns true if the event heals a fault or reconfigures the system.
+    /// Returns true if the event heals a fault or reconfigures the system. A restart is both a fault
+    /// and a repair.
     pub fn is_repair(&self) -> bool {
-        self.event.cause() == Cause::Repair
+        self.event.cause() == Cause::Repair || self.event.starts_processes()
     }
 }

@@ -1,7 +1,7 @@
 //! Selects the requests that each fault can have affected. The headline and the impact rows count
 //! the same requests, so they cannot contradict each other.
 
-use squall_record::{Event, FaultInterval, RequestRecord, RunRecord};
+use squall_record::{FaultInterval, ProcessAction, RequestRecord, RunRecord};
 
 use crate::operation;
 use crate::prior_failures::PriorFailures;
@@ -67,7 +67,7 @@ fn merge_redeploys<'a>(faults: impl Iterator<Item = FaultInterval<'a>>) -> Vec<F
     for fault in faults {
         let is_same_step = |last: &&mut FaultInterval<'a>| {
             last.from_us == fault.from_us
-                && [&last.event.event, &fault.event.event] == [&Event::Recreated; 2]
+                && [last.event, fault.event].iter().all(|one| one.event.is(ProcessAction::Recreate))
         };
         match merged.last_mut().filter(is_same_step) {
             Some(last) => {
@@ -82,9 +82,9 @@ fn merge_redeploys<'a>(faults: impl Iterator<Item = FaultInterval<'a>>) -> Vec<F
 
 /// Returns true for a kill or signal whose target an `earlier` kill has left without a process.
 fn finds_no_process(fault: &FaultInterval<'_>, earlier: &[FaultInterval<'_>]) -> bool {
-    matches!(fault.event.event, Event::Killed | Event::Signalled(_))
+    (fault.event.event.is(ProcessAction::Kill) || fault.event.event.signal().is_some())
         && earlier.iter().any(|other| {
-            other.event.event == Event::Killed
+            other.event.event.is(ProcessAction::Kill)
                 && (&other.event.host, &other.event.targets)
                     == (&fault.event.host, &fault.event.targets)
                 && other.overlaps(fault.from_us, fault.from_us)

@@ -115,6 +115,8 @@ fn has_recovered(record: &RunRecord, exposure: &FaultExposure<'_>) -> bool {
 mod tests {
     use serde_json::json;
 
+    use squall_record::{Event, ProcessAction};
+
     use super::*;
 
     #[test]
@@ -127,8 +129,8 @@ mod tests {
                    "outcome": {"status": status}})
         });
         let events = ["a", "b", "c", "d", "e"].iter().zip(0_u64..).flat_map(|(host, index)| {
-            [(10, "killed"), (15, "started")].map(|(second, event)| {
-                json!({"at_us": (20 * index + second) * 1_000_000, "host": host, "event": event})
+            [(10, ProcessAction::Kill), (15, ProcessAction::Start)].map(|(second, event)| {
+                json!({"at_us": (20 * index + second) * 1_000_000, "host": host, "event": Event::from(event)})
             })
         });
         let record = json!({

@@ -72,6 +72,8 @@ fn while_down_clause(outages: &[FaultExposure<'_>], samples: &[&RequestRecord]) 
 mod tests {
     use serde_json::json;
 
+    use squall_record::{Event, ProcessAction};
+
     use super::*;
 
     /// Returns the summary for one request per second with these latencies in seconds; a negative
@@ -95,7 +97,7 @@ mod tests {
                 "trace_hash": "", "phases": [], "invariants": [],
             },
             "requests": samples.collect::<Vec<_>>(),
-            "events": [{"at_us": 3_000_000, "host": "db", "event": "killed"}],
+            "events": [{"at_us": 3_000_000, "host": "db", "event": Event::from(ProcessAction::Kill)}],
             "changes": [change(0, true), change(3, false), change(5, true)],
             "log": {"lines": [], "dropped": 0},
         });

@@ -4,7 +4,7 @@
 //! An outage is a fault that stops a whole host. The effects of concurrent faults are included, and
 //! the description says so.
 
-use squall_record::{Event, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
+use squall_record::{Fault, FaultInterval, IneffectiveFault, RequestRecord, RunRecord};
 
 use crate::exposure::{FaultExposure, exposures};
 use crate::findings::FindingSeverity;
@@ -13,9 +13,6 @@ use crate::time::span;
 
 /// Maximum number of outages listed.
 pub(crate) const MAX: usize = 20;
-
-/// The placeholder host name under which link faults are recorded.
-const NETWORK: &str = "network";
 
 /// One fault and its impact on clients.
 #[derive(Debug, PartialEq, Eq)]
@@ -93,7 +90,7 @@ fn impact(
         slowest_us: requests.iter().map(|one| one.latency_us).max().unwrap_or(0),
         at_us: fault.from_us,
         failed: if ineffective.is_some() { 0 } else { failures.len() },
-        affects_processes: fault.is_outage() || matches!(fault.event.event, Event::Signalled(_)),
+        affects_processes: fault.is_outage() || fault.event.event.signal().is_some(),
         label: match fault.restored_us {
             Some(_) if fault.is_outage() => format!("without {}", fault.host_list()),
             _ => name(fault),
@@ -105,10 +102,13 @@ fn impact(
 
 /// Returns `db killed`, `db: cpu stress` or the description of a link fault.
 fn name(fault: &FaultInterval<'_>) -> String {
-    match &fault.event.event {
-        Event::Fault(text) if fault.event.host.as_str() == NETWORK => text.clone(),
-        Event::Fault(text) => format!("{}: {text}", fault.host_list()),
-        event => format!("{} {event}", fault.host_list()),
+    let (event, hosts) = (&fault.event.event, fault.host_list());
+    match event.fault() {
+        Some(Fault::Link(_) | Fault::Reset) => event.to_string(),
+        Some(Fault::Process(_) | Fault::PowerOff | Fault::Kubectl(_) | Fault::Pod(_)) => {
+            format!("{hosts} {event}")
+        }
+        _ => format!("{hosts}: {event}"),
     }
 }
 

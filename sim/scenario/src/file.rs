@@ -87,11 +87,12 @@ pub use raw::schema;
 pub use role::{RoleRule, ScenarioRole};
 pub use selection::ComposeSelection;
 pub use settings::{CpuSettings, ToleranceSettings};
+pub use squall_fault::{Fault, KubectlVerb, ProcessAction};
 pub use squall_yaml::Located;
 pub use step::{
     AppliedDocuments, DocumentSource, DriverMode, EVENT_CONTAINER, ExecStep, Failpoint,
-    FailpointEvent, HealScope, KubectlCommand, KubectlVerb, LinkEnd, Links, ProcessAction,
-    ScenarioStep, StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
+    FailpointEvent, FaultTargets, HealScope, KubectlCommand, LinkEnd, Links, ScenarioStep,
+    StepAction, SyscallPattern, WORKLOAD_TIMEOUT,
 };
 pub use system::{DEFAULT_STARTUP_TIMEOUT, StartMode, SystemSpec};
 pub use test_template::{AntithesisSettings, TestCommand, TestCommandKind};

@@ -7,13 +7,14 @@
 use std::fmt;
 use std::time::Duration;
 
+use squall_fault::Fault::{Link, PowerOff, Process, Reset, Scale};
 use squall_fault::link::PacketLoss;
 use squall_fault::{LinkDelay, LinkFault};
 use squall_scenario::file::{Located, ProcessAction, ScenarioStep, StepAction};
 
 pub use squall_scenario::file::Links;
 
-use crate::test::{here, located};
+use crate::test::here;
 
 /// A scenario step that injects a fault or recovers from one.
 #[derive(Clone, PartialEq)]
@@ -50,22 +51,14 @@ impl<const N: usize> Names for [&str; N] {
     }
 }
 
-/// Defines a constructor for each process action, and a function that returns the constructor's
-/// name.
+/// Defines a constructor for each process action.
 macro_rules! processes {
     ($($(#[$doc:meta])* $name:ident: $process:ident,)*) => {
         $($(#[$doc])*
         #[track_caller]
         pub fn $name(names: impl Names) -> Fault {
-            fault(StepAction::Process(ProcessAction::$process, all(names)))
+            fault(StepAction::on_hosts(ProcessAction::$process, all(names)))
         })*
-
-        fn word(process: &ProcessAction) -> &'static str {
-            match process {
-                $(ProcessAction::$process => stringify!($name),)*
-                ProcessAction::Signal(_) => "signal",
-            }
-        }
     };
 }
 
@@ -91,39 +84,39 @@ processes! {
 /// Cuts the power of the containers' hosts. They stop responding and lose unsynced writes.
 #[track_caller]
 pub fn power_off(names: impl Names) -> Fault {
-    fault(StepAction::Power(all(names), false))
+    fault(StepAction::on_hosts(PowerOff, all(names)))
 }
 
 /// Scales a service to `replicas` containers.
 #[track_caller]
 pub fn scale(service: &str, replicas: u32) -> Fault {
-    fault(StepAction::Scale(located(service.to_owned()), replicas))
+    fault(StepAction::on_hosts(Scale(replicas), all(service)))
 }
 
 /// Silently drops all packets on these links.
 #[track_caller]
 pub fn partition(links: Links) -> Fault {
-    fault(StepAction::Link(links, LinkFault::Cut))
+    fault(StepAction::on_links(LinkFault::Cut, links))
 }
 
 /// Drops `percent` (0 to 100) of the packets on these links.
 #[track_caller]
 pub fn loss(percent: f64, links: Links) -> Fault {
     let loss = PacketLoss::independent(percent / 100.0);
-    fault(StepAction::Link(links, LinkFault::Loss(loss)))
+    fault(StepAction::on_links(LinkFault::Loss(loss), links))
 }
 
 /// Sets the latency of these links to `delay`, plus a random time of up to `jitter`.
 #[track_caller]
 pub fn latency(delay: Duration, jitter: Duration, links: Links) -> Fault {
     let delay = LinkDelay { jitter, ..LinkDelay::steady(delay) };
-    fault(StepAction::Link(links, LinkFault::Latency(delay)))
+    fault(StepAction::on_links(LinkFault::Latency(delay), links))
 }
 
 /// Resets the open TCP connections on these links, at both ends.
 #[track_caller]
 pub fn reset(links: Links) -> Fault {
-    fault(StepAction::Reset(links))
+    fault(StepAction::on_links(Reset, links))
 }
 
 /// Selects the links between `one` and `other`, in both directions.
@@ -198,27 +191,38 @@ impl fmt::Debug for Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ScenarioStep { at, action: act, duration: lasts, .. } = &self.0;
-        match act {
-            _ if self.0.when.is_some() => return write!(f, "/* {} */", self.0),
-            StepAction::Process(process, names) if !matches!(process, ProcessAction::Signal(_)) => {
-                write!(f, "{}({})", word(process), Code(names))?;
-            }
-            StepAction::Power(names, false) => write!(f, "power_off({})", Code(names))?,
-            StepAction::Scale(name, replicas) => write!(f, "scale({:?}, {replicas})", name.value)?,
-            StepAction::Link(links, LinkFault::Cut) => write!(f, "partition({})", Code(links))?,
-            StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(chance))) => {
-                // Round away the floating-point error of the division.
-                let percent = (chance.probability * 1e8).round() / 1e6;
-                write!(f, "loss({percent:?}, {})", Code(links))?;
-            }
-            StepAction::Link(links, LinkFault::Latency(delay)) => {
-                let (delay, jitter) = (Code(&delay.latency), Code(&delay.jitter));
-                write!(f, "latency({delay}, {jitter}, {})", Code(links))?;
-            }
-            StepAction::Reset(links) => write!(f, "reset({})", Code(links))?,
-            // Steps that only a scenario file can express have no constructor.
-            _ => return write!(f, "/* {} */", self.0),
+        // Steps that only a scenario file can express have no constructor.
+        let comment = format!("/* {} */", self.0);
+        let ScenarioStep {
+            at,
+            when: None,
+            action: StepAction::Fault(fault, targets),
+            duration: lasts,
+            ..
+        } = &self.0
+        else {
+            return f.write_str(&comment);
+        };
+        let (names, links) = (Code(&targets.names()), Code(&targets.links()));
+        match fault {
+            Process(ProcessAction::Signal(_)) => return f.write_str(&comment),
+            Process(action) => write!(f, "{}({names})", action.name())?,
+            PowerOff => write!(f, "power_off({names})")?,
+            Scale(replicas) => write!(f, "scale({names}, {replicas})")?,
+            Reset => write!(f, "reset({links})")?,
+            Link(faults) => match faults[..] {
+                [LinkFault::Cut] => write!(f, "partition({links})")?,
+                [LinkFault::Loss(PacketLoss::Random(chance))] => {
+                    // Round away the floating-point error of the division.
+                    let percent = (chance.probability * 1e8).round() / 1e6;
+                    write!(f, "loss({percent:?}, {links})")?;
+                }
+                [LinkFault::Latency(LinkDelay { latency, jitter, .. })] => {
+                    write!(f, "latency({}, {}, {links})", Code(&latency), Code(&jitter))?;
+                }
+                _ => return f.write_str(&comment),
+            },
+            _ => return f.write_str(&comment),
         }
         if !at.is_zero() {
             write!(f, ".at({})", Code(at))?;

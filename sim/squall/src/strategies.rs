@@ -22,7 +22,9 @@ use std::cell::RefCell;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
-pub use squall_explore::strategies::{Budget, FaultKind, config, load, pace};
+pub use squall_explore::strategies::{Budget, config, load, pace};
+/// The types of [`Budget::kinds`].
+pub use squall_fault as kinds;
 
 use crate::failure::Replay;
 use crate::{Diagnostic, Failure, Fault, Test};

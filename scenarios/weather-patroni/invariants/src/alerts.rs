@@ -245,7 +245,7 @@ mod tests {
     use std::time::Duration;
 
     use squall_check::fixtures::{evaluate, event_at, phase, record};
-    use squall_record::Name;
+    use squall_record::{Name, ProcessAction};
 
     use super::*;
 
@@ -254,7 +254,8 @@ mod tests {
         record.summary.phases = vec![phase("healthy", 0, 50), phase("pg0 stops", 50, 300)];
         let step =
             |at_s, event| TimedEvent { targets: vec![Name::from("pg0")], ..event_at(at_s, event) };
-        record.events = vec![step(60, Event::StopRequested), step(120, Event::Started)];
+        record.events =
+            vec![step(60, ProcessAction::Stop.into()), step(120, ProcessAction::Start.into())];
         record.log.lines = messages
             .iter()
             .map(|(at_s, text)| Line {

@@ -121,7 +121,7 @@ impl PostgresNoFailback {
 #[cfg(test)]
 mod tests {
     use squall_check::fixtures::{evaluate, event_at, pod_of, record};
-    use squall_record::{Pod, State};
+    use squall_record::{Fault, Pod, ProcessAction, State};
 
     use super::*;
 
@@ -168,23 +168,20 @@ mod tests {
     #[test]
     fn leader_change_passes_if_a_fault_affected_the_old_leader() {
         for cause in [
-            step(40, Event::Killed, &["pg0"], &[]),
-            step(100, Event::Killed, &["pg0"], &[]),
-            step(70, Event::Killed, &["pg0"], &[]),
-            step(70, Event::Killed, &["db-pg0-1"], &[]),
-            step(70, Event::Fault("partition".to_owned()), &["pg1"], &["pg0"]),
-            step(70, Event::Fault("partition".to_owned()), &["etcd0"], &[]),
-            step(70, Event::Fault("partition".to_owned()), &["etcd0"], &["pg0", "etcd1"]),
-            step(70, Event::PowerLost, &["etcd2"], &[]),
+            step(40, ProcessAction::Kill.into(), &["pg0"], &[]),
+            step(100, ProcessAction::Kill.into(), &["pg0"], &[]),
+            step(70, ProcessAction::Kill.into(), &["pg0"], &[]),
+            step(70, ProcessAction::Kill.into(), &["db-pg0-1"], &[]),
+            step(70, Fault::Reset.into(), &["pg1"], &["pg0"]),
+            step(70, Fault::Reset.into(), &["etcd0"], &[]),
+            step(70, Fault::Reset.into(), &["etcd0"], &["pg0", "etcd1"]),
+            step(70, Fault::PowerOff.into(), &["etcd2"], &[]),
             step(95, Event::Ran("patronictl switchover --force".to_owned()), &["pg1"], &[]),
-            step(95, Event::Fault("loss 10%: all links".to_owned()), &[], &[]),
+            step(95, Fault::Reset.into(), &[], &[]),
         ] {
             assert_eq!(holds(vec![cause.clone()]), Some(true), "{cause:?}");
         }
-        let lasts = TimedEvent {
-            begins: Some(1),
-            ..step(10, Event::Fault("loss".to_owned()), &["pg0"], &[])
-        };
+        let lasts = TimedEvent { begins: Some(1), ..step(10, Fault::Reset.into(), &["pg0"], &[]) };
         assert_eq!(holds(vec![lasts.clone()]), Some(true));
         let over = TimedEvent {
             ends: vec![1],
@@ -196,10 +193,10 @@ mod tests {
     #[test]
     fn fails_on_leader_change_without_preceding_fault() {
         for other in [
-            step(70, Event::Killed, &["pg1"], &[]),
-            step(95, Event::Started, &["pg1"], &[]),
-            step(20, Event::Killed, &["pg0"], &[]),
-            step(70, Event::Fault("partition".to_owned()), &["pg1"], &["etcd0", "etcd1"]),
+            step(70, ProcessAction::Kill.into(), &["pg1"], &[]),
+            step(95, ProcessAction::Start.into(), &["pg1"], &[]),
+            step(20, ProcessAction::Kill.into(), &["pg0"], &[]),
+            step(70, Fault::Reset.into(), &["pg1"], &["etcd0", "etcd1"]),
             step(95, Event::Ran("patronictl list".to_owned()), &["pg0"], &[]),
             step(70, Event::Note("container is unhealthy".to_owned()), &["pg0"], &[]),
         ] {
@@ -217,8 +214,8 @@ mod tests {
         // pg0 is killed, pg1 takes over, and pg0 returns and takes the lead back although no fault
         // affected pg1.
         let mut record = failover_record(vec![
-            step(95, Event::Killed, &["pg0"], &[]),
-            step(110, Event::Started, &["pg0"], &[]),
+            step(95, ProcessAction::Kill.into(), &["pg0"], &[]),
+            step(110, ProcessAction::Start.into(), &["pg0"], &[]),
         ]);
         record.log.lines.push(Line {
             at_us: 120_000_000,

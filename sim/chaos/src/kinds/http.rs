@@ -3,12 +3,12 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use squall_fault::MachineFault;
 use squall_fault::http::{HttpEffect, HttpMatch, HttpRule, MessageParts, MessageSide};
+use squall_fault::{Fault, MachineFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::ChaosKind;
-use crate::document::{ChaosFault, DocumentContext};
+use crate::document::DocumentContext;
 use crate::quantity::GoDuration;
 use crate::select::PodSelection;
 
@@ -97,7 +97,7 @@ scalar!(read Body, "text in base64", ["aGVsbG8="], |text| {
 impl ChaosKind for HttpChaos {
     const HAS_CONTAINERS: bool = false;
 
-    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         self.check_sides(context);
         let line = self.target.line;
         let status = |code: Option<Located<Status>>| code.map(|code| code.value.0 as u16);
@@ -142,7 +142,7 @@ impl ChaosKind for HttpChaos {
             let help = "write `abort: true`, `delay: 1s`, `replace: …` or `patch: …`";
             context.error(line, "the HTTP fault has no effect", help);
         }
-        Some(ChaosFault::Machine(MachineFault::Http(vec![rule])))
+        Some(Fault::Machine(MachineFault::Http(vec![rule])))
     }
 }
 

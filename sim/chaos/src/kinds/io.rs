@@ -1,12 +1,12 @@
 //! IOChaos: file operations that are slow, fail or return corrupt data.
 
 use serde::Deserialize;
-use squall_fault::MachineFault;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
+use squall_fault::{Fault, MachineFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, scalar, suggestion, unsupported};
 
 use super::ChaosKind;
-use crate::document::{ChaosFault, DocumentContext};
+use crate::document::DocumentContext;
 use crate::quantity::GoDuration;
 use crate::select::PodSelection;
 
@@ -73,7 +73,7 @@ scalar!(read Method, "a method", ["read", "write"], |text| {
 });
 
 impl ChaosKind for IoChaos {
-    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         let effect = match (*self.action, self.delay, self.errno, self.mistake) {
             (Action::Latency, Some(delay), None, None) => DiskEffect::Delay(delay.0),
             (Action::Fault, None, Some(errno), None) => DiskEffect::Errno(errno.0 as i32),
@@ -105,7 +105,7 @@ impl ChaosKind for IoChaos {
                 operations.push(operation);
             }
         }
-        Some(ChaosFault::Machine(MachineFault::Disk(vec![DiskRule {
+        Some(Fault::Machine(MachineFault::Disk(vec![DiskRule {
             path: Some(path),
             operations,
             probability: f64::from(self.percent.map_or(100, |percent| percent.0)) / 100.0,

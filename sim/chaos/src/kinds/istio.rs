@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
-use squall_fault::MachineFault;
 use squall_fault::http::{
     HttpEffect, HttpMatch, HttpRule, MessageSide, RequestPart, TextMatch, TextRegex,
 };
+use squall_fault::{Fault, MachineFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::DocumentSpec;
-use crate::document::{ChaosExperiment, ChaosFault, DocumentBody, DocumentContext};
+use crate::document::{ChaosExperiment, DocumentBody, DocumentContext};
 use crate::quantity::GoDuration;
 use crate::select::{ChaosTarget, ServiceRef};
 
@@ -251,7 +251,9 @@ impl DocumentSpec for VirtualService {
         Some(DocumentBody::Chaos(Arc::new(ChaosExperiment {
             kind,
             target: ChaosTarget::Route(hosts.collect()),
-            fault: ChaosFault::Machine(MachineFault::Http(rules)),
+            fault: Fault::Machine(MachineFault::Http(rules)),
+            direction: Default::default(),
+            peers: Vec::new(),
             duration: None,
         })))
     }

@@ -2,14 +2,14 @@
 //! lookups).
 
 use serde::Deserialize;
-use squall_fault::MachineFault;
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::dns::{DnsEffect, DnsRule};
+use squall_fault::{Fault, MachineFault};
 use squall_yaml::{BoundedInteger, Located, unsupported};
 
 use super::ChaosKind;
-use crate::document::{ChaosFault, DocumentContext};
+use crate::document::DocumentContext;
 use crate::quantity::SignedGoDuration;
 use crate::select::PodSelection;
 
@@ -43,9 +43,9 @@ unsupported! {
 }
 
 impl ChaosKind for StressChaos {
-    fn fault(self, _: &PodSelection, _: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, _: &PodSelection, _: &mut DocumentContext) -> Option<Fault> {
         let cpu = self.stressors.cpu;
-        Some(ChaosFault::Machine(MachineFault::Stress(vec![CpuLoad {
+        Some(Fault::Machine(MachineFault::Stress(vec![CpuLoad {
             workers: cpu.workers.0,
             load: f64::from(cpu.load.map_or(100, |load| load.0)) / 100.0,
         }])))
@@ -68,13 +68,13 @@ enum Clock {
 }
 
 impl ChaosKind for TimeChaos {
-    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         let SignedGoDuration(offset_ns) = *self.time_offset;
         if offset_ns == 0 {
             let line = self.time_offset.line;
             context.error(line, "`timeOffset` must not be zero", "write for example -10m");
         }
-        Some(ChaosFault::Machine(MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 0.0 })))
+        Some(Fault::Machine(MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 0.0 })))
     }
 }
 
@@ -86,7 +86,7 @@ pub(crate) struct DnsChaos {
 }
 
 impl ChaosKind for DnsChaos {
-    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         for pattern in &self.patterns {
             let star = pattern.find('*');
             if star.is_some_and(|at| at + 1 < pattern.len()) {
@@ -96,7 +96,7 @@ impl ChaosKind for DnsChaos {
             }
         }
         let patterns = self.patterns.into_iter();
-        Some(ChaosFault::Machine(MachineFault::Dns(vec![DnsRule {
+        Some(Fault::Machine(MachineFault::Dns(vec![DnsRule {
             patterns: patterns.map(|pattern| pattern.value).collect(),
             effect: self.action,
             hit: Default::default(),

@@ -4,11 +4,11 @@ use serde::Deserialize;
 use squall_fault::link::{
     JitterDistribution, LinkRate, PacketLoss, PacketProbability, PacketReorder,
 };
-use squall_fault::{LinkDelay, LinkFault};
+use squall_fault::{Fault, LinkDelay, LinkFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, MergedFields, scalar, unsupported};
 
 use super::ChaosKind;
-use crate::document::{ChaosFault, DocumentContext, LinkDirection};
+use crate::document::{DocumentContext, LinkDirection};
 use crate::quantity::{self, GoDuration, PercentText};
 use crate::select::{LinkPeer, PodSelection, PodSelectorSpec};
 
@@ -123,10 +123,12 @@ scalar!(read Host, "a name or one IPv4 address", ["db", "10.0.0.5"], |text| {
 impl ChaosKind for NetworkChaos {
     const HAS_CONTAINERS: bool = false;
 
-    fn fault(mut self, _: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn links(&mut self, context: &mut DocumentContext) -> (LinkDirection, Vec<LinkPeer>) {
+        (*self.direction, self.peers(context))
+    }
+
+    fn fault(self, _: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         let action = self.action;
-        let direction = *self.direction;
-        let peers = self.peers(context);
         let parameters = self.parameters();
         // The parameters that the action accepts, and those of which it requires at least one.
         let (taken, wanted): (&[&str], &[&str]) = match *action {
@@ -152,7 +154,7 @@ impl ChaosKind for NetworkChaos {
         if *action == Action::Partition {
             faults.push(LinkFault::Cut);
         }
-        Some(ChaosFault::Links { direction, peers, faults })
+        Some(Fault::Link(faults))
     }
 }
 

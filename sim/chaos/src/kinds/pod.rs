@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use serde::Deserialize;
+use squall_fault::{Fault, PodFault};
 use squall_yaml::{BoundedInteger, Located};
 
 use super::ChaosKind;
-use crate::document::{ChaosFault, DocumentContext};
+use crate::document::DocumentContext;
 use crate::select::PodSelection;
 
 #[derive(Deserialize)]
@@ -26,7 +27,7 @@ enum Action {
 }
 
 impl ChaosKind for PodChaos {
-    fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<ChaosFault> {
+    fn fault(self, selection: &PodSelection, context: &mut DocumentContext) -> Option<Fault> {
         if let (Some(grace), Action::PodFailure | Action::ContainerKill) =
             (&self.grace_period, *self.action)
         {
@@ -39,9 +40,11 @@ impl ChaosKind for PodChaos {
         }
         let grace = self.grace_period.map_or(0, |grace| grace.value.0);
         Some(match *self.action {
-            Action::PodKill => ChaosFault::Kill { grace: Duration::from_secs(grace.into()) },
-            Action::PodFailure => ChaosFault::Fail,
-            Action::ContainerKill => ChaosFault::KillContainer,
+            Action::PodKill => {
+                Fault::Pod(PodFault::Kill { grace: Duration::from_secs(grace.into()) })
+            }
+            Action::PodFailure => Fault::Pod(PodFault::Failure),
+            Action::ContainerKill => Fault::Pod(PodFault::KillContainer),
         })
     }
 }

@@ -6,7 +6,7 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_fault::link::PacketLoss;
-use squall_fault::{LinkDelay, LinkFault, MachineFault, SeededRandom};
+use squall_fault::{Fault, LinkDelay, LinkFault, MachineFault, SeededRandom};
 use squall_scenario::file::explore::{CommandFault, ExploreFault};
 use squall_scenario::file::{ExecStep, Links, ProcessAction, ScenarioStep, StepAction};
 
@@ -81,7 +81,7 @@ impl<'a> FaultBuilder<'a> {
     }
 
     pub(super) fn add_process(&mut self, action: ProcessAction, targets: Targets) {
-        self.add(StepAction::Process(action, targets.names.clone()), Aspect::Process, targets);
+        self.add(StepAction::on_hosts(action, targets.names.clone()), Aspect::Process, targets);
     }
 
     pub(super) fn add_disk_rule(&mut self, rule: DiskRule, targets: Targets) {
@@ -100,7 +100,7 @@ impl<'a> FaultBuilder<'a> {
 
     fn add_machine(&mut self, fault: MachineFault, targets: Targets) {
         let aspect = Aspect::Fault(fault.kind());
-        self.add(StepAction::Machine(targets.names.clone(), fault), aspect, targets);
+        self.add(StepAction::on_hosts(fault, targets.names.clone()), aspect, targets);
     }
 
     fn add_kind(&mut self, kind: &ExploreFault) -> Option<()> {
@@ -141,7 +141,7 @@ impl<'a> FaultBuilder<'a> {
             ExploreFault::Reset => {
                 let LinkSides { near, far, unhealthy } = self.any_links(targets);
                 self.add(
-                    StepAction::Reset(Links::between(far, near)),
+                    StepAction::on_links(Fault::Reset, Links::between(far, near)),
                     Aspect::Connections,
                     unhealthy,
                 );
@@ -180,7 +180,7 @@ impl<'a> FaultBuilder<'a> {
     /// Applies a fault to the targets' inbound or outbound packets.
     fn degrade_links(&mut self, fault: LinkFault, targets: Targets) {
         let links = self.one_direction(Some(targets.names.clone()), None);
-        self.add(StepAction::Link(links, fault), Aspect::Fault(fault.kind()), targets);
+        self.add(StepAction::on_links(fault, links), Aspect::Fault(fault.kind()), targets);
     }
 
     /// Delays each operation by the fault's duration. The duration is from the upper half of the

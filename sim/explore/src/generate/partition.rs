@@ -108,7 +108,7 @@ impl FaultBuilder<'_> {
     }
 
     fn cut(&mut self, links: Links, unhealthy: Targets) {
-        self.add(StepAction::Link(links, LinkFault::Cut), PARTITION, unhealthy);
+        self.add(StepAction::on_links(LinkFault::Cut, links), PARTITION, unhealthy);
     }
 
     fn is_within_cluster(&mut self) -> bool {

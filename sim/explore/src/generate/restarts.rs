@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_fault::disk::{DiskEffect, DiskOperation, FileDamage};
 use squall_scenario::file::explore::ExploreFault;
-use squall_scenario::file::{ProcessAction, StepAction};
+use squall_scenario::file::{Fault, ProcessAction, StepAction};
 
 use super::fault::{FaultBuilder, disk_rule};
 use super::limits::{Aspect, PROCESS_GAP};
@@ -47,7 +47,11 @@ impl FaultBuilder<'_> {
             vec![targets]
         };
         for batch in batches {
-            self.add(StepAction::Power(batch.names.clone(), false), Aspect::Process, batch);
+            self.add(
+                StepAction::on_hosts(Fault::PowerOff, batch.names.clone()),
+                Aspect::Process,
+                batch,
+            );
             let gap_ms = self.random.below(1 + POWER_LOSS_SPREAD_MS / count.max(1));
             self.at += Duration::from_millis(gap_ms);
         }
@@ -125,7 +129,8 @@ impl FaultBuilder<'_> {
             ExploreFault::Truncate => FileDamage::Truncate { path: None, bytes: None },
             _ => FileDamage::Wipe,
         };
-        self.add(StepAction::Damage(targets.names.clone(), damage), Aspect::Process, targets);
+        let action = StepAction::on_hosts(Fault::Damage(damage), targets.names.clone());
+        self.add(action, Aspect::Process, targets);
         Some(())
     }
 

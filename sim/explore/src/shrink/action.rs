@@ -1,16 +1,11 @@
 //! Measures and simplifies the action of a step.
 
-use squall_fault::link::PacketLoss;
-use squall_fault::{LinkDelay, LinkFault};
-use squall_scenario::file::{Links, StepAction};
+use squall_scenario::file::{FaultTargets, Links, StepAction};
 
 pub(super) fn parts(act: &StepAction) -> usize {
     match act {
-        StepAction::Process(_, names)
-        | StepAction::Power(names, _)
-        | StepAction::Damage(names, _)
-        | StepAction::Machine(names, _) => names.len(),
-        StepAction::Link(links, _) | StepAction::Reset(links) => {
+        StepAction::Fault(_, FaultTargets::Hosts(names)) => names.len().max(1),
+        StepAction::Fault(_, FaultTargets::Links(links)) => {
             let ends = [&links.from, &links.to];
             let names: usize = ends.into_iter().flatten().map(Vec::len).sum();
             let open = ends.into_iter().filter(|end| end.is_none()).count();
@@ -19,75 +14,31 @@ pub(super) fn parts(act: &StepAction) -> usize {
             (names + 100 * open) * ways
         }
         StepAction::Load(loads) => loads.len(),
-        StepAction::Kubectl(commands) => commands.len(),
-        StepAction::Scale(..)
-        | StepAction::Heal(_)
-        | StepAction::Chaos(_)
-        | StepAction::Stall(_)
-        | StepAction::Exec(_) => 1,
+        StepAction::Heal(_) | StepAction::Chaos(_) | StepAction::Exec(_) => 1,
     }
 }
 
-/// Returns a fault's strength: loss in thousandths, or delay in milliseconds.
 pub(super) fn strength(act: &StepAction) -> u128 {
-    match act {
-        StepAction::Link(_, LinkFault::Loss(PacketLoss::Random(chance))) => {
-            (chance.probability * 1000.0).round() as u128
-        }
-        StepAction::Link(_, LinkFault::Latency(delay)) => {
-            (delay.latency + delay.jitter).as_millis()
-        }
-        _ => 0,
-    }
+    act.link_fault().map_or(0, |(_, fault)| fault.strength())
 }
 
+/// Returns the same fault with fewer targets.
 pub(super) fn simpler(act: &StepAction) -> Vec<StepAction> {
-    match act {
-        StepAction::Process(process, names) => {
-            one_less(names).map(|names| StepAction::Process(*process, names)).collect()
+    let StepAction::Fault(fault, targets) = act else { return Vec::new() };
+    let fewer: Vec<_> = match targets {
+        FaultTargets::Hosts(names) => one_less(names).map(FaultTargets::Hosts).collect(),
+        FaultTargets::Links(links) => {
+            simpler_links(links).into_iter().map(FaultTargets::Links).collect()
         }
-        StepAction::Power(names, on) => {
-            one_less(names).map(|names| StepAction::Power(names, *on)).collect()
-        }
-        StepAction::Link(links, fault) => {
-            simpler_links(links).into_iter().map(|links| StepAction::Link(links, *fault)).collect()
-        }
-        StepAction::Machine(names, fault) => {
-            one_less(names).map(|names| StepAction::Machine(names, fault.clone())).collect()
-        }
-        StepAction::Damage(names, damage) => {
-            one_less(names).map(|names| StepAction::Damage(names, damage.clone())).collect()
-        }
-        StepAction::Kubectl(commands) => one_less(commands).map(StepAction::Kubectl).collect(),
-        StepAction::Reset(links) => {
-            simpler_links(links).into_iter().map(StepAction::Reset).collect()
-        }
-        _ => Vec::new(),
-    }
+    };
+    fewer.into_iter().map(|targets| StepAction::Fault(fault.clone(), targets)).collect()
 }
 
 /// Returns weaker versions of a fault, weakest first.
 pub(super) fn weaker(act: &StepAction) -> Vec<StepAction> {
-    match act {
-        StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(chance))) => {
-            let percents = [1, 2, 5, 10, 15, 20, 25, 30, 40, 50, 60, 70, 80, 90].map(f64::from);
-            let less = percents.into_iter().map(|percent| percent / 100.0);
-            let less = less.filter(|less| *less < chance.probability);
-            let loss = |less| LinkFault::Loss(PacketLoss::independent(less));
-            less.map(|less| StepAction::Link(links.clone(), loss(less))).collect()
-        }
-        StepAction::Link(links, LinkFault::Latency(delay)) => {
-            let steady = LinkDelay::steady(delay.latency);
-            let steady = (steady != *delay).then_some(steady).into_iter();
-            let shorter = super::numbers::shorter(delay.latency).into_iter();
-            let shorter = shorter.map(|latency| LinkDelay { latency, ..*delay });
-            steady
-                .chain(shorter)
-                .map(|delay| StepAction::Link(links.clone(), LinkFault::Latency(delay)))
-                .collect()
-        }
-        _ => Vec::new(),
-    }
+    let Some((links, fault)) = act.link_fault() else { return Vec::new() };
+    let weaker = fault.weaker(super::numbers::shorter).into_iter();
+    weaker.map(|fault| StepAction::on_links(fault, links.clone())).collect()
 }
 
 fn one_less<T: Clone>(names: &[T]) -> impl Iterator<Item = Vec<T>> {

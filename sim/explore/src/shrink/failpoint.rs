@@ -1,6 +1,6 @@
 //! Simplifies failpoints: removes the trigger or the stall, lowers `nth`, and shortens the stall.
 
-use squall_scenario::file::{EVENT_CONTAINER, Failpoint, ScenarioStep, StepAction};
+use squall_scenario::file::{EVENT_CONTAINER, Failpoint, Fault, ScenarioStep, StepAction};
 
 use super::{ShrinkSearch, numbers, structure};
 
@@ -38,7 +38,10 @@ fn simpler(step: &ScenarioStep) -> Vec<ScenarioStep> {
     all.extend(counts.into_iter().map(|nth| with(Failpoint { nth, ..when.clone() })));
     let stalls = step.stall().map(numbers::shorter).unwrap_or_default().into_iter();
     all.extend(stalls.filter(|stall| stall.as_millis() > 0).map(|stall| match step.action {
-        StepAction::Stall(_) => ScenarioStep { action: StepAction::Stall(stall), ..step.clone() },
+        StepAction::Fault(Fault::Stall(_), _) => ScenarioStep {
+            action: StepAction::on_hosts(Fault::Stall(stall), Vec::new()),
+            ..step.clone()
+        },
         _ => with(Failpoint { stall: Some(stall), ..when.clone() }),
     }));
     all
@@ -50,7 +53,7 @@ fn without_trigger(step: &ScenarioStep, when: &Failpoint) -> Option<ScenarioStep
     for name in action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
         *name = Some(when.target.value.clone()).filter(|target| !target.contains('*'))?;
     }
-    let needs_event = matches!(action, StepAction::Stall(_));
+    let needs_event = matches!(action.fault(), Some(Fault::Stall(_)));
     (!needs_event).then(|| ScenarioStep { when: None, action, ..step.clone() })
 }
 

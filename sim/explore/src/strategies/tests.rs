@@ -2,6 +2,7 @@
 
 use proptest::strategy::ValueTree;
 use proptest::test_runner::{TestError, TestRunner};
+use squall_scenario::file::FaultTargets;
 
 use super::*;
 
@@ -15,7 +16,7 @@ fn runner(cases: u32) -> TestRunner {
 
 /// Returns the services that a step takes down, with the start and end times.
 fn down(step: &ScenarioStep) -> Vec<(String, Duration, Duration)> {
-    let (StepAction::Process(_, names) | StepAction::Power(names, _)) = &step.action else {
+    let StepAction::Fault(_, FaultTargets::Hosts(names)) = &step.action else {
         return Vec::new();
     };
     let end = step.at + step.duration.unwrap();
@@ -53,18 +54,13 @@ fn every_fault_kind_is_generated() {
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..200 {
         for step in faults(budget()).new_tree(&mut runner).unwrap().current() {
-            seen.insert(match step.action {
-                StepAction::Process(ProcessAction::Kill, _) => FaultKind::Kill,
-                StepAction::Process(..) => FaultKind::Pause,
-                StepAction::Power(..) => FaultKind::PowerOff,
-                StepAction::Link(_, LinkFault::Cut) => FaultKind::Partition,
-                StepAction::Link(_, LinkFault::Latency(_)) => FaultKind::Latency,
-                StepAction::Link(_, LinkFault::Loss(_)) => FaultKind::Loss,
-                _ => panic!("{step:?}"),
+            seen.insert(match step.action.link_fault() {
+                Some((_, fault)) => fault.kind().name().to_owned(),
+                None => step.action.fault().unwrap().to_string(),
             });
         }
     }
-    assert!(seen.into_iter().eq(FaultKind::ALL));
+    assert!(seen.iter().eq(["killed", "latency", "loss", "partition", "paused", "power lost"]));
 }
 
 /// Returns the minimal schedule that contains a step for which `fails` is true.
@@ -81,18 +77,18 @@ fn smallest(fails: impl Fn(&ScenarioStep) -> bool) -> Vec<ScenarioStep> {
 
 #[test]
 fn failing_fault_schedule_shrinks_to_the_one_fault_that_causes_the_failure() {
-    let steps = smallest(|step| matches!(step.action, StepAction::Power(..)));
+    let steps = smallest(|step| step.action.fault() == Some(&Fault::PowerOff));
     let expected = ScenarioStep {
         when: None,
         line: 0,
         at: Duration::ZERO,
-        action: StepAction::Power(vec!["a".to_owned().into()], false),
+        action: StepAction::on_hosts(Fault::PowerOff, vec!["a".to_owned().into()]),
         duration: Some(ms(LASTS_MIN_MS)),
     };
     assert_eq!(steps, [expected]);
     // Shrinking finds a threshold to the millisecond.
     let steps = smallest(|step| {
-        matches!(step.action, StepAction::Link(_, LinkFault::Cut))
+        matches!(step.action.link_fault(), Some((_, LinkFault::Cut)))
             && step.at >= ms(4_321)
             && step.duration >= Some(ms(765))
     });

@@ -9,7 +9,9 @@ use squall_fault::disk::DiskEffect;
 use squall_fault::failpoint::SyscallClass;
 use squall_fault::{LinkFault, MachineFault};
 use squall_runner::event_counts::{EventClass, EventCount, ServiceEvents};
-use squall_scenario::file::{LinkEnd, Located, ProcessAction, ScenarioStep, StepAction};
+use squall_scenario::file::{
+    Fault, FaultTargets, LinkEnd, Located, ProcessAction, ScenarioStep, StepAction,
+};
 use squall_scenario::{OutlineUnit, Scenario};
 
 const SEEDS: u64 = 200;
@@ -61,13 +63,13 @@ fn replica_sides(step: &ScenarioStep) -> Option<[Vec<&str>; 2]> {
     fn side(end: &LinkEnd) -> Option<Vec<&str>> {
         Some(names(end.as_ref()?)).filter(|side| side.iter().all(|name| name.starts_with("db")))
     }
-    let StepAction::Link(links, LinkFault::Cut) = &step.action else { return None };
+    let Some((links, LinkFault::Cut)) = step.action.link_fault() else { return None };
     Some([side(&links.from)?, side(&links.to)?])
 }
 
 fn has_partition(steps: &[ScenarioStep], sizes: [usize; 2], both_ways: bool) -> bool {
     steps.iter().any(|step| {
-        matches!(&step.action, StepAction::Link(links, _) if links.both_ways == both_ways)
+        step.action.link_fault().is_some_and(|(links, _)| links.both_ways == both_ways)
             && replica_sides(step).is_some_and(|sides| sides.map(|side| side.len()) == sizes)
     })
 }
@@ -78,7 +80,9 @@ fn all_lose_power(steps: &[ScenarioStep]) -> bool {
         let off =
             steps.iter().filter(|step| window.contains(&step.at)).flat_map(|step| {
                 match &step.action {
-                    StepAction::Power(targets, false) => names(targets),
+                    StepAction::Fault(Fault::PowerOff, FaultTargets::Hosts(targets)) => {
+                        names(targets)
+                    }
                     _ => Vec::new(),
                 }
             });
@@ -87,7 +91,7 @@ fn all_lose_power(steps: &[ScenarioStep]) -> bool {
 }
 
 fn disk_effect(step: &ScenarioStep) -> Option<DiskEffect> {
-    let StepAction::Machine(_, MachineFault::Disk(rules)) = &step.action else { return None };
+    let Fault::Machine(MachineFault::Disk(rules)) = step.action.fault()? else { return None };
     Some(rules[0].effect)
 }
 
@@ -100,7 +104,10 @@ fn default_budget_generates_cluster_faults_but_no_opt_in_kinds() {
     let is_stall = |effect| matches!(effect, DiskEffect::Delay(time) if time.as_secs() >= 5);
     assert_share(&all, 10, |steps| steps.iter().filter_map(disk_effect).any(is_stall));
     for step in all.iter().flatten() {
-        assert!(!matches!(step.action, StepAction::Damage(..)) && step.when.is_none(), "{step}");
+        assert!(
+            !matches!(step.action.fault(), Some(Fault::Damage(_))) && step.when.is_none(),
+            "{step}"
+        );
         assert!(!matches!(disk_effect(step), Some(DiskEffect::Errno(_))), "{step}");
     }
 }
@@ -118,7 +125,7 @@ fn power_off_often_hits_all_replicas_unless_the_budget_forbids_it() {
 fn partition_has_every_shape_and_never_becomes_isolate() {
     let all = schedules(&cluster(3), "faults: partition");
     for step in all.iter().flatten() {
-        let StepAction::Link(links, LinkFault::Cut) = &step.action else { panic!("{step}") };
+        let Some((links, LinkFault::Cut)) = step.action.link_fault() else { panic!("{step}") };
         assert!(links.from.is_some() && links.to.is_some(), "{step}");
     }
     assert_share(&all, 75, |steps| has_partition(steps, [1, 2], true));
@@ -159,10 +166,13 @@ fn files_are_damaged_while_down_and_only_on_one_minority_per_run() {
     let damaged = |steps: &[ScenarioStep]| {
         let mut all = BTreeSet::new();
         for step in steps {
-            let StepAction::Damage(targets, _) = &step.action else { continue };
+            let StepAction::Fault(Fault::Damage(_), FaultTargets::Hosts(targets)) = &step.action
+            else {
+                continue;
+            };
             let is_down = steps.iter().any(|kill| {
                 let actions = [ProcessAction::Kill, ProcessAction::Stop];
-                actions.iter().any(|it| kill.action == StepAction::Process(*it, targets.clone()))
+                actions.iter().any(|it| kill.action == StepAction::on_hosts(*it, targets.clone()))
                     && kill.at < step.at
                     && step.at < kill.at + kill.duration.unwrap()
             });
@@ -177,7 +187,7 @@ fn files_are_damaged_while_down_and_only_on_one_minority_per_run() {
     let all = schedules(&cluster(3), &format!("{budget}, target_sets: [one, all]"));
     assert_share(&all, 50, |steps| damaged(steps) == 3);
     for action in [ProcessAction::Kill, ProcessAction::Stop] {
-        let is_used = |step: &ScenarioStep| matches!(step.action, StepAction::Process(own, _) if own == action);
+        let is_used = |step: &ScenarioStep| step.action.fault() == Some(&action.into());
         assert_share(&all, 50, |steps| steps.iter().any(is_used));
     }
 }
@@ -187,7 +197,10 @@ fn rolling_restart_and_crash_loop_count_as_one_fault() {
     for steps in schedules(&cluster(3), "faults: rolling_restart, min_healthy: {db*: 2}") {
         for restart in steps.chunks(3) {
             let targets = restart.iter().map(|step| match &step.action {
-                StepAction::Process(ProcessAction::Stop, targets) => names(targets),
+                StepAction::Fault(
+                    Fault::Process(ProcessAction::Stop),
+                    FaultTargets::Hosts(targets),
+                ) => names(targets),
                 _ => panic!("{step}"),
             });
             assert_eq!(BTreeSet::from_iter(targets.flatten()).len(), 3);
@@ -204,9 +217,8 @@ fn rolling_restart_and_crash_loop_count_as_one_fault() {
 #[test]
 fn failing_disk_is_followed_by_a_start() {
     assert_share(&schedules(&cluster(3), "faults: [disk_error, disk_full]"), 95, |steps| {
-        let starts = |step: &ScenarioStep| {
-            matches!(step.action, StepAction::Process(ProcessAction::Start, _))
-        };
+        let starts =
+            |step: &ScenarioStep| step.action.fault() == Some(&ProcessAction::Start.into());
         !steps.is_empty()
             && steps.chunks(2).all(|it| disk_effect(&it[0]).is_some() && starts(&it[1]))
     });

@@ -9,7 +9,7 @@ use squall_explore::commands::generate_commands;
 use squall_explore::shrink::{ShrinkGoal, shrink};
 use squall_explore::{FailedCheck, SystemLayout, generate};
 use squall_scenario::file::write::write;
-use squall_scenario::file::{DriverMode, ProcessAction, StepAction};
+use squall_scenario::file::{DriverMode, Fault, ProcessAction, StepAction};
 use squall_scenario::{OutlineUnit, Scenario, TestHarness, TestTemplate};
 
 const TEMPLATE: &str = "commands:
@@ -44,7 +44,7 @@ fn expand(scenario: &Scenario, seed: u64) -> Scenario {
 
 fn kills(scenario: &Scenario, name: &str) -> bool {
     scenario.phases.iter().flat_map(|phase| &phase.steps).any(|step| {
-        matches!(&step.action, StepAction::Process(ProcessAction::Kill, names) if names[0].value == name)
+        matches!(&step.action, StepAction::Fault(Fault::Process(ProcessAction::Kill), on) if on.names()[0].value == name)
     })
 }
 

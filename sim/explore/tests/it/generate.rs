@@ -11,7 +11,7 @@ use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
 use squall_host::pattern;
 use squall_scenario::file::explore::{ExploreBudget, ExploreFault};
 use squall_scenario::file::write::write;
-use squall_scenario::file::{Links, Located, StepAction};
+use squall_scenario::file::{Fault, FaultTargets, Links, Located, StepAction};
 use squall_scenario::{OutlineUnit, Scenario};
 
 use crate::arbitrary;
@@ -125,15 +125,14 @@ fn unhealthy_ends(links: &Links) -> Vec<&Located<String>> {
 /// Reconstructs the generated faults from the scenario's steps.
 fn faults(scenario: &Scenario) -> Vec<ObservedFault> {
     let steps = scenario.phases[1].steps.iter();
-    let steps = steps
-        .filter(|step| step.action.is_fault() && !matches!(step.action, StepAction::Damage(..)));
+    let steps = steps.filter(|step| {
+        step.action.is_fault() && !matches!(step.action.fault(), Some(Fault::Damage(_)))
+    });
     steps
         .map(|step| {
             let names: Vec<&Located<String>> = match &step.action {
-                StepAction::Process(_, names)
-                | StepAction::Power(names, false)
-                | StepAction::Machine(names, _) => names.iter().collect(),
-                StepAction::Link(links, _) | StepAction::Reset(links) => unhealthy_ends(links),
+                StepAction::Fault(_, FaultTargets::Hosts(names)) => names.iter().collect(),
+                StepAction::Fault(_, FaultTargets::Links(links)) => unhealthy_ends(links),
                 other => panic!("no fault: {other:?}"),
             };
             let facts = facts();
@@ -224,10 +223,10 @@ fn seeds_vary_the_fault_kinds() {
     let mut count = 0;
     for seed in 0..100 {
         let drawn = generate(&scenario, &facts(), seed);
-        let words = drawn.phases[1].steps.iter().map(|step| match &step.action {
-            StepAction::Process(process, _) => format!("{process:?}"),
-            StepAction::Link(_, fault) => fault.kind().name().to_owned(),
-            StepAction::Machine(_, fault) => fault.kind().name().to_owned(),
+        let words = drawn.phases[1].steps.iter().map(|step| match step.action.fault().unwrap() {
+            Fault::Process(process) => format!("{process:?}"),
+            Fault::Link(faults) => faults[0].kind().name().to_owned(),
+            Fault::Machine(fault) => fault.kind().name().to_owned(),
             other => format!("{other:?}").split('(').next().unwrap().to_owned(),
         });
         let words: BTreeSet<String> = words.filter(|word| word != "Scale").collect();
@@ -260,7 +259,7 @@ fn power_off_is_not_generated_for_shared_hosts() {
             let scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
             let drawn = generate(&scenario, &facts, seed);
             let mut steps = drawn.phases.iter().flat_map(|phase| &phase.steps);
-            !steps.any(|step| matches!(step.action, StepAction::Power(..)))
+            !steps.any(|step| step.action.fault() == Some(&Fault::PowerOff))
         })
     };
     assert!(powerless(true));

@@ -58,7 +58,7 @@ fn search_in(
 
 fn process(process: ProcessAction, name: &str) -> StepAction {
     let value = name.to_owned();
-    StepAction::Process(process, vec![Located { line: 0, value }])
+    StepAction::on_hosts(process, vec![Located { line: 0, value }])
 }
 
 fn step(at_ms: u64, act: StepAction, lasts_ms: u64) -> ScenarioStep {
@@ -172,8 +172,8 @@ invariants: [no-failed-request, no-server-error]
     let found = search(&scenario, 1_000, |candidate| {
         let sends = candidate.clients.iter().any(|client| client.name.value == "load");
         let steps = candidate.phases.iter().flat_map(|phase| &phase.steps);
-        let mut steps = steps.filter(|step| match &step.action {
-            StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(loss))) => {
+        let mut steps = steps.filter(|step| match step.action.link_fault() {
+            Some((links, LinkFault::Loss(PacketLoss::Random(loss)))) => {
                 let mut names = links.to.iter().flatten();
                 loss.probability >= 0.2 && names.any(|name| name.value == "a")
             }

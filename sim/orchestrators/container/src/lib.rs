@@ -42,7 +42,6 @@ pub mod notes;
 pub mod program_names;
 pub mod resolve;
 pub mod scripts;
-mod signal;
 pub mod values;
 
 pub use boundary::{ProjectBoundary, expand_home};
@@ -56,4 +55,3 @@ pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use machine::Machine;
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};
 pub use resolve::ContainerImplementation;
-pub use signal::ProcessSignal;

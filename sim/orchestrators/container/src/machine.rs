@@ -6,11 +6,10 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use futures::future::BoxFuture;
+use squall_fault::ProcessSignal;
 use squall_host::command::CommandOutput;
 use squall_host::{ProcessSpec, Program};
 use squall_record::{Event, State};
-
-use crate::ProcessSignal;
 
 /// Identifies a host (a container with its own network namespace).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

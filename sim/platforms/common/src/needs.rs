@@ -158,7 +158,7 @@ fn cannot_reset() -> Option<String> {
 mod tests {
     use std::time::Duration;
 
-    use squall_fault::combine::LinkDelay;
+    use squall_fault::LinkDelay;
     use squall_fault::link::PacketProbability;
 
     use super::*;

@@ -11,7 +11,7 @@ use squall_runner::journal::Journal;
 use squall_runner::platform::{Platform, SystemUnderTest};
 use squall_runner::runner::{RunMeasurements, run_check};
 use squall_runner::{ProgressListener, RunOptions, Runner};
-use squall_scenario::file::{StartMode, StepAction};
+use squall_scenario::file::{Fault, StartMode};
 use squall_scenario::{Scenario, ScenarioPlan};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, timeout};
@@ -43,7 +43,7 @@ pub fn healthy_link() -> Link {
 /// unsynced writes on power-off.
 fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
     let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let dark = steps.filter(|step| matches!(step.action, StepAction::Power(_, false)));
+    let dark = steps.filter(|step| step.action.fault() == Some(&Fault::PowerOff));
     dark.map(|step| IgnoredSetting {
         file: scenario.file.to_string(),
         line: step.line,

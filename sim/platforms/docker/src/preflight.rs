@@ -3,10 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_chaos::{ChaosExperiment, ChaosFault};
 use squall_compose::plan as compose;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
-use squall_fault::{LinkFault, MachineFault};
+use squall_fault::{Fault, LinkFault, MachineFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_platform_common::needs::{self, NetworkRequirement};
 use squall_scenario::file::{ScenarioStep, StepAction};
@@ -49,12 +48,12 @@ pub(crate) fn services_with_full_disk<'a>(
 ) -> BTreeSet<&'a str> {
     let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
     let full = steps.filter_map(|step| match &step.action {
-        StepAction::Machine(of, MachineFault::Disk(_)) => Some(of),
+        StepAction::Fault(Fault::Machine(MachineFault::Disk(_)), of) => Some(of.names()),
         _ => None,
     });
     let services = full.flatten().flat_map(|name| {
         let containers = plan.containers.iter();
-        let meant = containers.filter(|one| one.matches_target(&name.value));
+        let meant = containers.filter(move |one| one.matches_target(&name.value));
         meant.map(|one| one.service.name.as_str())
     });
     services.collect()
@@ -121,44 +120,42 @@ fn remote_daemon_error() -> Option<String> {
 }
 
 fn step_requirements(step: &ScenarioStep) -> Vec<StepRequirement> {
-    let wish = |what: &str, needs| vec![(what.to_owned(), needs)];
     match &step.action {
-        _ if step.when.is_some() => wish("has a failpoint", Requirement::Simulation),
-        StepAction::Damage(..) => wish("changes a container's files", Requirement::Simulation),
-        StepAction::Link(_, fault) => vec![link_requirement(fault)],
-        StepAction::Machine(_, fault) => vec![machine_requirement(fault)],
-        StepAction::Reset(_) => {
-            wish("resets connections", Requirement::Network(NetworkRequirement::Reset))
-        }
-        StepAction::Power(..) => {
-            wish("powers a host off or on", Requirement::Network(NetworkRequirement::Packets))
-        }
-        StepAction::Kubectl(_) => wish("runs kubectl", Requirement::Kubernetes),
+        _ if step.when.is_some() => vec![("has a failpoint".to_owned(), Requirement::Simulation)],
+        StepAction::Fault(fault, _) => fault_requirements(fault),
         StepAction::Chaos(applied) => {
-            applied.experiments().flat_map(|one| chaos_requirements(&one)).collect()
+            let all = applied.experiments().flat_map(|one| fault_requirements(&one.fault));
+            // The target, and therefore its volume, is not known before the run.
+            all.map(|(what, need)| match need {
+                Requirement::Volume => (what, Requirement::Disk),
+                _ => (what, need),
+            })
+            .collect()
         }
-        StepAction::Process(..)
-        | StepAction::Scale(..)
-        | StepAction::Exec(_)
-        | StepAction::Heal(_)
-        | StepAction::Stall(_)
-        | StepAction::Load(_) => vec![],
+        StepAction::Exec(_) | StepAction::Heal(_) | StepAction::Load(_) => vec![],
     }
 }
 
-fn chaos_requirements(chaos: &ChaosExperiment) -> Vec<StepRequirement> {
-    match &chaos.fault {
-        ChaosFault::Kill { .. } | ChaosFault::KillContainer => vec![],
-        ChaosFault::Fail => {
-            let what = "stops a container's processes but not its network";
-            vec![(what.to_owned(), Requirement::Network(NetworkRequirement::Reset))]
+fn fault_requirements(fault: &Fault) -> Vec<StepRequirement> {
+    let wish = |what: &str, needs| vec![(what.to_owned(), needs)];
+    let network = |what, need| wish(what, Requirement::Network(need));
+    match fault {
+        Fault::Damage(_) => wish("changes a container's files", Requirement::Simulation),
+        Fault::Link(faults) => faults.iter().map(link_requirement).collect(),
+        Fault::Machine(fault) => vec![machine_requirement(fault)],
+        Fault::Reset => network("resets connections", NetworkRequirement::Reset),
+        Fault::PowerOff | Fault::PowerOn => {
+            network("powers a host off or on", NetworkRequirement::Packets)
         }
-        ChaosFault::Links { faults, .. } => faults.iter().map(link_requirement).collect(),
-        // The target, and therefore its volume, is not known before the run.
-        ChaosFault::Machine(fault @ MachineFault::Disk(_)) => {
-            vec![(machine_requirement(fault).0, Requirement::Disk)]
+        Fault::Kubectl(_) => wish("runs kubectl", Requirement::Kubernetes),
+        Fault::Pod(PodFault::Failure) => {
+            network("stops a container's processes but not its network", NetworkRequirement::Reset)
         }
-        ChaosFault::Machine(fault) => vec![machine_requirement(fault)],
+        Fault::Process(_)
+        | Fault::Stall(_)
+        | Fault::Scale(_)
+        | Fault::Pod(_)
+        | Fault::Command(_) => vec![],
     }
 }
 

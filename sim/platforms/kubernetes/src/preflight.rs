@@ -3,15 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use squall_chaos::{
-    ChaosExperiment, ChaosFault, ChaosTarget, LinkPeer, PodSelection, SelectionMode,
-};
-use squall_fault::MachineFault;
+use squall_chaos::{ChaosExperiment, ChaosTarget, LinkPeer, PodSelection, SelectionMode};
+use squall_fault::{Fault, MachineFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_kubernetes::KubePlan;
 use squall_platform_common::needs::NetworkRequirement;
 use squall_scenario::file::{
-    KubernetesManifests, LinkEnd, Links, Located, ProcessAction, ScenarioStep, StepAction,
+    FaultTargets, KubernetesManifests, LinkEnd, Links, Located, ProcessAction, ScenarioStep,
+    StepAction,
 };
 use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
@@ -86,9 +85,7 @@ impl<'a> PlannedSteps<'a> {
     /// Returns true if any step affects the links of clients.
     pub(crate) fn affects_client_links(&self) -> bool {
         self.steps().any(|step| match &step.action {
-            StepAction::Link(links, _) | StepAction::Reset(links) => {
-                self.links_reach_clients(links)
-            }
+            StepAction::Fault(_, FaultTargets::Links(links)) => self.links_reach_clients(links),
             StepAction::Chaos(applied) => {
                 applied.experiments().any(|one| self.chaos_reaches_clients(&one))
             }
@@ -112,12 +109,12 @@ impl<'a> PlannedSteps<'a> {
     }
 
     fn chaos_reaches_clients(&self, chaos: &ChaosExperiment) -> bool {
-        let ChaosFault::Links { peers, .. } = &chaos.fault else { return false };
         let is_one = |peer: &LinkPeer| match peer {
             LinkPeer::Selected(_) => false,
             LinkPeer::Named(names) => names.iter().any(|name| self.is_client(name)),
         };
-        peers.is_empty() || peers.iter().any(is_one)
+        matches!(chaos.fault, Fault::Link(_))
+            && (chaos.peers.is_empty() || chaos.peers.iter().any(is_one))
     }
 
     /// Returns true if `name` selects a subset of the pods that clients reach through a NodePort.
@@ -164,25 +161,25 @@ impl<'a> PlannedSteps<'a> {
             return wish(Err(HELP_OTHER_PLATFORM.to_owned()));
         };
         match &chaos.fault {
-            ChaosFault::Kill { .. } => vec![],
-            ChaosFault::KillContainer => wish(Ok(NodeRequirement::Processes)),
-            ChaosFault::Links { .. }
+            Fault::Pod(PodFault::Kill { .. }) => vec![],
+            Fault::Pod(PodFault::KillContainer) => wish(Ok(NodeRequirement::Processes)),
+            Fault::Link(_)
                 if self.chaos_reaches_clients(chaos)
                     && *mode != SelectionMode::All
                     && has_node_port() =>
             {
                 wish(Err(HELP_NODE_PORT.to_owned()))
             }
-            ChaosFault::Links { faults, .. } => faults
+            Fault::Link(faults) => faults
                 .iter()
                 .flat_map(|fault| {
                     wish(Ok(NodeRequirement::Network(NetworkRequirement::for_fault(fault))))
                 })
                 .collect(),
-            ChaosFault::Machine(fault) => {
+            Fault::Machine(fault) => {
                 machine_requirement(fault).into_iter().flat_map(|(_, need)| wish(need)).collect()
             }
-            ChaosFault::Fail => wish(Err(HELP_OTHER_PLATFORM.to_owned())),
+            _ => wish(Err(HELP_OTHER_PLATFORM.to_owned())),
         }
     }
 
@@ -199,35 +196,41 @@ impl<'a> PlannedSteps<'a> {
     }
 
     fn requirements(&self, step: &ScenarioStep) -> Vec<StepRequirement> {
-        let unsupported = |what: &str| vec![(what.to_owned(), Err(HELP_OTHER_PLATFORM.to_owned()))];
         match &step.action {
             _ if step.when.is_some() => unsupported("has a failpoint"),
-            StepAction::Damage(..) => unsupported("changes a container's files"),
-            StepAction::Process(
+            StepAction::Fault(fault, targets) => self.fault_requirements(fault, targets),
+            StepAction::Chaos(applied) => {
+                applied.experiments().flat_map(|one| self.chaos_requirements(&one)).collect()
+            }
+            StepAction::Exec(_) | StepAction::Heal(_) | StepAction::Load(_) => vec![],
+        }
+    }
+
+    fn fault_requirements(&self, fault: &Fault, targets: &FaultTargets) -> Vec<StepRequirement> {
+        let on_links = |what, need| self.link_requirement(what, &targets.links(), need);
+        match fault {
+            Fault::Damage(_) => unsupported("changes a container's files"),
+            Fault::Process(
                 ProcessAction::Kill
                 | ProcessAction::Pause
                 | ProcessAction::Unpause
                 | ProcessAction::Signal(_),
-                _,
-            ) => {
-                vec![("sends a signal to processes".to_owned(), Ok(NodeRequirement::Processes))]
+            ) => vec![("sends a signal to processes".to_owned(), Ok(NodeRequirement::Processes))],
+            Fault::Kubectl(verb) if verb.targets_nodes() => {
+                targets.names().iter().filter_map(|node| self.unknown_node(node)).collect()
             }
-            StepAction::Kubectl(commands) => {
-                let commands = commands.iter().filter(|one| one.verb.targets_nodes());
-                commands.filter_map(|one| self.unknown_node(&one.target)).collect()
+            Fault::Link(faults) => {
+                let requirements = faults.iter().filter_map(|fault| {
+                    let what = format!("injects `{}`", fault.kind().name());
+                    on_links(what, NetworkRequirement::for_fault(fault))
+                });
+                requirements.collect()
             }
-            StepAction::Link(links, fault) => {
-                let what = format!("injects `{}`", fault.kind().name());
-                self.link_requirement(what, links, NetworkRequirement::for_fault(fault))
-                    .into_iter()
-                    .collect()
+            Fault::Machine(fault) => Vec::from_iter(machine_requirement(fault)),
+            Fault::Reset => {
+                Vec::from_iter(on_links("resets connections".to_owned(), NetworkRequirement::Reset))
             }
-            StepAction::Machine(_, fault) => machine_requirement(fault).into_iter().collect(),
-            StepAction::Reset(links) => self
-                .link_requirement("resets connections".to_owned(), links, NetworkRequirement::Reset)
-                .into_iter()
-                .collect(),
-            StepAction::Power(powered, _) => {
+            Fault::PowerOff | Fault::PowerOn => {
                 let wish = |node: &Located<String>| {
                     self.unknown_node(&node.value).unwrap_or_else(|| {
                         let need = match power::missing(&node.value) {
@@ -237,19 +240,20 @@ impl<'a> PlannedSteps<'a> {
                         ("powers a node off or on".to_owned(), need)
                     })
                 };
-                powered.iter().map(wish).collect()
+                targets.names().iter().map(wish).collect()
             }
-            StepAction::Chaos(applied) => {
-                applied.experiments().flat_map(|one| self.chaos_requirements(&one)).collect()
-            }
-            StepAction::Process(..)
-            | StepAction::Scale(..)
-            | StepAction::Exec(_)
-            | StepAction::Heal(_)
-            | StepAction::Stall(_)
-            | StepAction::Load(_) => vec![],
+            Fault::Process(_)
+            | Fault::Stall(_)
+            | Fault::Scale(_)
+            | Fault::Kubectl(_)
+            | Fault::Pod(_)
+            | Fault::Command(_) => vec![],
         }
     }
+}
+
+fn unsupported(what: &str) -> Vec<StepRequirement> {
+    vec![(what.to_owned(), Err(HELP_OTHER_PLATFORM.to_owned()))]
 }
 
 /// Returns the requirement of a fault on the pods themselves.

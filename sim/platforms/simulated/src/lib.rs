@@ -68,7 +68,7 @@ use squall_runner::event_counts::EventClass;
 use squall_runner::journal::Journal;
 use squall_runner::runner::{ProgressListener, RunMeasurements, Runner};
 use squall_runner::{RunError, RunOptions};
-use squall_scenario::file::{StartMode, StepAction};
+use squall_scenario::file::{Fault, StartMode};
 use squall_scenario::plan::{PlannedSystem, ScenarioPlan};
 
 use failpoints::FailpointTable;
@@ -159,7 +159,8 @@ fn run_plan(
     let observed = failpoints.clone();
     let config = Config {
         seed: options.seed,
-        may_lose_power: steps.any(|step| matches!(step.action, StepAction::Power(..))),
+        may_lose_power: steps
+            .any(|step| matches!(step.action.fault(), Some(Fault::PowerOff | Fault::PowerOn))),
         prefix,
         epoch: usual.epoch + Duration::from_nanos(fraction),
         link: plan.scenario.network,

@@ -7,13 +7,14 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, TryFutureExt};
+use squall_container::Machine;
 use squall_container::dns::{self, DnsZone};
 use squall_container::machine::{
     MachineExit, MachineSignal, NetworkAttachment, NodeId, NodeSpec, ResolverOptions,
     SharedDirectory,
 };
-use squall_container::{Machine, ProcessSignal};
 use squall_engine::{Control, HostId, HostMount, HostSpec, JoinSpec, SeededRandom};
+use squall_fault::ProcessSignal;
 use squall_fault::cpu::CpuModel;
 use squall_fault::{Link, MachineFault, disk, dns as names, http};
 use squall_guest::{Console, GuestHandle, SandboxCache};

@@ -6,8 +6,8 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use squall_record::{
-    Event, Failure, HttpResult, Invariant, Line, Log, RequestRecord, RunRecord, Summary,
-    TimedEvent, Verdict,
+    Event, Failure, Fault, HttpResult, Invariant, Line, Log, ProcessAction, RequestRecord,
+    RunRecord, Summary, TimedEvent, Verdict,
 };
 use squall_report::history::draw::{DiagramWindow, draw, svg, text};
 
@@ -104,7 +104,7 @@ fn lost_update() -> RunRecord {
         },
     ];
     let mut record = record(samples, lines, vec![1, 2]);
-    record.events.push(TimedEvent::new(12_352_000, "etcd0", Event::Paused));
+    record.events.push(TimedEvent::new(12_352_000, "etcd0", ProcessAction::Pause.into()));
     record
 }
 
@@ -149,7 +149,10 @@ fn diagram_without_violation_shows_first_requests() {
 #[test]
 fn svg_marks_violations_and_escapes_labels() {
     let mut record = lost_update();
-    record.events[0].event = Event::Fault("<paused> & \"more\"".to_owned());
+    record.events[0].event = Event::Fault {
+        fault: Fault::Command(String::new()),
+        description: "<paused> & \"more\"".to_owned(),
+    };
     let (_, picture) = render(&record, &[], None);
     assert!(picture.contains(">13!</text>"), "{picture}");
     assert!(picture.contains(">12→13!</text>"), "{picture}");

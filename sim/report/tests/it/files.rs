@@ -1,7 +1,9 @@
 //! Tests of the report files, using a record whose strings all contain markup.
 
 use serde_json::Value;
-use squall_record::{BuildInfo, ContainerInfo, Event, Implementation, Replay, RunRecord, Verdict};
+use squall_record::{
+    BuildInfo, ContainerInfo, Event, Fault, Implementation, Replay, RunRecord, Verdict,
+};
 use squall_report::text::TextReport;
 use squall_report::{json, junit, markdown, page, perfetto};
 
@@ -18,7 +20,8 @@ fn hostile() -> RunRecord {
     summary.notes[0] = HOSTILE.to_owned();
     record.requests[0].backend = Some(HOSTILE.into());
     record.requests[6].request = Some(HOSTILE.into());
-    record.events[0].event = Event::Fault(HOSTILE.to_owned());
+    record.events[0].event =
+        Event::Fault { fault: Fault::Command(String::new()), description: HOSTILE.to_owned() };
     record.origin.description = Some(HOSTILE.to_owned());
     record.origin.replay =
         Some(Replay { program: "squall".to_owned(), arguments: "a<b>.yaml --seed 7".to_owned() });

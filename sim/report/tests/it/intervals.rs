@@ -1,7 +1,8 @@
 //! Tests that the headline, the impact rows and the page agree on when each fault was active.
 
 use serde_json::{Value, json};
-use squall_record::RunRecord;
+use squall_record::ProcessAction::{Kill, Recreate, Restart, Signal};
+use squall_record::{Event, Fault, KubectlVerb, ProcessSignal, RunRecord, TimedEvent};
 use squall_report::text::TextReport;
 
 const S: u64 = 1_000_000;
@@ -36,8 +37,8 @@ fn record(
     serde_json::from_value(record).unwrap()
 }
 
-fn event(at_s: u64, host: &str, event: impl Into<Value>) -> Value {
-    json!({"at_us": at_s * S, "host": host, "event": event.into()})
+fn event(at_s: u64, host: &str, event: impl Into<Event>) -> Value {
+    json!(TimedEvent::new(at_s * S, host, event.into()))
 }
 
 /// Asserts that the text report contains each phrase, ignoring line breaks and padding.
@@ -58,7 +59,7 @@ fn intervals_s(record: &RunRecord) -> Vec<(u64, Option<u64>)> {
 
 #[test]
 fn overlapping_outages_agree_with_the_headline() {
-    let events = json!([event(4, "b", "killed"), event(8, "a", "killed")]);
+    let events = json!([event(4, "b", Kill), event(8, "a", Kill)]);
     let record = record(events, &[(4, "b-1", Some(false)), (8, "a-1", Some(false))], |s| s >= 8);
     assert_reported(
         &record,
@@ -72,7 +73,8 @@ fn overlapping_outages_agree_with_the_headline() {
 
 #[test]
 fn power_loss_that_lasts_to_the_end_has_all_its_failures() {
-    let events = json!([{"at_us": 10 * S, "host": "a", "event": "power-lost", "begins": 1}]);
+    let events =
+        json!([{"at_us": 10 * S, "host": "a", "event": Event::from(Fault::PowerOff), "begins": 1}]);
     let record = record(events, &[], |s| s >= 10);
     assert_eq!(intervals_s(&record), [(10, None)]);
     assert_reported(&record, &["10 of 20 requests failed while a was down"]);
@@ -81,7 +83,7 @@ fn power_loss_that_lasts_to_the_end_has_all_its_failures() {
 #[test]
 fn recreate_has_the_failures_until_its_program_has_started() {
     let changes = [(5, "a-1", Some(false)), (6, "a-1", Some(true))];
-    let record = record(json!([event(5, "a", "recreated")]), &changes, |s| (5..10).contains(&s));
+    let record = record(json!([event(5, "a", Recreate)]), &changes, |s| (5..10).contains(&s));
     assert_eq!(intervals_s(&record), [(5, Some(6))]);
     assert_reported(
         &record,
@@ -95,7 +97,9 @@ fn recreate_has_the_failures_until_its_program_has_started() {
 #[test]
 fn signal_is_an_instant() {
     let record =
-        record(json!([event(5, "a", json!({"signalled": "SIGHUP"}))]), &[], |s| s == 5 || s == 15);
+        record(json!([event(5, "a", Signal(ProcessSignal::parse("HUP").unwrap()))]), &[], |s| {
+            s == 5 || s == 15
+        });
     assert_eq!(intervals_s(&record), [(5, Some(5))]);
     assert_reported(&record, &["a received SIGHUP 1 request fails"]);
 }
@@ -108,13 +112,13 @@ fn deleted_pod_is_down_until_its_replacement_is_ready() {
         (6, "a-1", None),
         (9, "a-2", Some(true)),
     ];
-    let record = record(json!([event(5, "a-1", "deleted")]), &changes, |_| false);
+    let record = record(json!([event(5, "a-1", KubectlVerb::DeletePod)]), &changes, |_| false);
     assert_eq!(intervals_s(&record), [(5, Some(9))]);
 }
 
 #[test]
 fn restart_of_a_killed_container_ends_its_outage() {
-    let events = json!([event(2, "a", "killed"), event(5, "a", "restart-requested")]);
+    let events = json!([event(2, "a", Kill), event(5, "a", Restart)]);
     let record =
         record(events, &[(2, "a-1", Some(false)), (6, "a-1", Some(true))], |s| (2..6).contains(&s));
     assert_eq!(intervals_s(&record), [(2, Some(6))]);
@@ -123,11 +127,12 @@ fn restart_of_a_killed_container_ends_its_outage() {
 
 #[test]
 fn faults_are_grouped_and_healed_by_id() {
+    let fault = Event::from(Fault::Command("stress".to_owned()));
     let events = json!([
-        {"at_us": 6 * S, "host": "a", "event": {"fault": "cpu stress"}, "begins": 1},
-        {"at_us": 6 * S, "host": "b", "event": {"fault": "cpu stress"}, "begins": 1},
-        {"at_us": 7 * S, "host": "a", "event": {"fault": "cpu stress"}, "begins": 2},
-        {"at_us": 8 * S, "host": "network", "event": {"fault": "loss 25%"}, "begins": 3},
+        {"at_us": 6 * S, "host": "a", "event": fault, "begins": 1},
+        {"at_us": 6 * S, "host": "b", "event": fault, "begins": 1},
+        {"at_us": 7 * S, "host": "a", "event": fault, "begins": 2},
+        {"at_us": 8 * S, "host": "network", "event": fault, "begins": 3},
         {"at_us": 10 * S, "host": "a", "event": {"healed": "healed"}, "ends": [1]},
         {"at_us": 11 * S, "host": "network", "event": {"healed": "healed"}},
         {"at_us": 12 * S, "host": "network", "event": {"healed": "healed"}, "ends": [2, 3]},
@@ -142,7 +147,7 @@ fn kill_lasts_until_its_target_is_ready_again() {
     let changes = [(0, "ax-2", Some(true)), (6, "ax-2", Some(false)), (9, "ax-2", Some(true))];
     // Targets: the pod, its workload, its replica number, another pod, and a name without pods.
     for (host, to_s) in [("ax-2", 9), ("a", 9), ("a-2", 9), ("a-1", 6), ("network", 6)] {
-        let record = record(json!([event(6, host, "killed")]), &changes, |_| false);
+        let record = record(json!([event(6, host, Kill)]), &changes, |_| false);
         assert_eq!(intervals_s(&record), [(6, Some(to_s))], "{host}");
     }
 }
@@ -164,4 +169,14 @@ fn perfetto_state_slices_are_sorted_by_pod_and_end_at_deletion() {
         Vec::from_iter(slices),
         [("a-1", 0, 6), ("a-2", 5, 9), ("a-2", 9, 20), ("b-1", 0, 20)]
     );
+}
+
+#[test]
+fn masking_covers_the_parameters_of_a_fault() {
+    use squall_record::text::EditText;
+
+    let mut record =
+        record(json!([event(1, "a", Fault::Command("hunter2".into()))]), &[], |_| false);
+    record.edit_text(&|text, _| Some(text.replace("hunter2", "***")));
+    assert!(!json!(record).to_string().contains("hunter2"));
 }

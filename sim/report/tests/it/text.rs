@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use squall_record::{
-    Event, Expectation, Failure, HttpResult, IgnoredSetting, Invariant, Latency, Log, Phase,
-    RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
+    Event, Expectation, Failure, Fault, HttpResult, IgnoredSetting, Invariant, KubectlVerb,
+    Latency, Log, Phase, ProcessAction, RequestRecord, RunRecord, Summary, TimedEvent, Verdict,
 };
 use squall_report::text::{TextReport, Verbosity};
 
@@ -129,7 +129,7 @@ pub(crate) fn record() -> RunRecord {
         request_traces: Default::default(),
         connections: Default::default(),
         exchanges: Default::default(),
-        events: vec![TimedEvent::new(6_000_000, "postgres-slave2", Event::Killed)],
+        events: vec![TimedEvent::new(6_000_000, "postgres-slave2", ProcessAction::Kill.into())],
         changes: vec![],
         log: Log::default(),
         epoch_us: 0,
@@ -174,7 +174,13 @@ fn truncated_lists_still_show_failed_checks_and_faults_that_failed_requests() {
     let passed = |n| Invariant { name: format!("ok-{n}"), passed: Some(true), ..failed.clone() };
     record.summary.invariants.splice(0..0, (0..20).map(passed));
     // The only failing request is sent at 8 s.
-    let fault = |n: u64| TimedEvent::new(7_900_000 + n * 1000, "a", Event::Fault(format!("f{n}")));
+    let fault = |n: u64| {
+        TimedEvent::new(
+            7_900_000 + n * 1000,
+            "a",
+            Event::Fault { fault: Fault::Command(String::new()), description: format!("f{n}") },
+        )
+    };
     record.events = (0..30).map(fault).collect();
     let text = one_screen(&record);
     assert!(text.lines().count() <= 40, "{text}");
@@ -220,16 +226,16 @@ fn outage_is_measured_until_the_step_that_reverses_its_fault() {
         String::from_utf8(anstream::adapter::strip_bytes(&text.into_inner()).into_vec()).unwrap()
     };
     let drain = reported(&[
-        (5_000, Event::Drained),
-        (6_500, Event::Uncordoned),
-        (6_600, Event::PowerLost),
-        (8_000, Event::PowerRestored),
+        (5_000, KubectlVerb::Drain.into()),
+        (6_500, KubectlVerb::Uncordon.into()),
+        (6_600, Fault::PowerOff.into()),
+        (8_000, Fault::PowerOn.into()),
     ]);
     assert!(drain.contains("no request fails, the slowest takes 2.0 ms"), "{drain}");
     let kill = reported(&[
-        (5_000, Event::Killed),
+        (5_000, ProcessAction::Kill.into()),
         (6_500, Event::Ran("ls".to_owned())),
-        (8_000, Event::Started),
+        (8_000, ProcessAction::Start.into()),
     ]);
     assert!(kill.contains("without a   50% of the requests fail\n"), "{kill}");
 }

@@ -6,7 +6,10 @@
 
 use serde_json::Value;
 use squall_check::targets::{ended_us, is_among, is_called, names};
-use squall_record::{Event, Pod, PropertyExample, PropertyKind, RunRecord, State, TimedEvent};
+use squall_record::{
+    Event, Pod, ProcessAction, ProcessSignal, PropertyExample, PropertyKind, RunRecord, State,
+    TimedEvent,
+};
 use squall_scenario::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
 use squall_scenario::file::{DefaultProperties, Located};
 
@@ -121,21 +124,14 @@ fn strict_violation(
 }
 
 /// Returns the non-terminating signal that a step sent to the container just before its exit.
-fn recent_signal<'a>(
+fn recent_signal(
     record: &RunRecord,
-    before: &'a [TimedEvent],
+    before: &[TimedEvent],
     exit: &TimedEvent,
-) -> Option<&'a str> {
-    let mut recent = before.iter().rev().take_while(|it| it.at_us + REACTION_US >= exit.at_us);
-    recent.find_map(|step| match &step.event {
-        Event::Signalled(signal)
-            if !step.event.ends_processes()
-                && is_among(&names(record, exit.host.as_str()), &step.targets) =>
-        {
-            Some(signal.as_str())
-        }
-        _ => None,
-    })
+) -> Option<ProcessSignal> {
+    let recent = before.iter().rev().take_while(|it| it.at_us + REACTION_US >= exit.at_us);
+    let own = recent.filter(|step| is_among(&names(record, exit.host.as_str()), &step.targets));
+    own.filter_map(|step| step.event.signal()).find(|signal| !signal.is_termination())
 }
 
 /// Describes a final exit with status 0 immediately after a fault. The container may have completed
@@ -164,7 +160,7 @@ fn doubtful_exit(record: &RunRecord, index: usize) -> Option<String> {
 fn is_during_fault(record: &RunRecord, index: usize) -> bool {
     let (before, at_us) = (&record.events[..index], record.events[index].at_us);
     let end_us = |position: usize, fault: &TimedEvent| {
-        if !matches!(fault.event, Event::Killed | Event::StopRequested) {
+        if !(fault.event.is(ProcessAction::Kill) || fault.event.is(ProcessAction::Stop)) {
             return ended_us(record, fault);
         }
         let is_start = |event: &&TimedEvent| {
@@ -308,7 +304,7 @@ mod tests {
 
     #[test]
     fn exit_caused_by_a_scenario_step_passes_with_any_exit_status() {
-        let stop = at(1, "api", Event::StopRequested);
+        let stop = at(1, "api", ProcessAction::Stop.into());
         assert!(failures(vec![stop.clone(), at(2, "api", Event::ContainerExited(2))]).is_empty());
         let again = vec![
             stop,
@@ -323,7 +319,7 @@ mod tests {
     fn exit_is_expected_only_after_a_termination_signal() {
         let events = |signal: &str| {
             vec![
-                at(1, "api", Event::Signalled(signal.to_owned())),
+                at(1, "api", ProcessAction::Signal(ProcessSignal::parse(signal).unwrap()).into()),
                 at(2, "api", Event::ContainerExited(1)),
             ]
         };
@@ -334,8 +330,10 @@ mod tests {
 
     #[test]
     fn exit_after_a_dependency_is_killed_passes_only_if_the_container_restarts() {
-        let mut events =
-            vec![at(50, "redis", Event::Killed), at(51, "worker", Event::ContainerExited(1))];
+        let mut events = vec![
+            at(50, "redis", ProcessAction::Kill.into()),
+            at(51, "worker", Event::ContainerExited(1)),
+        ];
         assert_eq!(failures(events.clone()), [NO_UNEXPECTED_EXIT]);
         events.push(at(52, "worker", Event::ContainerStarted));
         assert!(failures(events.clone()).is_empty());
@@ -347,7 +345,8 @@ mod tests {
         let cycle = |at_s| {
             [at(at_s, "w", Event::ContainerExited(1)), at(at_s, "w", Event::ContainerStarted)]
         };
-        let outage = [at(40, "db", Event::Killed), at(45, "db", Event::ContainerStarted)];
+        let outage =
+            [at(40, "db", ProcessAction::Kill.into()), at(45, "db", Event::ContainerStarted)];
         assert!(failures([outage.clone(), cycle(50)].concat()).is_empty());
         assert_eq!(failures([outage, cycle(50), cycle(200)].concat()), [NO_UNEXPECTED_EXIT]);
         assert!(failures([cycle(3), cycle(6)].concat()).is_empty(), "it then stays up");
@@ -358,8 +357,9 @@ mod tests {
 
     #[test]
     fn exit_with_status_zero_is_inconclusive_only_immediately_after_a_fault() {
-        let exit =
-            |at_s| vec![at(5, "db", Event::Killed), at(at_s, "w", Event::ContainerExited(0))];
+        let exit = |at_s| {
+            vec![at(5, "db", ProcessAction::Kill.into()), at(at_s, "w", Event::ContainerExited(0))]
+        };
         assert_eq!(failures(exit(6)), [NO_UNEXPECTED_EXIT]);
         assert!(failures(exit(9)).is_empty());
     }
@@ -376,10 +376,17 @@ mod tests {
         };
         let after = |host, cause, exits| [vec![at(50, host, cause)], exits].concat();
         for (events, fails) in [
-            (after("api1", Event::Killed, cycle("api1", 137)), false),
-            (after("db", Event::Killed, cycle("worker", 1)), false),
-            (after("db", Event::Killed, cycle("api1", 1)), true),
-            (after("api1", Event::Killed, [cycle("api1", 137), cycle("api1", 1)].concat()), true),
+            (after("api1", ProcessAction::Kill.into(), cycle("api1", 137)), false),
+            (after("db", ProcessAction::Kill.into(), cycle("worker", 1)), false),
+            (after("db", ProcessAction::Kill.into(), cycle("api1", 1)), true),
+            (
+                after(
+                    "api1",
+                    ProcessAction::Kill.into(),
+                    [cycle("api1", 137), cycle("api1", 1)].concat(),
+                ),
+                true,
+            ),
             (after("api1", Event::Unhealthy, Vec::new()), true),
             (after("api1", Event::OomKilled, cycle("api1", 137)), true),
             (cycle("api1", 0), true),

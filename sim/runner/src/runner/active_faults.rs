@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_chaos::ServiceRef;
 use squall_container::machine::NodeId;
 use squall_fault::http::HttpRule;
-use squall_fault::{Kind, Link, LinkFault, MachineFault, combine};
+use squall_fault::{Fault, Link, MachineFault, machine, network};
 use squall_record::IneffectiveFault;
 
 use crate::platform::{Platform, SystemUnderTest};
@@ -19,7 +19,8 @@ pub(super) struct ActiveFault {
     pub(super) record_id: u32,
     /// The fault's description for the journal.
     pub(super) what: String,
-    pub(super) effect: FaultEffect,
+    pub(super) fault: Fault,
+    pub(super) targets: ActiveTargets,
     /// The number of fault-affected packets that these links had already counted when this fault
     /// started.
     pub(super) packets_before: u64,
@@ -29,28 +30,18 @@ impl ActiveFault {
     /// Returns a report if the fault has not affected anything yet. Requires a platform that tracks
     /// fault coverage.
     pub(super) fn ineffectiveness(&self, platform: &dyn Platform) -> Option<IneffectiveFault> {
-        let why = match &self.effect {
-            FaultEffect::Links(LinkEffect { pairs, place, .. }) => {
+        let why = match (&self.targets, &self.fault) {
+            (ActiveTargets::Links { pairs, .. }, _) => {
                 let is_missed = faulted_packets(pairs, platform) <= self.packets_before;
-                return is_missed.then(|| IneffectiveFault {
-                    what: format!("{}{place}", self.what),
-                    why: "no packets were sent on these links".to_owned(),
-                    id: Some(self.record_id),
-                });
+                is_missed.then(|| "no packets were sent on these links".to_owned())?
             }
-            FaultEffect::Machines(_, fault) => fault.ineffective_reason()?,
-            FaultEffect::Route(route) => {
-                MachineFault::Http(route.rules.clone()).ineffective_reason()?
+            (targets, Fault::Machine(fault)) => {
+                format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?)
             }
-            FaultEffect::NoProcess(_) => return None,
+            _ => return None,
         };
-        let mut names = self.effect.names();
-        names.dedup();
-        Some(IneffectiveFault {
-            what: self.what.clone(),
-            why: format!("{} {why}", names.join(", ")),
-            id: Some(self.record_id),
-        })
+        let what = format!("{}{}", self.what, self.targets.place());
+        Some(IneffectiveFault { what, why, id: Some(self.record_id) })
     }
 }
 
@@ -59,45 +50,40 @@ fn faulted_packets(pairs: &[(NodeId, NodeId)], platform: &dyn Platform) -> u64 {
     pairs.iter().map(|(from, to)| platform.faulted_packets(*from, *to)).sum()
 }
 
+/// The targets of an active fault, resolved to hosts.
 #[derive(Clone, Debug)]
-pub(super) enum FaultEffect {
-    Links(LinkEffect),
-    Machines(Vec<(String, NodeId)>, MachineFault),
-    /// Affects requests to services, whichever pod handles them.
-    Route(RouteEffect),
-    NoProcess(Vec<String>),
+pub(super) enum ActiveTargets {
+    Links {
+        between: LinkSet,
+        pairs: Vec<(NodeId, NodeId)>,
+        /// The suffix of the fault's description.
+        place: String,
+    },
+    Hosts(Vec<(String, NodeId)>),
+    /// The requests to services, whichever pod handles them.
+    Route {
+        services: Vec<ServiceRef>,
+        /// The resulting fault on each current backend of the services.
+        machines: BTreeMap<NodeId, MachineFault>,
+    },
 }
 
-impl FaultEffect {
+impl ActiveTargets {
     /// Returns the location suffix for the fault's description. Empty unless it is a link fault.
     pub(super) fn place(&self) -> &str {
-        match self {
-            Self::Links(links) => &links.place,
-            _ => "",
-        }
+        if let Self::Links { place, .. } = self { place } else { "" }
     }
 
     /// Returns the names of the targets. Empty for a link fault.
     pub(super) fn names(&self) -> Vec<&str> {
-        match self {
-            Self::Links(_) => Vec::new(),
-            Self::Machines(nodes, _) => {
-                let mut names: Vec<&str> = nodes.iter().map(|(name, _)| name.as_str()).collect();
-                names.dedup();
-                names
-            }
-            Self::Route(route) => route.services.iter().map(|one| &*one.name).collect(),
-            Self::NoProcess(names) => names.iter().map(String::as_str).collect(),
-        }
+        let mut names: Vec<&str> = match self {
+            Self::Links { .. } => Vec::new(),
+            Self::Hosts(nodes) => nodes.iter().map(|(name, _)| name.as_str()).collect(),
+            Self::Route { services, .. } => services.iter().map(|one| &*one.name).collect(),
+        };
+        names.dedup();
+        names
     }
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct LinkEffect {
-    pub(super) between: LinkSet,
-    pub(super) pairs: Vec<(NodeId, NodeId)>,
-    pub(super) faults: Vec<LinkFault>,
-    pub(super) place: String,
 }
 
 /// The network links between two sets of hosts.
@@ -143,35 +129,18 @@ impl LinkSet {
     }
 }
 
-/// HTTP faults on the requests to a set of services.
-#[derive(Clone, Debug)]
-pub(super) struct RouteEffect {
-    pub(super) services: Vec<ServiceRef>,
-    rules: Vec<HttpRule>,
-    /// The resulting fault on each current backend of the services.
-    machines: BTreeMap<NodeId, MachineFault>,
-}
-
-impl RouteEffect {
-    pub(super) fn new(
-        services: Vec<ServiceRef>,
-        rules: Vec<HttpRule>,
-        system: &dyn SystemUnderTest,
-    ) -> Self {
-        let mut route = Self { services, rules, machines: BTreeMap::new() };
-        route.machines = route.current_faults(system);
-        route
+/// Returns the part of an HTTP fault that applies to each current backend of `services`.
+pub(super) fn backend_faults(
+    services: &[ServiceRef],
+    fault: &Fault,
+    system: &dyn SystemUnderTest,
+) -> BTreeMap<NodeId, MachineFault> {
+    let Fault::Machine(MachineFault::Http(rules)) = fault else { return BTreeMap::new() };
+    let mut machines: BTreeMap<NodeId, Vec<HttpRule>> = BTreeMap::new();
+    for backend in services.iter().flat_map(|one| system.backends(one)) {
+        machines.entry(backend.node).or_default().extend(backend.map_rule_ports(rules));
     }
-
-    fn current_faults(&self, system: &dyn SystemUnderTest) -> BTreeMap<NodeId, MachineFault> {
-        let mut machines: BTreeMap<NodeId, Vec<HttpRule>> = BTreeMap::new();
-        for behind in self.services.iter().flat_map(|one| system.backends(one)) {
-            let rules = machines.entry(behind.node).or_default();
-            rules.extend(behind.map_rule_ports(&self.rules));
-        }
-        let machines = machines.into_iter();
-        machines.map(|(node, rules)| (node, MachineFault::Http(rules))).collect()
-    }
+    machines.into_iter().map(|(node, rules)| (node, MachineFault::Http(rules))).collect()
 }
 
 /// A fault's target whose later hosts are also affected. See [`SystemUnderTest::is_recurring`].
@@ -214,10 +183,10 @@ impl ActiveFaults {
 
     /// Returns true if any active fault also applies to hosts that are added later.
     pub(super) fn affects_new_hosts(&self) -> bool {
-        self.all.iter().any(|fault| match &fault.effect {
-            FaultEffect::Links(links) => links.between.is_open(),
-            FaultEffect::Route(_) => true,
-            FaultEffect::Machines(..) | FaultEffect::NoProcess(_) => false,
+        self.all.iter().any(|fault| match &fault.targets {
+            ActiveTargets::Links { between, .. } => between.is_open(),
+            ActiveTargets::Route { .. } => true,
+            ActiveTargets::Hosts(_) => false,
         })
     }
 
@@ -228,28 +197,28 @@ impl ActiveFaults {
         system: &dyn SystemUnderTest,
         platform: &dyn Platform,
     ) {
-        let (mut links, mut machines) = (BTreeSet::new(), BTreeSet::new());
-        for fault in &mut self.all {
-            match &mut fault.effect {
-                FaultEffect::Links(on) if on.between.is_open() => {
-                    let now = on.between.pairs(all_hosts, platform);
-                    if now != on.pairs {
-                        links.extend(std::mem::replace(&mut on.pairs, now));
-                        links.extend(on.pairs.iter().copied());
+        let (mut links, mut hosts) = (BTreeSet::new(), BTreeSet::new());
+        for ActiveFault { fault, targets, .. } in &mut self.all {
+            match targets {
+                ActiveTargets::Links { between, pairs, .. } if between.is_open() => {
+                    let now = between.pairs(all_hosts, platform);
+                    if now != *pairs {
+                        links.extend(std::mem::replace(pairs, now));
+                        links.extend(pairs.iter().copied());
                     }
                 }
-                FaultEffect::Route(route) => {
-                    let now = route.current_faults(system);
-                    if now != route.machines {
-                        machines.extend(now.keys().chain(route.machines.keys()).copied());
-                        route.machines = now;
+                ActiveTargets::Route { services, machines } => {
+                    let now = backend_faults(services, fault, system);
+                    if now != *machines {
+                        hosts.extend(now.keys().chain(machines.keys()).copied());
+                        *machines = now;
                     }
                 }
-                FaultEffect::Links(_) | FaultEffect::Machines(..) | FaultEffect::NoProcess(_) => {}
+                ActiveTargets::Links { .. } | ActiveTargets::Hosts(_) => {}
             }
         }
         self.refresh_links(links, platform);
-        for node in machines {
+        for node in hosts {
             self.refresh_machine(node, &MachineFault::Http(Vec::new()), platform);
         }
     }
@@ -263,8 +232,8 @@ impl ActiveFaults {
         platform: &dyn Platform,
     ) {
         let Some(fault) = self.all.iter_mut().find(|it| it.id == target.fault_id) else { return };
-        match &mut fault.effect {
-            FaultEffect::Links(LinkEffect { between, pairs, .. }) => {
+        match &mut fault.targets {
+            ActiveTargets::Links { between, pairs, .. } => {
                 let end = if target.is_source { &mut between.from } else { &mut between.towards };
                 let Some(known) = end else { return };
                 let added = Vec::from_iter(hosts.iter().filter(|host| !known.contains(host)));
@@ -274,7 +243,7 @@ impl ActiveFaults {
                 pairs.sort_unstable();
                 pairs.dedup();
             }
-            FaultEffect::Machines(known, _) => {
+            ActiveTargets::Hosts(known) => {
                 let hosts = hosts.iter().map(|host| (target.name.clone(), *host));
                 let added = Vec::from_iter(hosts.filter(|host| !known.contains(host)));
                 if added.is_empty() {
@@ -282,26 +251,25 @@ impl ActiveFaults {
                 }
                 known.extend(added);
             }
-            FaultEffect::Route(_) | FaultEffect::NoProcess(_) => return,
+            ActiveTargets::Route { .. } => return,
         }
-        let effect = fault.effect.clone();
-        self.refresh(&effect, platform);
+        let fault = fault.clone();
+        self.refresh(&fault, platform);
     }
 
     pub(super) fn begin(&mut self, mut fault: ActiveFault, platform: &dyn Platform) {
-        if let FaultEffect::Links(links) = &fault.effect {
-            fault.packets_before = faulted_packets(&links.pairs, platform);
+        if let ActiveTargets::Links { pairs, .. } = &fault.targets {
+            fault.packets_before = faulted_packets(pairs, platform);
         }
-        let effect = fault.effect.clone();
-        self.all.push(fault);
-        self.refresh(&effect, platform);
+        self.all.push(fault.clone());
+        self.refresh(&fault, platform);
     }
 
     /// Ends a fault and returns it, or `None` if it has already ended.
     pub(super) fn end(&mut self, id: usize, platform: &dyn Platform) -> Option<ActiveFault> {
         let at = self.all.iter().position(|fault| fault.id == id)?;
         let fault = self.all.remove(at);
-        self.refresh(&fault.effect, platform);
+        self.refresh(&fault, platform);
         Some(fault)
     }
 
@@ -315,48 +283,44 @@ impl ActiveFaults {
         let is_meant = |kind| healed == HealScope::All || healed == HealScope::Kind(kind);
         let mut ended = Vec::new();
         for fault in std::mem::take(&mut self.all) {
-            let is_over = match &fault.effect {
-                FaultEffect::Machines(_, what) => is_meant(what.kind()),
-                FaultEffect::Route(_) => is_meant(Kind::Http),
-                FaultEffect::NoProcess(_) => healed == HealScope::All,
-                FaultEffect::Links(links) => {
+            let is_over = match &fault.fault {
+                Fault::Machine(what) => is_meant(what.kind()),
+                Fault::Link(faults) => {
                     // A netem fault combines several kinds, and only some may be healed.
-                    let faults = links.faults.iter().copied();
                     let (gone, stay): (Vec<_>, Vec<_>) =
-                        faults.partition(|one| is_meant(one.kind()));
+                        faults.iter().partition(|one| is_meant(one.kind()));
                     for (faults, list) in [(gone, &mut ended), (stay, &mut self.all)] {
                         if !faults.is_empty() {
-                            let links = links.clone();
-                            let effect = FaultEffect::Links(LinkEffect { faults, ..links });
-                            list.push(ActiveFault { effect, ..fault.clone() });
+                            list.push(ActiveFault { fault: Fault::Link(faults), ..fault.clone() });
                         }
                     }
                     continue;
                 }
+                _ => healed == HealScope::All,
             };
             if is_over { ended.push(fault) } else { self.all.push(fault) }
         }
         for fault in &ended {
-            self.refresh(&fault.effect, platform);
+            self.refresh(fault, platform);
         }
         ended
     }
 
-    /// Recomputes the state of the links or hosts that an effect targets.
-    fn refresh(&mut self, effect: &FaultEffect, platform: &dyn Platform) {
-        match effect {
-            FaultEffect::Links(links) => self.refresh_links(links.pairs.iter().copied(), platform),
-            FaultEffect::Machines(nodes, fault) => {
-                for (_, node) in nodes {
-                    self.refresh_machine(*node, fault, platform);
-                }
+    /// Recomputes the state of the links or hosts that a fault targets.
+    fn refresh(&mut self, active: &ActiveFault, platform: &dyn Platform) {
+        match (&active.targets, &active.fault) {
+            (ActiveTargets::Links { pairs, .. }, _) => {
+                self.refresh_links(pairs.iter().copied(), platform)
             }
-            FaultEffect::Route(route) => {
-                for (node, fault) in &route.machines {
-                    self.refresh_machine(*node, fault, platform);
-                }
+            (ActiveTargets::Hosts(nodes), Fault::Machine(fault)) => {
+                nodes.iter().for_each(|(_, node)| self.refresh_machine(*node, fault, platform));
             }
-            FaultEffect::NoProcess(_) => {}
+            (ActiveTargets::Route { machines, .. }, _) => {
+                machines
+                    .iter()
+                    .for_each(|(node, fault)| self.refresh_machine(*node, fault, platform));
+            }
+            (ActiveTargets::Hosts(_), _) => {}
         }
     }
 
@@ -368,11 +332,13 @@ impl ActiveFaults {
         for (from, to) in pairs {
             let pair = (from, to);
             let normal = *self.normal.get(&pair).unwrap_or(&self.network);
-            let faults = self.all.iter().filter_map(|fault| match &fault.effect {
-                FaultEffect::Links(links) if links.pairs.contains(&pair) => Some(&links.faults),
+            let faults = self.all.iter().filter_map(|fault| match &fault.targets {
+                ActiveTargets::Links { pairs, .. } if pairs.contains(&pair) => {
+                    Some(fault.fault.link_faults())
+                }
                 _ => None,
             });
-            let link = combine::link(normal, faults.flatten());
+            let link = network::combine(normal, faults.flatten());
             if *self.applied.get(&pair).unwrap_or(&self.network) != link {
                 platform.set_link(from, to, link);
             }
@@ -386,13 +352,15 @@ impl ActiveFaults {
 
     /// Applies the combination of a host's active faults of the same kind as `like`.
     fn refresh_machine(&self, node: NodeId, like: &MachineFault, platform: &dyn Platform) {
-        let faults = self.all.iter().filter_map(|fault| match &fault.effect {
-            FaultEffect::Machines(nodes, fault) if nodes.iter().any(|(_, n)| *n == node) => {
+        let faults = self.all.iter().filter_map(|active| match (&active.targets, &active.fault) {
+            (ActiveTargets::Hosts(nodes), Fault::Machine(fault))
+                if nodes.iter().any(|(_, n)| *n == node) =>
+            {
                 Some(fault)
             }
-            FaultEffect::Route(route) => route.machines.get(&node),
+            (ActiveTargets::Route { machines, .. }, _) => machines.get(&node),
             _ => None,
         });
-        platform.set_fault(node, combine::machine(like, faults));
+        platform.set_fault(node, machine::combine(like, faults));
     }
 }

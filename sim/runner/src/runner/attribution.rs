@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use squall_record::{Event, HttpResult, MovedRequests, RequestRecord, TimedEvent};
+use squall_record::{Event, FaultClass, HttpResult, MovedRequests, RequestRecord, TimedEvent};
 
 /// Assigns requests to phases, one phase at a time and in order.
 #[derive(Debug, Default)]
@@ -92,13 +92,14 @@ fn is_served(request: &RequestRecord) -> bool {
 }
 
 fn is_disruptive(event: &TimedEvent) -> bool {
-    event.is_fault()
-        || event.event.stops_processes()
-        || matches!(event.event, Event::Signalled(_) | Event::Ran(_))
+    event.event.fault().is_some_and(|fault| fault.class() != FaultClass::Repair)
+        || matches!(event.event, Event::Ran(_))
 }
 
 #[cfg(test)]
 mod tests {
+    use squall_record::{Fault, KubectlVerb, ProcessAction};
+
     use super::*;
 
     fn request(sent_ms: u64, ended_ms: u64, status: u16) -> RequestRecord {
@@ -148,35 +149,50 @@ mod tests {
 
     #[test]
     fn request_that_fails_after_a_later_disruptive_step_moves_to_its_phase() {
-        for step in
-            [Event::Killed, Event::RestartRequested, Event::RolloutRestarted, Event::Scaled(0)]
-        {
+        for step in [
+            ProcessAction::Kill.into(),
+            ProcessAction::Restart.into(),
+            KubectlVerb::RolloutRestart.into(),
+            Fault::Scale(0).into(),
+        ] {
             assert_eq!(phase(request(997, 1001, 503), &[(1000, step)]), 1);
         }
-        assert_eq!(phase(request(997, 1006, 503), &[(1005, Event::Killed)]), 1);
+        assert_eq!(phase(request(997, 1006, 503), &[(1005, ProcessAction::Kill.into())]), 1);
         // It does not move to the phase in which it ends.
-        assert_eq!(phase(request(997, 2500, 504), &[(1000, Event::Killed)]), 1);
+        assert_eq!(phase(request(997, 2500, 504), &[(1000, ProcessAction::Kill.into())]), 1);
         // The phase met its expectations under an earlier fault.
         let all = [request(10, 20, 200), request(997, 1001, 503)];
-        assert_eq!(phase_of_last(&all, &[(5, Event::Killed), (1000, Event::Killed)]), 1);
+        assert_eq!(
+            phase_of_last(
+                &all,
+                &[(5, ProcessAction::Kill.into()), (1000, ProcessAction::Kill.into())]
+            ),
+            1
+        );
     }
 
     #[test]
     fn request_stays_unless_a_later_step_is_the_first_during_its_flight() {
-        assert_eq!(phase(request(997, 1002, 503), &[(1005, Event::Killed)]), 0);
+        assert_eq!(phase(request(997, 1002, 503), &[(1005, ProcessAction::Kill.into())]), 0);
         assert_eq!(
-            phase(request(997, 1002, 503), &[(998, Event::Killed), (1000, Event::Killed)]),
+            phase(
+                request(997, 1002, 503),
+                &[(998, ProcessAction::Kill.into()), (1000, ProcessAction::Kill.into())]
+            ),
             0
         );
         assert_eq!(
-            phase(request(997, 1500, 504), &[(500, Event::Killed), (1000, Event::Started)]),
+            phase(
+                request(997, 1500, 504),
+                &[(500, ProcessAction::Kill.into()), (1000, ProcessAction::Start.into())]
+            ),
             0
         );
     }
 
     #[test]
     fn request_stays_if_it_changes_no_result_of_its_phase() {
-        let kill = [(1000, Event::Killed)];
+        let kill = [(1000, ProcessAction::Kill.into())];
         assert_eq!(phase(request(997, 1300, 200), &kill), 0);
         let all = [request(0, 10, 200), request(20, 30, 503), request(997, 1001, 503)];
         assert_eq!(phase_of_last(&all, &kill), 0);
@@ -184,7 +200,7 @@ mod tests {
 
     #[test]
     fn request_that_was_already_hanging_stays() {
-        let kill = [(1000, Event::Killed)];
+        let kill = [(1000, ProcessAction::Kill.into())];
         let (slow, hung) = (request(20, 520, 200), request(900, 1001, 503));
         assert_eq!(phase(hung.clone(), &kill), 0);
         assert_eq!(phase_of_last(std::slice::from_ref(&hung), &kill), 0);
@@ -197,18 +213,22 @@ mod tests {
     #[test]
     fn slow_success_under_other_conditions_does_not_hide_a_hanging_request() {
         let all = [request(20, 520, 200), request(900, 1001, 503)];
-        for step in [(800, Event::Paused), (519, Event::Unpaused), (600, Event::Unpaused)] {
-            assert_eq!(phase_of_last(&all, &[step, (1000, Event::Killed)]), 0);
+        for step in [
+            (800, ProcessAction::Pause.into()),
+            (519, ProcessAction::Unpause.into()),
+            (600, ProcessAction::Unpause.into()),
+        ] {
+            assert_eq!(phase_of_last(&all, &[step, (1000, ProcessAction::Kill.into())]), 0);
         }
     }
 
     #[test]
     fn request_moves_past_a_phase_without_the_step_but_not_past_the_last_phase() {
         let all = [request(0, 1500, 200), request(900, 2100, 503)];
-        assert_eq!(phase_of_last(&all, &[(2000, Event::Killed)]), 2);
+        assert_eq!(phase_of_last(&all, &[(2000, ProcessAction::Kill.into())]), 2);
         let all = [request(0, 2500, 200), request(900, 3100, 503)];
-        assert_eq!(phase_of_last(&all, &[(3000, Event::Killed)]), 2);
+        assert_eq!(phase_of_last(&all, &[(3000, ProcessAction::Kill.into())]), 2);
         let all = [request(2000, 2010, 200), request(2997, 3001, 503)];
-        assert_eq!(phase_of_last(&all, &[(3000, Event::Killed)]), 2);
+        assert_eq!(phase_of_last(&all, &[(3000, ProcessAction::Kill.into())]), 2);
     }
 }

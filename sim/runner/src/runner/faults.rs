@@ -10,23 +10,23 @@ use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
 use squall_container::machine::NodeId;
-use squall_fault::{Kind as Wrong, Link, LinkFault, MachineFault};
+use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, MachineFault, ProcessAction, Undo};
 use squall_host::Mutex;
 use squall_record::{Event, Name, TimedEvent};
 use tokio::time::sleep;
 
 use super::Runner;
 use super::active_faults::{
-    ActiveFault, ActiveFaults, FaultEffect, LinkEffect, LinkSet, RecurringTarget,
+    ActiveFault, ActiveFaults, ActiveTargets, LinkSet, RecurringTarget, backend_faults,
 };
 use super::choose::TargetChooser;
 use super::fault_coverage::{FaultCoverage, INSTANT_ID};
 use super::roles::RoleBindings;
 use crate::journal::micros;
 use crate::platform::SystemFuture;
-use squall_scenario::file::{ExecStep, KubectlCommand, KubectlVerb, ScenarioStep};
+use squall_scenario::file::{ExecStep, FaultTargets, KubectlCommand, ScenarioStep};
 use squall_scenario::file::{
-    HealScope, LinkEnd, Links, LoadChange, Located, ProcessAction, RequestPace, StepAction, texts,
+    HealScope, LinkEnd, Links, LoadChange, Located, RequestPace, StepAction, texts,
 };
 use squall_scenario::timeline::{self, TimelineAction};
 
@@ -152,8 +152,8 @@ impl<'a> FaultInjector<'a> {
         }
         let stopped: Vec<_> =
             std::mem::take(&mut self.stopped).into_iter().map(Into::into).collect();
-        steps.extend(self.process(INSTANT_ID, ProcessAction::Pause, true, &paused));
-        steps.extend(self.process(INSTANT_ID, ProcessAction::Kill, true, &stopped));
+        steps.extend(self.process(INSTANT_ID, ProcessAction::Unpause, true, &paused));
+        steps.extend(self.process(INSTANT_ID, ProcessAction::Start, true, &stopped));
         steps.extend(self.power(&powered_off, true));
         steps
     }
@@ -182,64 +182,25 @@ impl<'a> FaultInjector<'a> {
 
     fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {
         match act {
-            StepAction::Process(process, services) => {
-                return self.process(id, *process, undo, services);
+            StepAction::Fault(fault, targets) if !undo => {
+                return self.apply_fault(id, fault, targets, false);
             }
-            StepAction::Power(services, on) => return self.power(services, *on != undo),
-            StepAction::Kubectl(commands) => return self.kubectl(commands, undo),
+            StepAction::Fault(fault, targets) => {
+                if let Some(Undo::Apply(repair)) = fault.undo() {
+                    return self.apply_fault(id, &repair, targets, true);
+                }
+            }
             StepAction::Heal(healed) => return self.heal(*healed),
-            StepAction::Damage(targets, damage) => return self.damage(targets, damage),
-            StepAction::Scale(service, replicas) => {
-                self.record_event(service, Event::Scaled(*replicas));
-                let done = self.runner.system.scale(service, *replicas);
-                return vec![(format!("scale {} to {replicas}", service.value), done)];
-            }
             // The caller runs the command.
             StepAction::Exec(exec @ ExecStep { affects: Some(target), .. }) => {
                 self.record_command_fault(id, exec, target, undo);
             }
-            // For the remaining actions, an active fault was already ended in `apply`.
-            _ if undo => {}
-            // Recorded like a restart: a change to the system, not a fault. The caller runs it.
+            // Recorded as a change to the system, not as a fault. The caller runs it.
             StepAction::Exec(exec) if exec.driver.is_none() => {
                 self.record_event(&exec.target, Event::Ran(exec.command_line()));
             }
-            StepAction::Exec(_) | StepAction::Stall(_) => {}
-            // The timeline has expanded this into separate injections.
-            StepAction::Chaos(_) => {}
-            StepAction::Link(links, fault) => {
-                if *fault == LinkFault::Cut {
-                    self.note_overlapping_partition(links);
-                }
-                let place = format!(": {}", describe(links));
-                let effect = self.on_links(self.between(links), vec![*fault], place);
-                self.begin(id, Event::Fault(fault.to_string()), effect, self.ends(links));
-                self.track_recurring(id, links.from.iter().flatten(), true);
-                self.track_recurring(id, links.to.iter().flatten(), false);
-            }
-            StepAction::Machine(names, fault) => {
-                let nodes = names.iter().flat_map(|name| {
-                    let nodes = self.hosts_named(name).into_iter();
-                    nodes.map(|node| (name.value.clone(), node))
-                });
-                let effect =
-                    FaultEffect::Machines(nodes.collect(), fault.clone().with_hits_reset());
-                self.begin(id, Event::Fault(fault.to_string()), effect, AffectedHosts::default());
-                self.track_recurring(id, names.iter(), false);
-            }
-            StepAction::Reset(links) => {
-                let what = format!("connections reset: {}", describe(links));
-                let (targets, peers) = self.ends(links);
-                let reset = self.new_event(NETWORK, Event::Fault(what));
-                self.runner.journal.record(TimedEvent { targets, peers, ..reset });
-                let platform = &self.runner.platform;
-                let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
-                // One reset affects both directions of a connection.
-                let ends = pairs.iter().map(|(_, to)| *to).collect();
-                self.track_instant(&format!("connections: {}", describe(links)), ends);
-                let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
-                once.for_each(|(a, b)| platform.reset(a, b));
-            }
+            // The timeline has expanded a `chaos` step into separate injections.
+            StepAction::Exec(_) | StepAction::Chaos(_) => {}
             StepAction::Load(loads) => {
                 // Load changes are already part of the clients' schedules.
                 for (client, load) in loads {
@@ -250,23 +211,95 @@ impl<'a> FaultInjector<'a> {
         vec![]
     }
 
+    /// Applies the fault of a step. `is_undo` is true for the repair that ends the step's `for`.
+    fn apply_fault(
+        &mut self,
+        id: usize,
+        fault: &Fault,
+        targets: &FaultTargets,
+        is_undo: bool,
+    ) -> Vec<RunningStep> {
+        let (names, links) = (targets.names(), targets.links());
+        match fault {
+            Fault::Process(action) => return self.process(id, *action, is_undo, &names),
+            Fault::PowerOff => return self.power(&names, false),
+            Fault::PowerOn => return self.power(&names, true),
+            Fault::Kubectl(verb) => {
+                return names.iter().map(|name| self.kubectl(verb, name)).collect();
+            }
+            Fault::Damage(damage) => return self.damage(&names, damage),
+            Fault::Scale(replicas) => {
+                let scale = |name: &Located<String>| {
+                    self.record_event(name, fault.clone().into());
+                    let done = self.runner.system.scale(name, *replicas);
+                    (format!("scale {} to {replicas}", name.value), done)
+                };
+                return names.iter().map(scale).collect();
+            }
+            Fault::Link(faults) => {
+                if faults.contains(&LinkFault::Cut) {
+                    self.note_overlapping_partition(&links);
+                }
+                let targets =
+                    self.on_links(self.between(&links), format!(": {}", describe(&links)));
+                self.begin(id, fault.to_string(), fault, targets, self.ends(&links));
+                self.track_recurring(id, links.from.iter().flatten(), true);
+                self.track_recurring(id, links.to.iter().flatten(), false);
+            }
+            Fault::Machine(_) => {
+                let nodes = names.iter().flat_map(|name| {
+                    let nodes = self.hosts_named(name).into_iter();
+                    nodes.map(|node| (name.value.clone(), node))
+                });
+                let targets = ActiveTargets::Hosts(nodes.collect());
+                self.begin(id, fault.to_string(), fault, targets, AffectedHosts::default());
+                self.track_recurring(id, names.iter(), false);
+            }
+            Fault::Reset => self.reset(&links),
+            // A failpoint, a chaos document or an `exec` step injects these.
+            Fault::Stall(_) | Fault::Pod(_) | Fault::Command(_) => {}
+        }
+        vec![]
+    }
+
+    fn reset(&self, links: &Links) {
+        let description = format!("{}: {}", Fault::Reset, describe(links));
+        let (targets, peers) = self.ends(links);
+        let reset = self.new_event(NETWORK, Event::Fault { fault: Fault::Reset, description });
+        self.runner.journal.record(TimedEvent { targets, peers, ..reset });
+        let platform = &self.runner.platform;
+        let pairs = self.between(links).pairs(&self.all_hosts(), &**platform);
+        // One reset affects both directions of a connection.
+        let ends = pairs.iter().map(|(_, to)| *to).collect();
+        self.track_instant(&format!("connections: {}", describe(links)), ends);
+        let once = pairs.into_iter().filter(|(a, b)| !links.both_ways || a < b);
+        once.for_each(|(a, b)| platform.reset(a, b));
+    }
+
+    /// Activates a fault that lasts until it is removed. `what` describes it without its targets.
     fn begin(
         &mut self,
         id: usize,
-        event: Event,
-        effect: FaultEffect,
-        (targets, peers): AffectedHosts,
+        what: String,
+        fault: &Fault,
+        mut targets: ActiveTargets,
+        (near, peers): AffectedHosts,
     ) {
         let record_id = self.start_condition(Condition::Fault(id));
-        let begins = Some(record_id);
-        let what = event.to_string();
-        let event = match effect.place() {
-            "" => event,
-            place => Event::Fault(format!("{what}{place}")),
+        let description = format!("{what}{}", targets.place());
+        let event = self.new_event(NETWORK, Event::Fault { fault: fault.clone(), description });
+        self.record_on(
+            &targets,
+            &TimedEvent { targets: near, peers, begins: Some(record_id), ..event },
+        );
+        let fault = match fault.clone() {
+            Fault::Machine(fault) => fault.with_hits_reset().into(),
+            other => other,
         };
-        let reported = TimedEvent { targets, peers, begins, ..self.new_event(NETWORK, event) };
-        self.record_effect(&effect, &reported);
-        let fault = ActiveFault { id, record_id, what, effect, packets_before: 0 };
+        if let ActiveTargets::Route { services, machines } = &mut targets {
+            *machines = backend_faults(services, &fault, &*self.runner.system);
+        }
+        let fault = ActiveFault { id, record_id, what, fault, targets, packets_before: 0 };
         self.active.begin(fault, &*self.runner.platform);
         if let Some(fault) = self.active.all.last() {
             self.track_fault(fault);
@@ -274,13 +307,13 @@ impl<'a> FaultInjector<'a> {
     }
 
     fn record_command_fault(&mut self, id: usize, exec: &ExecStep, target: &str, undo: bool) {
-        let what = format!("command `{}`", exec.label());
+        let fault = Fault::Command(exec.label().to_owned());
         if undo {
-            let event = Event::Healed(format!("{what} undone"));
+            let event = Event::Healed(format!("{fault} undone"));
             return self.record_condition(target, event, Condition::Fault(id), false);
         }
         let lasts = !exec.undo.is_empty();
-        self.record_condition(target, Event::Fault(what), Condition::Fault(id), lasts);
+        self.record_condition(target, fault.into(), Condition::Fault(id), lasts);
         self.track_instant(target, self.hosts_named(target));
     }
 
@@ -300,15 +333,18 @@ impl<'a> FaultInjector<'a> {
     fn track_fault(&self, fault: &ActiveFault) {
         let platform = &*self.runner.platform;
         let mut trials = self.coverage.lock();
-        match &fault.effect {
+        match (&fault.fault, &fault.targets) {
             // These faults affect everything that the host does.
-            FaultEffect::Machines(nodes, MachineFault::Stress(_) | MachineFault::Clock(_)) => {
+            (
+                Fault::Machine(MachineFault::Stress(_) | MachineFault::Clock(_)),
+                ActiveTargets::Hosts(nodes),
+            ) => {
                 for (name, node) in nodes {
                     trials.track_hosts(fault.id, name, vec![*node], platform);
                 }
             }
-            FaultEffect::NoProcess(names) => {
-                for name in names {
+            (Fault::Pod(_), targets) => {
+                for name in targets.names() {
                     trials.track_hosts(fault.id, name, self.hosts_named(name), platform);
                 }
             }
@@ -326,27 +362,28 @@ impl<'a> FaultInjector<'a> {
 
     fn on_fault_ended(&mut self, fault: &ActiveFault) -> Vec<RunningStep> {
         self.coverage.lock().end(fault.id, self.runner.platform.now());
-        let what = format!("{} over{}", fault.what, fault.effect.place());
+        let what = format!("{} over{}", fault.what, fault.targets.place());
         let reported = TimedEvent {
             ends: self.end_condition(&Condition::Fault(fault.id)),
             ..self.new_event(NETWORK, Event::Healed(what))
         };
-        self.record_effect(&fault.effect, &reported);
-        self.recover(&fault.effect)
+        self.record_on(&fault.targets, &reported);
+        self.recover(fault)
     }
 
-    fn recover(&self, effect: &FaultEffect) -> Vec<RunningStep> {
-        let FaultEffect::NoProcess(names) = effect else {
+    /// Starts the pods of a pod failure that has ended.
+    fn recover(&self, ended: &ActiveFault) -> Vec<RunningStep> {
+        if !ended.fault.ends_processes() {
             return vec![];
-        };
+        }
         // A pod that has been replaced is already running.
         let members = self.runner.system.members();
-        let is_there = |name: &&String| members.iter().any(|pod| pod.name == **name);
-        let recover = |name: &String| {
+        let is_there = |name: &&str| members.iter().any(|pod| pod.name == *name);
+        let recover = |name| {
             let done = self.runner.system.act(name, ProcessAction::Start);
             (format!("start {name} again"), done)
         };
-        names.iter().filter(is_there).map(recover).collect()
+        ended.targets.names().into_iter().filter(is_there).map(recover).collect()
     }
 
     /// Registers the start of a fault, pause or power outage, and returns its id in the run record.
@@ -362,12 +399,12 @@ impl<'a> FaultInjector<'a> {
         self.conditions.remove(what).into_iter().collect()
     }
 
-    /// Records an event for each target of an effect, or once for the network.
-    fn record_effect(&self, effect: &FaultEffect, reported: &TimedEvent) {
-        if let FaultEffect::Links(_) = effect {
+    /// Records an event for each target, or once for the network.
+    fn record_on(&self, targets: &ActiveTargets, reported: &TimedEvent) {
+        if let ActiveTargets::Links { .. } = targets {
             return self.runner.journal.record(reported.clone());
         }
-        for name in effect.names() {
+        for name in targets.names() {
             self.runner.journal.record(TimedEvent {
                 host: name.into(),
                 targets: self.target_names([name]),
@@ -395,25 +432,11 @@ impl<'a> FaultInjector<'a> {
         undo: bool,
         services: &[Located<String>],
     ) -> Vec<RunningStep> {
-        let process = match (undo, process) {
-            (false, process) => process,
-            (true, ProcessAction::Pause) => ProcessAction::Unpause,
-            (true, _) => ProcessAction::Start,
-        };
-        let (command, event, starts) = match process {
-            ProcessAction::Signal(signal) => ("signal", signal.event(), false),
-            ProcessAction::Kill => ("kill", Event::Killed, false),
-            ProcessAction::Stop => ("stop", Event::StopRequested, false),
-            ProcessAction::Pause => ("pause", Event::Paused, false),
-            ProcessAction::Unpause => ("unpause", Event::Unpaused, false),
-            ProcessAction::Start => ("start", Event::Started, true),
-            ProcessAction::Restart => ("restart", Event::RestartRequested, true),
-            ProcessAction::Recreate => ("recreate", Event::Recreated, true),
-        };
+        let (event, starts) = (Event::from(process), process.starts_processes());
         let needs_process = matches!(process, ProcessAction::Kill | ProcessAction::Pause);
         let mut doing: Vec<RunningStep> = Vec::new();
         for service in services {
-            let what = format!("{command} {}", service.value);
+            let what = format!("{} {}", process.name(), service.value);
             if needs_process && let Some(why) = self.absence_reason(service) {
                 self.coverage.lock().track_missing_target(service, why, self.runner.platform.now());
                 self.missed.insert((id, service.value.clone()));
@@ -490,7 +513,7 @@ impl<'a> FaultInjector<'a> {
     }
 
     fn power(&mut self, services: &[Located<String>], on: bool) -> Vec<RunningStep> {
-        let event = if on { Event::PowerRestored } else { Event::PowerLost };
+        let event = Event::from(if on { Fault::PowerOn } else { Fault::PowerOff });
         let mut doing: Vec<RunningStep> = Vec::new();
         for service in services {
             self.record_condition(
@@ -525,37 +548,25 @@ impl<'a> FaultInjector<'a> {
         doing
     }
 
-    /// Starts `kubectl` commands in order. Undoing a cordon or drain runs `uncordon`.
-    fn kubectl(&self, commands: &[Located<KubectlCommand>], undo: bool) -> Vec<RunningStep> {
-        let mut doing: Vec<RunningStep> = Vec::new();
-        let meant = |one: &&Located<KubectlCommand>| !undo || one.verb.can_be_undone();
-        for command in commands.iter().filter(meant) {
-            let mut command = command.value.clone();
-            if undo {
-                command.verb = KubectlVerb::Uncordon;
-            }
-            let event = match &command.verb {
-                KubectlVerb::DeletePod => Event::Deleted,
-                KubectlVerb::Drain => Event::Drained,
-                KubectlVerb::Cordon => Event::Cordoned,
-                KubectlVerb::Uncordon => Event::Uncordoned,
-                KubectlVerb::RolloutRestart => Event::RolloutRestarted,
-                KubectlVerb::SetImage(image) => Event::ImageSet(image.clone()),
-            };
-            self.record_event(&command.target, event);
-            if !matches!(command.verb, KubectlVerb::Cordon | KubectlVerb::Uncordon) {
-                self.track_instant(&command.target, self.hosts_named(&command.target));
-            }
-            doing.push((command.to_string(), self.runner.system.kubectl(command)));
+    fn kubectl(&self, verb: &KubectlVerb, target: &str) -> RunningStep {
+        let event = Event::from(verb.clone());
+        if event.ends_processes() {
+            self.record_event(target, event);
+            self.track_instant(target, self.hosts_named(target));
+        } else {
+            // A cordon does not affect the pods that are on the node.
+            let event = self.new_event(target, event);
+            self.runner.journal.record(TimedEvent { targets: vec![target.into()], ..event });
         }
-        doing
+        let command = KubectlCommand { verb: verb.clone(), target: target.to_owned() };
+        (command.to_string(), self.runner.system.kubectl(command))
     }
 
     fn heal(&mut self, healed: HealScope) -> Vec<RunningStep> {
         let what = match healed {
             HealScope::All => "healed".to_owned(),
-            HealScope::Kind(Wrong::Partition) => "partitions healed".to_owned(),
-            HealScope::Kind(Wrong::Latency) => "latency back to normal".to_owned(),
+            HealScope::Kind(Kind::Partition) => "partitions healed".to_owned(),
+            HealScope::Kind(Kind::Latency) => "latency back to normal".to_owned(),
             HealScope::Kind(kind) => format!("{} ended", kind.name()),
         };
         let ended = self.active.heal(healed, &*self.runner.platform);
@@ -569,7 +580,7 @@ impl<'a> FaultInjector<'a> {
         }
         let reported = self.new_event(NETWORK, Event::Healed(what));
         self.runner.journal.record(TimedEvent { ends, ..reported });
-        let recovered = ended.iter().flat_map(|fault| self.recover(&fault.effect));
+        let recovered = ended.iter().flat_map(|fault| self.recover(fault));
         recovered.collect()
     }
 
@@ -604,13 +615,9 @@ impl<'a> FaultInjector<'a> {
         LinkSet { from: end(&links.from), towards: end(&links.to), both_ways: links.both_ways }
     }
 
-    fn on_links(&self, between: LinkSet, faults: Vec<LinkFault>, place: String) -> FaultEffect {
-        FaultEffect::Links(LinkEffect {
-            pairs: between.pairs(&self.all_hosts(), &*self.runner.platform),
-            between,
-            faults,
-            place,
-        })
+    fn on_links(&self, between: LinkSet, place: String) -> ActiveTargets {
+        let pairs = between.pairs(&self.all_hosts(), &*self.runner.platform);
+        ActiveTargets::Links { between, pairs, place }
     }
 
     /// Returns the hosts of all clients and services.

@@ -24,7 +24,7 @@ use super::faults::{FaultInjector, RunningStep};
 use super::{Runner, run_check};
 use crate::client;
 use crate::recorder::Recorder;
-use squall_scenario::file::{KubectlVerb, PhaseLength, PropertySchedule, StepAction};
+use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, StepAction};
 use squall_scenario::timeline::{PartEnd, Timeline, TimelineAction, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 
@@ -362,17 +362,14 @@ impl<'a> ScenarioRun<'a> {
 /// Returns a run error for each rollout that the scenario started and that has not finished.
 async fn unfinished_rollouts(runner: &Runner) -> Vec<Invariant> {
     let steps = runner.scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let commands = steps.filter_map(|step| match &step.action {
-        StepAction::Kubectl(commands) => Some(commands),
-        _ => None,
+    let targets = steps.flat_map(|step| match &step.action {
+        StepAction::Fault(Fault::Kubectl(verb), targets) if verb.is_rollout() => targets.names(),
+        _ => Vec::new(),
     });
-    let begins =
-        |verb: &KubectlVerb| matches!(verb, KubectlVerb::RolloutRestart | KubectlVerb::SetImage(_));
-    let begun = commands.flatten().filter(|command| begins(&command.value.verb));
-    let targets: BTreeSet<&str> = begun.map(|command| command.value.target.as_str()).collect();
+    let targets: BTreeSet<String> = targets.map(|name| name.value).collect();
     let mut found = Vec::new();
     for target in targets {
-        let done = timeout(UNSEEN_MAX, runner.system.wait_for_rollout(target)).await;
+        let done = timeout(UNSEEN_MAX, runner.system.wait_for_rollout(&target)).await;
         if !matches!(done, Ok(Ok(()))) {
             let detail =
                 format!("the rollout of {target} had not finished when the scenario ended");

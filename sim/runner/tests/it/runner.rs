@@ -702,12 +702,12 @@ async fn kubernetes_steps_become_kubectl_commands() {
         [
             one("a deleted", Cause::Fault),
             one("b deleted", Cause::Fault),
-            one("a rollout restarted", Cause::Note),
-            one("a image set to registry/a:2", Cause::Note),
+            one("a rollout restarted", Cause::Fault),
+            one("a image set to registry/a:2", Cause::Fault),
             one("agent-0 drained", Cause::Fault),
-            one("agent-0 uncordoned", Cause::Note),
-            one("agent-1 cordoned", Cause::Note),
-            one("agent-1 uncordoned", Cause::Note),
+            one("agent-0 uncordoned", Cause::Repair),
+            one("agent-1 cordoned", Cause::Fault),
+            one("agent-1 uncordoned", Cause::Repair),
             one("b power lost", Cause::Fault),
         ]
     );

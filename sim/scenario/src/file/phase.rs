@@ -180,7 +180,7 @@ fn read(
         name: form.phase,
         length,
         load: load.unwrap_or_default(),
-        steps: steps.filter_map(|one| step::read(one, clients, problems)).collect(),
+        steps: steps.filter_map(|one| step::read(one, clients, problems)).flatten().collect(),
         explore: form.explore.map(|explore| explore.value),
         expect: form.expect.0,
     })

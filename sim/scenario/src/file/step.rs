@@ -19,9 +19,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_container::ProcessSignal;
 use squall_fault::disk::FileDamage;
-use squall_fault::{Kind, LinkFault, MachineFault};
+use squall_fault::{Fault, Kind, KubectlVerb, LinkFault, MachineFault, ProcessAction};
 use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields, OrderedMap, YamlNode, scalar};
 
 use super::Located;
@@ -37,7 +36,7 @@ pub use disk::ERRORS;
 pub use exec::{DriverMode, ExecStep, WORKLOAD_TIMEOUT};
 use failpoint::RawFailpoint;
 pub use failpoint::{EVENT_CONTAINER, Failpoint, FailpointEvent, SyscallPattern};
-pub use kubectl::{KubectlCommand, KubectlVerb};
+pub use kubectl::KubectlCommand;
 pub use links::{LinkEnd, Links};
 use links::{RawLinkEnds, RawLinks, all_links, partitioned_links, selected_links};
 pub(super) use machine::BusyLoops;
@@ -58,7 +57,7 @@ impl ScenarioStep {
     /// Returns how long the thread that reaches the step's failpoint is blocked.
     pub fn stall(&self) -> Option<Duration> {
         match self.action {
-            StepAction::Stall(duration) => Some(duration),
+            StepAction::Fault(Fault::Stall(duration), _) => Some(duration),
             _ => self.when.as_ref()?.stall,
         }
     }
@@ -67,49 +66,22 @@ impl ScenarioStep {
 /// The action of a step. Names refer to services or clients.
 #[derive(Clone, Debug, PartialEq)]
 pub enum StepAction {
-    /// Applies an action to the process of each named service.
-    Process(ProcessAction, Vec<Located<String>>),
-    /// Scales a service to this number of containers.
-    Scale(Located<String>, u32),
-    /// Runs one or more `kubectl` commands in order. Undoing the step uncordons drained or cordoned
-    /// nodes.
-    Kubectl(Vec<Located<KubectlCommand>>),
+    Fault(Fault, FaultTargets),
     /// Runs a command in a container.
     Exec(ExecStep),
-    /// Injects a fault on these links.
-    Link(Links, LinkFault),
-    /// Injects a fault on the hosts of these services.
-    Machine(Vec<Located<String>>, MachineFault),
     /// Applies Chaos Mesh or Istio documents. Undoing the step deletes them.
     Chaos(AppliedDocuments),
     /// Heals active link and host faults.
     Heal(HealScope),
-    /// Resets open connections on these links.
-    Reset(Links),
-    /// Powers the hosts of these services off (`false`) or on (`true`).
-    Power(Vec<Located<String>>, bool),
     Load(Vec<(String, LoadChange)>),
-    /// Changes the files of these stopped containers.
-    Damage(Vec<Located<String>>, FileDamage),
-    /// Blocks the thread that reaches the step's failpoint for this duration.
-    Stall(Duration),
 }
 
-/// A container lifecycle action, named as in Docker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ProcessAction {
-    Kill,
-    /// Sends SIGTERM, then SIGKILL after the grace period.
-    Stop,
-    Start,
-    Restart,
-    /// Replaces the container with a new one that keeps its volumes.
-    Recreate,
-    /// Freezes the process. Its kernel still responds to packets.
-    Pause,
-    Unpause,
-    /// Sends a signal to the main process.
-    Signal(ProcessSignal),
+/// The targets of a fault in a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FaultTargets {
+    /// Services, containers, pods, nodes or roles. Empty for a stall.
+    Hosts(Vec<Located<String>>),
+    Links(Links),
 }
 
 /// The faults that a `heal` step ends.
@@ -121,60 +93,74 @@ pub enum HealScope {
 }
 
 impl StepAction {
-    /// Returns the container, service and role names that this action targets.
-    pub fn names_mut(&mut self) -> Vec<&mut String> {
-        match self {
-            Self::Process(_, of)
-            | Self::Machine(of, _)
-            | Self::Power(of, _)
-            | Self::Damage(of, _) => of.iter_mut().map(|name| &mut name.value).collect(),
-            Self::Link(links, _) | Self::Reset(links) => {
-                let ends = links.from.iter_mut().chain(&mut links.to);
-                ends.flatten().map(|name| &mut name.value).collect()
-            }
-            Self::Kubectl(commands) => {
-                let commands = commands.iter_mut().map(|command| &mut command.value);
-                let pods = commands.filter(|command| command.verb == KubectlVerb::DeletePod);
-                pods.map(|command| &mut command.target).collect()
-            }
-            Self::Exec(exec) => {
-                let names = [&mut exec.target].into_iter().chain(&mut exec.affects);
-                names.map(|name| &mut name.value).collect()
-            }
-            Self::Scale(..) | Self::Chaos(_) | Self::Heal(_) | Self::Load(_) | Self::Stall(_) => {
-                vec![]
-            }
-        }
+    pub fn on_hosts(fault: impl Into<Fault>, names: Vec<Located<String>>) -> Self {
+        Self::Fault(fault.into(), FaultTargets::Hosts(names))
     }
 
-    /// Returns true if the action injects a fault or interrupts a process.
+    pub fn on_links(fault: impl Into<Fault>, links: Links) -> Self {
+        Self::Fault(fault.into(), FaultTargets::Links(links))
+    }
+
+    pub fn fault(&self) -> Option<&Fault> {
+        if let Self::Fault(fault, _) = self { Some(fault) } else { None }
+    }
+
+    /// Returns the links and the fault of a step that injects a link fault.
+    pub fn link_fault(&self) -> Option<(&Links, LinkFault)> {
+        let Self::Fault(fault, FaultTargets::Links(links)) = self else { return None };
+        Some((links, *fault.link_faults().first()?))
+    }
+
+    /// Returns the names that this action targets and that may be roles.
+    pub fn names_mut(&mut self) -> Vec<&mut String> {
+        let names: Vec<&mut Located<String>> = match self {
+            Self::Fault(Fault::Scale(_), _) => vec![],
+            Self::Fault(Fault::Kubectl(verb), _) if *verb != KubectlVerb::DeletePod => vec![],
+            Self::Fault(_, FaultTargets::Hosts(names)) => names.iter_mut().collect(),
+            Self::Fault(_, FaultTargets::Links(links)) => {
+                links.from.iter_mut().chain(&mut links.to).flatten().collect()
+            }
+            Self::Exec(exec) => [&mut exec.target].into_iter().chain(&mut exec.affects).collect(),
+            Self::Chaos(_) | Self::Heal(_) | Self::Load(_) => vec![],
+        };
+        names.into_iter().map(|name| &mut name.value).collect()
+    }
+
+    /// Returns true if the action injects a fault.
     pub fn is_fault(&self) -> bool {
         match self {
-            Self::Process(ProcessAction::Signal(signal), _) => signal.is_termination(),
-            Self::Process(action, _) => {
-                !matches!(action, ProcessAction::Start | ProcessAction::Unpause)
-            }
-            Self::Link(..) | Self::Machine(..) | Self::Chaos(_) | Self::Reset(_) => true,
-            Self::Damage(..) | Self::Stall(_) => true,
-            Self::Power(_, is_on) => !is_on,
-            Self::Kubectl(commands) => {
-                commands.iter().any(|command| command.verb != KubectlVerb::Uncordon)
-            }
+            Self::Fault(fault, _) => fault.is_fault(),
             Self::Exec(exec) => exec.affects.is_some(),
-            Self::Scale(..) | Self::Heal(_) | Self::Load(_) => false,
+            Self::Chaos(_) => true,
+            Self::Heal(_) | Self::Load(_) => false,
         }
     }
 
     /// Returns true if the action can be undone, and so accepts `for`.
     pub fn can_be_undone(&self) -> bool {
         match self {
-            Self::Link(..) | Self::Machine(..) | Self::Chaos(_) | Self::Power(_, false) => true,
-            Self::Process(process, _) => {
-                matches!(process, ProcessAction::Kill | ProcessAction::Stop | ProcessAction::Pause)
-            }
-            Self::Kubectl(commands) => commands.iter().all(|command| command.verb.can_be_undone()),
+            Self::Fault(fault, _) => fault.undo().is_some(),
             Self::Exec(exec) => !exec.undo.is_empty(),
-            _ => false,
+            Self::Chaos(_) => true,
+            Self::Heal(_) | Self::Load(_) => false,
+        }
+    }
+}
+
+impl FaultTargets {
+    /// Returns the names of the hosts, or those at both ends of the links.
+    pub fn names(&self) -> Vec<Located<String>> {
+        match self {
+            Self::Hosts(names) => names.clone(),
+            Self::Links(links) => links.from.iter().chain(&links.to).flatten().cloned().collect(),
+        }
+    }
+
+    /// Returns the links, or all links of the hosts.
+    pub fn links(&self) -> Links {
+        match self {
+            Self::Hosts(names) => Links::between(None, Some(names.clone())),
+            Self::Links(links) => links.clone(),
         }
     }
 }
@@ -295,64 +281,73 @@ pub(super) enum RawAction {
     ResumeLoad(Option<RawNames>),
 }
 
-/// Converts a deserialized step, and reports semantic errors with its line.
+/// Converts a deserialized step, and reports semantic errors with its line. `set_image` yields one
+/// step for each workload.
 pub(super) fn read(
     Located { line, value: form }: Located<RawStep>,
     clients: &[ScenarioClient],
     problems: &mut FileProblems,
-) -> Option<ScenarioStep> {
-    let act = form.own.into_action(clients, problems);
-    let act = problems.check(line, act)?;
-    let lasts = form.common.r#for.map(|time| time.0);
-    if lasts.is_some() && !act.can_be_undone() {
+) -> Option<Vec<ScenarioStep>> {
+    let actions = form.own.into_actions(clients, problems);
+    let actions = problems.check(line, actions)?;
+    let act = actions.first()?;
+    let duration = form.common.r#for.map(|time| time.0);
+    if duration.is_some() && !act.can_be_undone() {
         let message = "this step cannot be undone, so it does not accept `for`";
         problems.add_with_help(line, message, "remove `for`");
     }
-    let when = problems.check(line, form.common.when.map(|when| when.read(&act)).transpose())?;
-    if when.is_none() && matches!(act, StepAction::Stall(_)) {
+    let when = problems.check(line, form.common.when.map(|when| when.read(act)).transpose())?;
+    if when.is_none() && matches!(act.fault(), Some(Fault::Stall(_))) {
         let help = "write `when: {before: sync, in: SERVICE}`, or `pause` the whole container";
         problems.add_with_help(line, "`stall` needs `when`", help);
     }
-    Some(ScenarioStep { line, at: form.common.at.0, when, action: act, duration: lasts })
+    let at = form.common.at.0;
+    let step = |action| ScenarioStep { line, at, when: when.clone(), action, duration };
+    Some(actions.into_iter().map(step).collect())
 }
 
 impl RawAction {
-    fn into_action(
+    fn into_actions(
         self,
         clients: &[ScenarioClient],
         problems: &mut FileProblems,
-    ) -> Result<StepAction, InvalidValue> {
-        let link =
-            |ends: RawLinkEnds, fault| ends.try_into().map(|links| StepAction::Link(links, fault));
-        Ok(match self {
-            Self::Kill(names) => StepAction::Process(ProcessAction::Kill, names.0),
-            Self::Stop(names) => StepAction::Process(ProcessAction::Stop, names.0),
-            Self::Start(names) => StepAction::Process(ProcessAction::Start, names.0),
-            Self::Restart(names) => StepAction::Process(ProcessAction::Restart, names.0),
-            Self::Recreate(names) => StepAction::Process(ProcessAction::Recreate, names.0),
-            Self::Pause(names) => StepAction::Process(ProcessAction::Pause, names.0),
-            Self::Unpause(names) => StepAction::Process(ProcessAction::Unpause, names.0),
+    ) -> Result<Vec<StepAction>, InvalidValue> {
+        let link = |ends: RawLinkEnds, fault: LinkFault| {
+            ends.try_into().map(|links| StepAction::on_links(fault, links))
+        };
+        Ok(vec![match self {
+            Self::Kill(names) => StepAction::on_hosts(ProcessAction::Kill, names.0),
+            Self::Stop(names) => StepAction::on_hosts(ProcessAction::Stop, names.0),
+            Self::Start(names) => StepAction::on_hosts(ProcessAction::Start, names.0),
+            Self::Restart(names) => StepAction::on_hosts(ProcessAction::Restart, names.0),
+            Self::Recreate(names) => StepAction::on_hosts(ProcessAction::Recreate, names.0),
+            Self::Pause(names) => StepAction::on_hosts(ProcessAction::Pause, names.0),
+            Self::Unpause(names) => StepAction::on_hosts(ProcessAction::Unpause, names.0),
             Self::Signal(signal) => signal::into_action(signal)?,
             Self::Scale(OrderedMap(all)) => match <[_; 1]>::try_from(all) {
-                Ok([(service, replicas)]) => StepAction::Scale(service, replicas),
+                Ok([(service, count)]) => StepAction::on_hosts(Fault::Scale(count), vec![service]),
                 Err(_) => {
                     let help = "write `scale: {backend: 3}`";
                     return Err(InvalidValue::new("`scale` takes exactly one service", help));
                 }
             },
             Self::Exec(exec) => StepAction::Exec(exec.validated()?),
-            Self::DeletePod(names) => kubectl::each(names, &KubectlVerb::DeletePod),
-            Self::RolloutRestart(names) => kubectl::each(names, &KubectlVerb::RolloutRestart),
-            Self::SetImage(images) => kubectl::set_image(images)?,
-            Self::Drain(names) => kubectl::each(names, &KubectlVerb::Drain),
-            Self::Cordon(names) => kubectl::each(names, &KubectlVerb::Cordon),
-            Self::Uncordon(names) => kubectl::each(names, &KubectlVerb::Uncordon),
-            Self::Isolate(names) => StepAction::Link(all_links(names), LinkFault::Cut),
-            Self::Partition(sides) => StepAction::Link(partitioned_links(sides)?, LinkFault::Cut),
+            Self::SetImage(images) => return kubectl::set_image(images),
+            Self::DeletePod(names) => StepAction::on_hosts(KubectlVerb::DeletePod, names.0),
+            Self::RolloutRestart(names) => {
+                StepAction::on_hosts(KubectlVerb::RolloutRestart, names.0)
+            }
+            Self::Drain(names) => StepAction::on_hosts(KubectlVerb::Drain, names.0),
+            Self::Cordon(names) => StepAction::on_hosts(KubectlVerb::Cordon, names.0),
+            Self::Uncordon(names) => StepAction::on_hosts(KubectlVerb::Uncordon, names.0),
+            Self::Isolate(names) => StepAction::on_links(LinkFault::Cut, all_links(names)),
+            Self::Partition(sides) => {
+                StepAction::on_links(LinkFault::Cut, partitioned_links(sides)?)
+            }
             Self::Loss(loss) => link(loss.own, LinkFault::Loss(loss.common.try_into()?))?,
             Self::Latency(Either::Left(delay)) => {
                 let fault = LinkFault::Latency(RawLatency::from(delay).into());
-                StepAction::Link(Links::between(None, None), fault)
+                StepAction::on_links(fault, Links::between(None, None))
             }
             Self::Latency(Either::Right(delay)) => {
                 link(delay.own, LinkFault::Latency(delay.common.into()))?
@@ -374,13 +369,13 @@ impl RawAction {
                 documents: None,
             }),
             Self::Heal(healed) => StepAction::Heal(healed.unwrap_or(HealScope::All)),
-            Self::Reset(reach) => StepAction::Reset(selected_links(reach)?),
-            Self::PowerOff(names) => StepAction::Power(names.0, false),
-            Self::PowerOn(names) => StepAction::Power(names.0, true),
-            Self::Wipe(names) => StepAction::Damage(names.0, FileDamage::Wipe),
+            Self::Reset(reach) => StepAction::on_links(Fault::Reset, selected_links(reach)?),
+            Self::PowerOff(names) => StepAction::on_hosts(Fault::PowerOff, names.0),
+            Self::PowerOn(names) => StepAction::on_hosts(Fault::PowerOn, names.0),
+            Self::Wipe(names) => StepAction::on_hosts(Fault::Damage(FileDamage::Wipe), names.0),
             Self::BitFlip(raw) => damage::bit_flip(raw),
             Self::Truncate(raw) => damage::truncate(raw),
-            Self::Stall(time) => StepAction::Stall(time.0),
+            Self::Stall(time) => StepAction::on_hosts(Fault::Stall(time.0), Vec::new()),
             Self::Load(loads) => StepAction::Load(load::from_raw(loads, clients, problems)),
             Self::StopLoad(names) => {
                 StepAction::Load(load::for_clients(names, LoadChange::Off, clients, problems))
@@ -388,43 +383,53 @@ impl RawAction {
             Self::ResumeLoad(names) => {
                 StepAction::Load(load::for_clients(names, LoadChange::On, clients, problems))
             }
-        })
+        }])
     }
 
     fn from_action(act: &StepAction, clients: &[ScenarioClient]) -> Self {
-        let names = |names: &Vec<Located<String>>| NonEmptyList(names.clone());
         match act {
-            StepAction::Process(process, of) => {
-                let key = match process {
-                    ProcessAction::Kill => Self::Kill,
-                    ProcessAction::Stop => Self::Stop,
-                    ProcessAction::Start => Self::Start,
-                    ProcessAction::Restart => Self::Restart,
-                    ProcessAction::Recreate => Self::Recreate,
-                    ProcessAction::Pause => Self::Pause,
-                    ProcessAction::Unpause => Self::Unpause,
-                    ProcessAction::Signal(signal) => return signal::to_raw(names(of), *signal),
-                };
-                key(names(of))
-            }
-            StepAction::Scale(service, replicas) => {
-                Self::Scale(OrderedMap(vec![(service.clone(), *replicas)]))
-            }
-            StepAction::Kubectl(commands) => kubectl::to_raw(commands),
+            StepAction::Fault(fault, targets) => Self::from_fault(fault, targets),
             StepAction::Exec(exec) => Self::Exec(exec.clone()),
-            StepAction::Link(links, fault) => Self::from_link_fault(links, fault),
-            StepAction::Machine(of, fault) => Self::from_host_fault(names(of), fault),
             StepAction::Chaos(applied) => Self::Chaos(match &applied.source {
                 DocumentSource::File(name) => Either::Left(name.clone()),
                 DocumentSource::Embedded(document) => Either::Right(document.clone()),
             }),
             StepAction::Heal(healed) => Self::Heal(Some(*healed)),
-            StepAction::Reset(links) => Self::Reset(links.into()),
-            StepAction::Power(of, false) => Self::PowerOff(names(of)),
-            StepAction::Power(of, true) => Self::PowerOn(names(of)),
-            StepAction::Damage(of, damage) => damage::to_raw(names(of), damage),
-            StepAction::Stall(duration) => Self::Stall(Time(*duration)),
             StepAction::Load(changes) => Self::Load(load::to_raw(changes, clients)),
+        }
+    }
+
+    fn from_fault(fault: &Fault, targets: &FaultTargets) -> Self {
+        fn each<T: Clone>(names: RawNames, value: &T) -> OrderedMap<Located<String>, T> {
+            OrderedMap(names.0.into_iter().map(|name| (name, value.clone())).collect())
+        }
+        let names = NonEmptyList(targets.names());
+        match fault {
+            Fault::Process(ProcessAction::Kill) => Self::Kill(names),
+            Fault::Process(ProcessAction::Stop) => Self::Stop(names),
+            Fault::Process(ProcessAction::Start) => Self::Start(names),
+            Fault::Process(ProcessAction::Restart) => Self::Restart(names),
+            Fault::Process(ProcessAction::Recreate) => Self::Recreate(names),
+            Fault::Process(ProcessAction::Pause) => Self::Pause(names),
+            Fault::Process(ProcessAction::Unpause) => Self::Unpause(names),
+            Fault::Process(ProcessAction::Signal(signal)) => signal::to_raw(names, *signal),
+            Fault::PowerOff => Self::PowerOff(names),
+            Fault::PowerOn => Self::PowerOn(names),
+            Fault::Stall(duration) => Self::Stall(Time(*duration)),
+            Fault::Scale(replicas) => Self::Scale(each(names, replicas)),
+            Fault::Kubectl(KubectlVerb::SetImage(image)) => Self::SetImage(each(names, image)),
+            Fault::Kubectl(KubectlVerb::DeletePod) => Self::DeletePod(names),
+            Fault::Kubectl(KubectlVerb::RolloutRestart) => Self::RolloutRestart(names),
+            Fault::Kubectl(KubectlVerb::Drain) => Self::Drain(names),
+            Fault::Kubectl(KubectlVerb::Cordon) => Self::Cordon(names),
+            Fault::Kubectl(KubectlVerb::Uncordon) => Self::Uncordon(names),
+            Fault::Link(faults) => Self::from_link_fault(&targets.links(), &faults[0]),
+            Fault::Reset => Self::Reset((&targets.links()).into()),
+            Fault::Machine(fault) => Self::from_host_fault(names, fault),
+            Fault::Damage(damage) => damage::to_raw(names, damage),
+            Fault::Pod(_) | Fault::Command(_) => {
+                unreachable!("only a `chaos` or `exec` step can inject {fault:?}")
+            }
         }
     }
 

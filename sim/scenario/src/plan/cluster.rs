@@ -13,7 +13,7 @@ use squall_kubernetes as kubernetes;
 use squall_kubernetes::plan::WorkloadKind;
 
 use super::{ManifestSource, ProgramRegistry, SystemOutline, stubs};
-use crate::file::KubectlVerb;
+use crate::file::{Fault, KubectlVerb};
 use crate::file::{KubernetesManifests, Located, Scenario, StepAction, SystemManifests};
 use squall_yaml::FileProblems;
 
@@ -256,12 +256,10 @@ fn plan_kubernetes(
 /// Returns the workload and image of every `set_image` step.
 fn images(scenario: &Scenario) -> Vec<(String, String)> {
     let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let commands = steps.flat_map(|step| match &step.action {
-        StepAction::Kubectl(commands) => commands.as_slice(),
-        _ => &[],
-    });
-    let images = commands.filter_map(|command| match &command.verb {
-        KubectlVerb::SetImage(image) => Some((command.target.clone(), image.clone())),
+    let images = steps.filter_map(|step| match &step.action {
+        StepAction::Fault(Fault::Kubectl(KubectlVerb::SetImage(image)), targets) => {
+            Some((targets.names().pop()?.value, image.clone()))
+        }
         _ => None,
     });
     images.collect()

@@ -12,7 +12,7 @@ use squall_record::{FailedCheck, Implementation};
 
 use crate::file::explore::ExploreFault;
 use crate::file::property::{NO_CRASH, NO_OOM_KILL, NO_UNEXPECTED_EXIT};
-use crate::file::{ExecStep, KubectlCommand, KubectlVerb, PropertyCondition};
+use crate::file::{ExecStep, Fault, KubectlCommand, KubectlVerb, PropertyCondition};
 use crate::file::{
     ExploreBudget, HttpUrl, Links, Located, PhaseLength, Scenario, ScenarioClient, ScenarioRole,
     StepAction,
@@ -112,18 +112,9 @@ struct TargetLookup<'a> {
 impl TargetLookup<'_> {
     fn act(&mut self, act: &StepAction) {
         match act {
-            StepAction::Process(_, names) => names.iter().for_each(|name| self.target(name)),
-            StepAction::Power(names, _) => names.iter().for_each(|name| self.powered(name)),
-            StepAction::Machine(names, _) => names.iter().for_each(|name| self.end(name)),
-            StepAction::Scale(name, replicas) => {
-                self.unit(name);
-                if *replicas > REPLICAS_MAX {
-                    let message =
-                        format!("scale: {replicas} replicas exceed the limit of {REPLICAS_MAX}");
-                    self.problems.add(name.line, message);
-                }
+            StepAction::Fault(fault, targets) => {
+                targets.names().iter().for_each(|name| self.fault_target(fault, name));
             }
-            StepAction::Link(links, _) | StepAction::Reset(links) => self.links(links),
             StepAction::Chaos(applied) => {
                 for document in applied.documents.iter().flatten() {
                     let mut problems = FileProblems::new(document.file.clone());
@@ -132,9 +123,6 @@ impl TargetLookup<'_> {
                     self.problems.take(problems.finish(Some(())));
                 }
             }
-            StepAction::Kubectl(commands) => {
-                commands.iter().for_each(|command| self.kubectl(command))
-            }
             StepAction::Exec(exec) => {
                 self.command(&exec.target, &exec.command);
                 exec.affects.iter().for_each(|name| self.target(name));
@@ -142,13 +130,30 @@ impl TargetLookup<'_> {
                     self.command(&exec.target, &exec.undo);
                 }
             }
-            StepAction::Damage(names, damage) => {
-                for name in names {
-                    self.target(name);
-                    self.guest(name, &format!("`{}`", damage.name()));
+            StepAction::Heal(_) | StepAction::Load(_) => {}
+        }
+    }
+
+    fn fault_target(&mut self, fault: &Fault, name: &Located<String>) {
+        match fault {
+            Fault::Process(_) | Fault::Stall(_) | Fault::Pod(_) | Fault::Command(_) => {
+                self.target(name)
+            }
+            Fault::PowerOff | Fault::PowerOn => self.powered(name),
+            Fault::Link(_) | Fault::Reset | Fault::Machine(_) => self.end(name),
+            Fault::Kubectl(verb) => self.kubectl(verb, name),
+            Fault::Scale(replicas) => {
+                self.unit(name);
+                if *replicas > REPLICAS_MAX {
+                    let message =
+                        format!("scale: {replicas} replicas exceed the limit of {REPLICAS_MAX}");
+                    self.problems.add(name.line, message);
                 }
             }
-            StepAction::Heal(_) | StepAction::Load(_) | StepAction::Stall(_) => {}
+            Fault::Damage(damage) => {
+                self.target(name);
+                self.guest(name, &format!("`{}`", damage.name()));
+            }
         }
     }
 
@@ -261,25 +266,20 @@ impl TargetLookup<'_> {
         self.problems.add_with_help(name.line, message, help);
     }
 
-    fn kubectl(&mut self, command: &Located<KubectlCommand>) {
-        if self.outline.nodes.is_empty() {
-            let message =
-                format!("`kubectl {}` is not available in a Compose system", command.value);
+    fn kubectl(&mut self, verb: &KubectlVerb, name: &Located<String>) {
+        let nodes = &self.outline.nodes;
+        if nodes.is_empty() {
+            let command = KubectlCommand { verb: verb.clone(), target: name.value.clone() };
+            let message = format!("`kubectl {command}` is not available in a Compose system");
             let help = "use one of kill, stop, start, restart, pause, unpause, scale";
-            return self.problems.add_with_help(command.line, message, help);
-        }
-        let named = Located { line: command.line, value: command.target.clone() };
-        match &command.verb {
-            KubectlVerb::DeletePod => self.target(&named),
-            KubectlVerb::RolloutRestart | KubectlVerb::SetImage(_) => self.unit(&named),
-            KubectlVerb::Drain | KubectlVerb::Cordon | KubectlVerb::Uncordon => {
-                let nodes = &self.outline.nodes;
-                if !nodes.contains(&named.value) {
-                    let message = format!("unknown node `{}` in the cluster", named.value);
-                    let help = format!("nodes: {}", nodes.join(", "));
-                    self.problems.add_with_help(command.line, message, help);
-                }
-            }
+            self.problems.add_with_help(name.line, message, help);
+        } else if verb.is_rollout() {
+            self.unit(name);
+        } else if !verb.targets_nodes() {
+            self.target(name);
+        } else if !nodes.contains(&name.value) {
+            let message = format!("unknown node `{}` in the cluster", name.value);
+            self.problems.add_with_help(name.line, message, format!("nodes: {}", nodes.join(", ")));
         }
     }
 

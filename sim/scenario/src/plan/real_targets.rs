@@ -1,12 +1,13 @@
 //! Finds the steps that need a container's real program: a signal, a command that its emulator
 //! would reject or not observe, a failpoint at a syscall, or damage to its files.
 
+use squall_container::commands;
 use squall_container::resolve::ContainerSpec;
-use squall_container::{ProcessSignal, commands};
+use squall_fault::ProcessSignal;
 use squall_host::{Diagnostic, Origin, pattern};
 
 use super::ProgramRegistry;
-use crate::file::{Failpoint, FailpointEvent, ProcessAction, Scenario, StepAction};
+use crate::file::{Failpoint, FailpointEvent, Fault, ProcessAction, Scenario, StepAction};
 
 /// Emulators that only shut down gracefully, whereas their programs also have a fast shutdown.
 const PROXIES: [&str; 2] = ["haproxy", "nginx"];
@@ -28,7 +29,9 @@ pub(super) fn unsupported_step(
         };
         let what = match &step.action {
             _ if step.when.as_ref().is_some_and(needs_guest) => "this failpoint".to_owned(),
-            StepAction::Damage(targets, damage) if targets.iter().any(|it| is_target(it)) => {
+            StepAction::Fault(Fault::Damage(damage), targets)
+                if targets.names().iter().any(|it| is_target(it)) =>
+            {
                 format!("`{}`", damage.name())
             }
             StepAction::Exec(exec) if is_target(&exec.target) => {
@@ -37,8 +40,8 @@ pub(super) fn unsupported_step(
                 let files = || (container.files)().into_keys().collect();
                 rejected.or_else(|| commands::unobserved_change(&exec.command, files))?
             }
-            StepAction::Process(ProcessAction::Signal(signal), targets)
-                if targets.iter().any(|target| is_target(target))
+            StepAction::Fault(Fault::Process(ProcessAction::Signal(signal)), targets)
+                if targets.names().iter().any(|target| is_target(target))
                     && !is_emulated(*signal, emulator) =>
             {
                 signal.to_string()

@@ -8,8 +8,8 @@ use squall_fault::link::PacketLoss;
 use squall_kubernetes::ClusterParameters;
 use squall_scenario::file::client::BodyTemplate;
 use squall_scenario::file::{
-    ExpectedQuantity, LoadChange, ProcessAction, RequestPace, ResponseExtractor, Scenario,
-    StepAction, SystemManifests, is_scenario,
+    ExpectedQuantity, Fault, FaultTargets, LoadChange, ProcessAction, RequestPace,
+    ResponseExtractor, Scenario, StepAction, SystemManifests, is_scenario,
 };
 use squall_scenario::units::Share;
 
@@ -99,17 +99,19 @@ fn valid_scenario_file_is_parsed_into_the_values_it_specifies() {
     assert_eq!(both.expect[0].line, 32);
     assert_eq!(one.steps.len(), 12);
     assert_eq!((one.steps[0].line, one.steps[0].at), (41, Duration::ZERO));
-    let StepAction::Process(ProcessAction::Kill, services) = &one.steps[0].action else {
+    let StepAction::Fault(Fault::Process(ProcessAction::Kill), FaultTargets::Hosts(services)) =
+        &one.steps[0].action
+    else {
         panic!("{:?}", one.steps[0])
     };
     assert_eq!((services[0].value.as_str(), services[0].line), ("postgres-slave2", 41));
-    let StepAction::Link(links, LinkFault::Cut) = &one.steps[1].action else {
+    let Some((links, LinkFault::Cut)) = one.steps[1].action.link_fault() else {
         panic!("{:?}", one.steps[1])
     };
     assert!(links.both_ways);
     assert_eq!(links.to.as_ref().unwrap().len(), 2);
     assert_eq!(one.steps[1].duration, Some(Duration::from_secs(3)));
-    let StepAction::Link(links, LinkFault::Loss(PacketLoss::Random(loss))) = &one.steps[2].action
+    let Some((links, LinkFault::Loss(PacketLoss::Random(loss)))) = one.steps[2].action.link_fault()
     else {
         panic!("{:?}", one.steps[2])
     };
@@ -728,8 +730,10 @@ fn every_fault_kind_parses_as_a_step() {
         .steps
         .iter()
         .map(|step| match &step.action {
-            StepAction::Link(_, fault) => fault.to_string(),
-            StepAction::Machine(names, fault) => format!("{} {fault}", names.len()),
+            StepAction::Fault(fault, FaultTargets::Links(_)) => fault.to_string(),
+            StepAction::Fault(fault, FaultTargets::Hosts(names)) => {
+                format!("{} {fault}", names.len())
+            }
             StepAction::Chaos(applied) => format!("{:?}", applied.documents),
             other => panic!("{other:?}"),
         })
@@ -756,10 +760,10 @@ fn every_fault_kind_parses_as_a_step() {
     assert_eq!(
         scenario.phases[0].steps[3].action.to_owned(),
         match &scenario.phases[0].steps[4].action {
-            StepAction::Link(links, fault) => {
+            StepAction::Fault(fault, FaultTargets::Links(links)) => {
                 let mut links = links.clone();
                 links.to.as_mut().unwrap()[0].line -= 1;
-                StepAction::Link(links, *fault)
+                StepAction::on_links(fault.clone(), links)
             }
             other => panic!("{other:?}"),
         }

@@ -4,7 +4,7 @@ use axum::Router;
 use axum::routing::get;
 use squall::fault::{all_links, between, kill, loss, partition, pause, restart};
 use squall::invariant::{EveryRequestAnswered, NoFailedRequest, Recovers};
-use squall::record::Event;
+use squall::record::{Event, ProcessAction};
 use squall::{Diagnostic, Diagnostics, Failure, Host, ProcessSpec, Program, ProgramInfo};
 use squall::{Shutdown, Test, millis, secs};
 
@@ -59,11 +59,15 @@ fn scenario_can_be_defined_entirely_in_rust() {
     let record = test.seeds(3).try_run().unwrap_or_else(|f| panic!("{f}"));
     assert_eq!(record.summary.seed, 3);
     let events: Vec<&Event> = record.events.iter().map(|h| &h.event).collect();
-    let partition = Event::Fault("partition: all hosts and api".to_owned());
-    assert!(events.contains(&&Event::Killed) && events.contains(&&partition), "{events:?}");
+    let description = "partition: all hosts and api".to_owned();
+    let partition = Event::Fault { fault: squall_fault::LinkFault::Cut.into(), description };
+    assert!(
+        events.contains(&&ProcessAction::Kill.into()) && events.contains(&&partition),
+        "{events:?}"
+    );
     // A fault is recorded at the scenario time for which it was scheduled.
     let began_us = record.summary.phases[0].from_ms * 1000;
-    let killed = record.events.iter().find(|h| h.event == Event::Killed).unwrap();
+    let killed = record.events.iter().find(|h| h.event.is(ProcessAction::Kill)).unwrap();
     assert_eq!(killed.at_us - began_us, 1_000_000);
 }
 

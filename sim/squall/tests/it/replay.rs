@@ -2,7 +2,7 @@
 //! the run. Failing tests run in a child process, then again with the printed command.
 
 use squall::fault::kill;
-use squall::record::Event;
+use squall::record::ProcessAction;
 use squall::{Host, Shutdown, Test, secs};
 
 async fn sleep(_: Host, shutdown: Shutdown) -> std::io::Result<()> {
@@ -44,7 +44,7 @@ fn fixture_that_fails_under_generated_faults() {
         test.service("db", sleep);
         test.check("the api lives", |run| {
             let mut events = run.record.events.iter();
-            assert!(!events.any(|h| h.host.as_str() == "api" && h.event == Event::Killed));
+            assert!(!events.any(|h| h.host.as_str() == "api" && h.event.is(ProcessAction::Kill)));
         });
         test.faults(faults).seeds(5);
         test

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all, try_join_all};
-use squall_container::ProcessSignal;
 use squall_container::machine::{MachineExit, MachineSignal, NodeId};
+use squall_fault::ProcessSignal;
 use squall_record::Event;
 
 use super::container::SupervisedContainer;

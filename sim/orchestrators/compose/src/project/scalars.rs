@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use serde::Deserialize;
-use squall_container::{ProcessSignal, PullPolicy, values};
+use squall_container::{PullPolicy, values};
+use squall_fault::ProcessSignal;
 use squall_yaml::InvalidValue;
 
 use super::model::ComposeRestartPolicy;

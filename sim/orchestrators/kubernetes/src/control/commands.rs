@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use itertools::Itertools;
-use squall_container::ProcessSignal;
 use squall_container::machine::{MachineSignal, NodeId};
+use squall_fault::ProcessSignal;
 use squall_record::Event;
 use tokio::time::Instant;
 

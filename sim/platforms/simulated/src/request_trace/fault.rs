@@ -1,7 +1,7 @@
 //! Finds the faults that affected an exchange between two hosts.
 
 use squall_record::request_trace::FaultHit;
-use squall_record::{Event, Name, RequestTrace, RunRecord, TimedEvent};
+use squall_record::{Fault, Name, RequestTrace, RunRecord, TimedEvent};
 
 use super::capture::CapturedPacket;
 use super::exchange::{ExchangeEnd, TracedExchange};
@@ -72,17 +72,7 @@ impl<'a> MatchedFault<'a> {
     }
 
     pub(super) fn is_action(&self) -> bool {
-        matches!(
-            self.timed.event,
-            Event::Killed
-                | Event::StopRequested
-                | Event::RestartRequested
-                | Event::Recreated
-                | Event::Signalled(_)
-                | Event::Deleted
-                | Event::Drained
-                | Event::Paused
-        )
+        matches!(self.timed.event.fault(), Some(Fault::Process(_) | Fault::Kubectl(_)))
     }
 
     pub(super) fn add_to(self, trace: &mut RequestTrace) {

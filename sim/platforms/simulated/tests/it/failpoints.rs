@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use squall_fault::failpoint::SyscallClass;
-use squall_record::{RunRecord, Verdict};
+use squall_record::{Fault, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventClass, EventCountsSink};
 use squall_scenario::ScenarioPlan;
@@ -110,6 +110,7 @@ fn stall_blocks_only_the_calling_thread() {
         let lines = record.log.lines.iter().skip_while(|line| line.text != "wrote 1");
         assert_eq!(lines.map(|line| &*line.text).nth(1), Some("tick"), "{step}");
         assert!(log(&record).ends_with(last), "{step}: {}", log(&record));
+        assert!(matches!(record.fault_intervals()[0].event.event.fault(), Some(Fault::Stall(_))));
     }
 }
 
@@ -158,6 +159,7 @@ fn counting_events_does_not_change_the_run() {
 fn stopped_container_finds_its_files_damaged() {
     let found = |step: &str| {
         let record = run(&format!("{{at: 1500ms, kill: db, for: 1s}}, {{at: 1500ms, {step}}}"))?;
+        assert!(matches!(record.fault_intervals()[1].event.event.fault(), Some(Fault::Damage(_))));
         let found = record.log.lines.iter().find_map(|it| it.text.strip_prefix("found state: "));
         Some((found.map(str::to_owned), events(&record).join("\n")))
     };

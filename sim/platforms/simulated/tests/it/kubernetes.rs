@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use squall_host::command::CommandOutput;
 use squall_host::{Diagnostics, Host, ProcessSpec, Program, ProgramInfo, Shutdown};
-use squall_record::{HttpResult, RequestRecord, RunRecord, Verdict};
+use squall_record::{HttpResult, RequestRecord, RunRecord, TimedEvent, Verdict};
 use squall_runner::RunOptions;
 use squall_scenario::{ProgramRegistry, ScenarioPlan};
 
@@ -198,4 +198,65 @@ fn istio_faults_still_apply_after_a_pod_is_replaced() {
     let fastest = |client| during(client).filter(|it| it.is_ok()).map(|it| it.latency_us).min();
     assert!(fastest("slow") >= Some(2_000_000), "{:?}", fastest("slow"));
     assert!(fastest("good") < Some(100_000), "{:?}", fastest("good"));
+}
+
+#[test]
+fn recovers_counts_from_a_rollout() {
+    let scenario = "
+clients: [{name: main, get: 'http://localhost:30080/', rate: 10/s, timeout: 1s}]
+phases: [{phase: deploy, for: 40s, steps: [{at: 20s, rollout_restart: web}]}]
+invariants: [recovers: {within: 15s}]
+";
+    let record = run_scenario("kube-rollout-recovers", scenario);
+    assert!(record.requests.iter().any(|request| !request.is_ok()), "the rollout causes an outage");
+    let recovers = record.summary.invariants.iter().find(|one| one.name == "recovers").unwrap();
+    assert_eq!(recovers.passed, Some(true), "{}", recovers.detail);
+}
+
+#[test]
+fn every_fault_step_yields_an_interval_with_its_fault() {
+    let pod_chaos = |spec: &str| {
+        let spec = format!("{{{spec}, mode: all, selector: {{labelSelectors: {{app: web}}}}}}");
+        let head = "apiVersion: chaos-mesh.org/v1alpha1, kind: PodChaos, metadata: {name: x}";
+        format!("chaos: {{{head}, spec: {spec}}}")
+    };
+    let steps = [
+        "kill: web",
+        "stop: web",
+        "restart: web",
+        "recreate: web",
+        "pause: web, for: 1s",
+        "signal: {web: SIGTERM}",
+        "delete_pod: web",
+        "rollout_restart: web",
+        "set_image: {web: 'test/web:2'}",
+        "drain: agent-0",
+        "cordon: agent-0, for: 1s",
+        "power_off: agent-0, for: 1s",
+        "isolate: web, for: 1s",
+        "loss: {percent: 50%, target: web}, for: 1s",
+        "reset: web",
+        "stress: {cpu: 1, target: web}, for: 1s",
+        "disk: {slow: 1ms, target: web}, for: 1s",
+        "clock: {offset: 1s, target: web}, for: 1s",
+        "http: {port: 80, abort: true, target: web}, for: 1s",
+        "dns: {respond: error, target: web}, for: 1s",
+        &pod_chaos("action: pod-kill"),
+        &pod_chaos("action: container-kill, containerNames: [side]"),
+        &(pod_chaos("action: pod-failure") + ", for: 1s"),
+    ];
+    for step in steps {
+        let scenario = format!("phases: [{{phase: one, for: 40s, steps: [{{at: 1s, {step}}}]}}]");
+        let record = run_scenario("kube-intervals", &scenario);
+        let json = serde_json::to_value(&record.events).unwrap();
+        assert_eq!(serde_json::from_value::<Vec<TimedEvent>>(json).unwrap(), record.events);
+        let [interval] = &record.fault_intervals()[..] else {
+            panic!("{step}: {:?}", record.events)
+        };
+        assert!(interval.event.is_fault(), "{step}");
+        assert_eq!(interval.from_us / 1000, record.summary.phases[0].from_ms + 1000, "{step}");
+        let duration_us = interval.restored_us.map(|us| us - interval.from_us);
+        assert_eq!(duration_us, step.contains("for: 1s").then_some(1_000_000), "{step}");
+        assert!(interval.to_us.is_some(), "{step}");
+    }
 }

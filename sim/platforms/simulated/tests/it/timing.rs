@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_record::{Event, RunRecord, Startup, Verdict};
+use squall_record::{ProcessAction, RunRecord, Startup, Verdict};
 use squall_runner::RunOptions;
 use squall_scenario::ScenarioPlan;
 
@@ -100,7 +100,7 @@ phases: [{phase: start, for: 4s, load: off}, {phase: deploy, for: 6s, load: on, 
     assert!((35..=43).contains(&failed(&record)), "{}", failed(&record));
     assert!(record.summary.notes.concat().contains("assumed startup time: web 3.0 s (set)"));
     let [interval] = &record.fault_intervals()[..] else { panic!("{:?}", record.events) };
-    assert_eq!(interval.event.event, Event::Recreated);
+    assert_eq!(interval.event.event, ProcessAction::Recreate.into());
     assert!((400_000..1_200_000).contains(&(interval.to_us.unwrap() - interval.from_us)));
 }
 

@@ -49,16 +49,10 @@ fn has_exited(pod: &PodHosts, events: &[TimedEvent]) -> bool {
 
 /// Returns true if the pod has exited and a step has requested its restart.
 fn is_restarting(pod: &PodHosts, events: &[TimedEvent]) -> bool {
-    let starts = |event: &Event| {
-        matches!(
-            event,
-            Event::Started | Event::PowerRestored | Event::RestartRequested | Event::Recreated
-        )
-    };
     let since_start =
         || latest_first(pod, events).take_while(|event| **event != Event::ContainerStarted);
-    let last_step = since_start().find(|event| starts(event) || event.ends_processes());
-    last_step.is_some_and(starts)
+    let last_step = since_start().find(|event| event.starts_processes() || event.ends_processes());
+    last_step.is_some_and(Event::starts_processes)
         && since_start().any(|event| matches!(event, Event::ContainerExited(_)))
 }
 

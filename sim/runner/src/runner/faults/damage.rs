@@ -2,7 +2,7 @@
 
 use futures::FutureExt;
 use squall_fault::disk::FileDamage;
-use squall_record::{Event, TimedEvent};
+use squall_record::{Event, Fault, TimedEvent};
 use squall_scenario::file::Located;
 
 use super::{FaultInjector, RunningStep};
@@ -25,9 +25,10 @@ impl FaultInjector<'_> {
             let done = self.runner.platform.damage_files(nodes, damage.clone(), seed);
             let (journal, platform) = (self.runner.journal.clone(), self.runner.platform.clone());
             let (host, targets) = (target.value.clone(), self.target_names([target.as_str()]));
+            let fault = Fault::Damage(damage.clone());
             let done = async move {
                 for description in done.await? {
-                    let event = Event::Fault(description);
+                    let event = Event::Fault { fault: fault.clone(), description };
                     let event = TimedEvent::new(micros(platform.now()), &host, event);
                     journal.record(TimedEvent { targets: targets.clone(), ..event });
                 }

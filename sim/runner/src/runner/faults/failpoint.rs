@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use squall_container::machine::NodeId;
-use squall_record::{Event, TimedEvent};
+use squall_record::{Event, Fault, TimedEvent};
 use squall_scenario::file::{Failpoint, FailpointEvent, SyscallPattern};
 use squall_scenario::units::text::duration;
 
@@ -59,7 +59,9 @@ impl FaultInjector<'_> {
             return self.record_event(container, Event::Note(format!("failpoint {event}")));
         };
         self.track_instant(container, self.hosts_named(container));
-        let event = Event::Fault(format!("thread stalled for {} {event}", duration(stall)));
+        let fault = Fault::Stall(stall);
+        let description = format!("{fault} for {} {event}", duration(stall));
+        let event = Event::Fault { fault, description };
         self.record_condition(container, event, Condition::Fault(id), true);
     }
 

@@ -1,153 +1,105 @@
 //! Injects Chaos Mesh and Istio faults: selects their targets and applies the effect to each.
 
 use squall_chaos::{
-    ChaosFault, ChaosTarget, Injection, LinkDirection, LinkPeer, PodSelection, ServiceRef,
+    ChaosExperiment, ChaosTarget, Injection, LinkDirection, LinkPeer, PodSelection,
 };
 use squall_container::machine::NodeId;
-use squall_fault::{Kind as Wrong, MachineFault};
+use squall_fault::{Fault, MachineFault, PodFault};
 use squall_record::Event;
-use squall_yaml::Located;
+use squall_scenario::file::texts;
 
 use super::{AffectedHosts, FaultInjector, RunningStep};
 use crate::platform::PodHosts;
-use crate::runner::active_faults::{FaultEffect, LinkSet, RouteEffect};
+use crate::runner::active_faults::{ActiveTargets, LinkSet};
 use crate::runner::choose::FaultRandom;
 
 impl FaultInjector<'_> {
     pub(super) fn inject(&mut self, id: usize, injection: &Injection) -> Vec<RunningStep> {
-        let chaos = &injection.chaos;
+        let (chaos, fault) = (&injection.chaos, &injection.chaos.fault);
         let name = format!("{} {}", chaos.kind, injection.name);
-        match (&chaos.target, &chaos.fault) {
-            (ChaosTarget::Route(services), ChaosFault::Machine(fault)) => {
-                self.inject_on_route(id, &name, services, fault);
-                vec![]
+        let what = format!("{name}: {fault}");
+        let selection = match &chaos.target {
+            ChaosTarget::Selected(selection) => selection,
+            // The fault stays active when the pods of the services are replaced.
+            ChaosTarget::Route(services) => {
+                let services = services.iter().map(|one| one.value.clone()).collect();
+                let targets = ActiveTargets::Route { services, machines: Default::default() };
+                self.begin(id, what, fault, targets, AffectedHosts::default());
+                return vec![];
             }
-            // Only HTTP faults apply to routes.
-            (ChaosTarget::Route(_), _) => vec![],
-            (ChaosTarget::Selected(selection), fault) => {
-                let mut stream = self.chooser.stream(&injection.name);
-                let pods = self.select(selection, &mut stream);
-                if pods.is_empty() {
-                    let why = format!("{name}: the selector matches no pods");
-                    self.runner.journal.add_note(why.clone());
-                    self.record_event("scenario", Event::Note(why));
-                    return vec![];
-                }
-                self.inject_on_pods(id, &name, fault, selection, &pods, &mut stream)
-            }
-        }
-    }
-
-    /// Injects an HTTP fault on requests to a service. The fault stays active when the service's
-    /// pods are replaced.
-    fn inject_on_route(
-        &mut self,
-        id: usize,
-        name: &str,
-        services: &[Located<ServiceRef>],
-        fault: &MachineFault,
-    ) {
-        let MachineFault::Http(rules) = fault.clone().with_hits_reset() else {
-            return;
         };
-        let services: Vec<ServiceRef> = services.iter().map(|one| one.value.clone()).collect();
-        let effect = FaultEffect::Route(RouteEffect::new(services, rules, &*self.runner.system));
-        self.begin(id, Event::Fault(format!("{name}: {fault}")), effect, AffectedHosts::default());
+        let mut stream = self.chooser.stream(&injection.name);
+        let pods = self.select(selection, &mut stream);
+        if pods.is_empty() {
+            let why = format!("{name}: the selector matches no pods");
+            self.runner.journal.add_note(why.clone());
+            self.record_event("scenario", Event::Note(why));
+            return vec![];
+        }
+        if fault.undo().is_none() {
+            for pod in &pods {
+                let event = Event::Fault { fault: fault.clone(), description: what.clone() };
+                self.record_event(&pod.name, event);
+                self.track_instant(&pod.name, vec![pod.node]);
+            }
+            return self.kill_pods(fault, selection, &pods);
+        }
+        let steps = self.kill_pods(fault, selection, &pods);
+        let (targets, ends) = match fault {
+            Fault::Link(_) => self.chaos_links(chaos, &pods, &mut stream),
+            _ => (chaos_hosts(fault, selection, &pods), AffectedHosts::default()),
+        };
+        self.begin(id, what, fault, targets, ends);
+        steps
     }
 
-    fn inject_on_pods(
-        &mut self,
-        id: usize,
-        name: &str,
-        fault: &ChaosFault,
+    /// Terminates the processes of the pods, if the fault is a PodChaos.
+    fn kill_pods(
+        &self,
+        fault: &Fault,
         selection: &PodSelection,
         pods: &[PodHosts],
-        stream: &mut FaultRandom,
     ) -> Vec<RunningStep> {
+        let Fault::Pod(fault) = *fault else { return vec![] };
         let system = &self.runner.system;
-        let names = pods.iter().map(|pod| pod.name.as_str());
-        match fault {
-            ChaosFault::Kill { grace } => {
-                self.record_for_each(pods, &Event::PodKilled(name.to_owned()));
-                let kills = names.map(|pod| {
-                    let what = format!("kill the pod {pod}, which is replaced");
-                    (what, system.kill_pod(pod, *grace))
-                });
-                kills.collect()
+        let containers = Vec::from_iter(texts(&selection.containers).into_iter().map(String::from));
+        let kill = |PodHosts { name: pod, .. }: &PodHosts| match fault {
+            PodFault::Kill { grace } => {
+                (format!("kill the pod {pod}, which is replaced"), system.kill_pod(pod, grace))
             }
-            ChaosFault::KillContainer => {
-                self.record_for_each(pods, &Event::ContainerKilled(name.to_owned()));
-                let containers = selection.containers.iter();
-                let containers: Vec<String> = containers.map(|one| one.value.clone()).collect();
-                let kills = names.map(|pod| {
-                    let what = format!("kill {} of {pod}", containers.join(", "));
-                    (what, system.kill_containers(pod, &containers))
-                });
-                kills.collect()
+            PodFault::KillContainer => {
+                let what = format!("kill {} of {pod}", containers.join(", "));
+                (what, system.kill_containers(pod, &containers))
             }
-            ChaosFault::Fail => {
-                let empty = |pod| {
-                    (
-                        format!("stop the processes of the pod {pod}"),
-                        system.stop_without_restart(pod),
-                    )
-                };
-                let fails = names.clone().map(empty).collect();
-                let effect = FaultEffect::NoProcess(names.map(str::to_owned).collect());
-                self.begin(id, Event::PodFails(name.to_owned()), effect, AffectedHosts::default());
-                fails
+            PodFault::Failure => {
+                (format!("stop the processes of the pod {pod}"), system.stop_without_restart(pod))
             }
-            ChaosFault::Machine(fault) => {
-                let nodes = pods.iter().flat_map(|pod| {
-                    let nodes = match fault.kind() {
-                        // The containers of a pod share one network namespace.
-                        Wrong::Http | Wrong::Dns => vec![pod.node],
-                        _ => pod.container_hosts(&selection.containers),
-                    };
-                    nodes.into_iter().map(|node| (pod.name.clone(), node))
-                });
-                let effect =
-                    FaultEffect::Machines(nodes.collect(), fault.clone().with_hits_reset());
-                self.begin(
-                    id,
-                    Event::Fault(format!("{name}: {fault}")),
-                    effect,
-                    AffectedHosts::default(),
-                );
-                vec![]
-            }
-            ChaosFault::Links { direction, peers, faults } => {
-                let targets = self.peers(peers, stream);
-                let mut others: Vec<&str> =
-                    targets.iter().flatten().map(|(name, _)| &**name).collect();
-                let ends =
-                    (self.target_names(names.clone()), self.target_names(others.iter().copied()));
-                others.dedup();
-                let others = match targets {
-                    Some(_) => others.join(", "),
-                    None => "all hosts".to_owned(),
-                };
-                let arrow = match direction {
-                    LinkDirection::To => "towards",
-                    LinkDirection::From => "from",
-                    LinkDirection::Both => "and",
-                };
-                let place = format!(": {} {arrow} {others}", names.collect::<Vec<_>>().join(", "));
-                let chosen = Some(pods.iter().map(|pod| pod.node).collect());
-                let peers = targets.map(|all| all.into_iter().map(|(_, node)| node).collect());
-                let (from, towards) = match direction {
-                    LinkDirection::From => (peers, chosen),
-                    LinkDirection::To | LinkDirection::Both => (chosen, peers),
-                };
-                let between =
-                    LinkSet { from, towards, both_ways: *direction == LinkDirection::Both };
-                let shown: Vec<String> = faults.iter().map(ToString::to_string).collect();
-                let effect = self.on_links(between, faults.clone(), place);
-                let fault = Event::Fault(format!("{name}: {}", shown.join(", ")));
-                self.begin(id, fault, effect, ends);
-                vec![]
-            }
-        }
+        };
+        pods.iter().map(kill).collect()
+    }
+
+    /// Returns the links that a NetworkChaos affects, and the names at their ends.
+    fn chaos_links(
+        &self,
+        chaos: &ChaosExperiment,
+        pods: &[PodHosts],
+        stream: &mut FaultRandom,
+    ) -> (ActiveTargets, AffectedHosts) {
+        let names = Vec::from_iter(pods.iter().map(|pod| pod.name.as_str()));
+        let peers = self.peers(&chaos.peers, stream);
+        let mut others = Vec::from_iter(peers.iter().flatten().map(|(name, _)| name.as_str()));
+        others.dedup();
+        let ends = (self.target_names(names.clone()), self.target_names(others.clone()));
+        let others = if peers.is_some() { others.join(", ") } else { "all hosts".to_owned() };
+        let chosen = Some(pods.iter().map(|pod| pod.node).collect());
+        let peers = peers.map(|all| all.into_iter().map(|(_, node)| node).collect());
+        let (arrow, from, towards) = match chaos.direction {
+            LinkDirection::To => ("towards", chosen, peers),
+            LinkDirection::From => ("from", peers, chosen),
+            LinkDirection::Both => ("and", chosen, peers),
+        };
+        let between = LinkSet { from, towards, both_ways: chaos.direction == LinkDirection::Both };
+        (self.on_links(between, format!(": {} {arrow} {others}", names.join(", "))), ends)
     }
 
     /// Returns the names and hosts at the other end of a link fault, or `None` for all hosts.
@@ -178,11 +130,19 @@ impl FaultInjector<'_> {
         let home = self.runner.scenario.system.manifests.namespace();
         stream.select(selection, home, &*self.runner.system)
     }
+}
 
-    fn record_for_each(&self, pods: &[PodHosts], event: &Event) {
-        for pod in pods {
-            self.record_event(&pod.name, event.clone());
-            self.track_instant(&pod.name, vec![pod.node]);
-        }
-    }
+/// Returns the hosts of the selected pods that a fault affects.
+fn chaos_hosts(fault: &Fault, selection: &PodSelection, pods: &[PodHosts]) -> ActiveTargets {
+    let hosts = pods.iter().flat_map(|pod| {
+        let nodes = match fault {
+            // The containers of a pod share one network namespace.
+            Fault::Machine(MachineFault::Http(_) | MachineFault::Dns(_)) | Fault::Pod(_) => {
+                vec![pod.node]
+            }
+            _ => pod.container_hosts(&selection.containers),
+        };
+        nodes.into_iter().map(|node| (pod.name.clone(), node))
+    });
+    ActiveTargets::Hosts(hosts.collect())
 }

@@ -7,7 +7,7 @@ use std::future::poll_fn;
 use std::task::Poll;
 
 use futures::FutureExt;
-use squall_scenario::file::{EVENT_CONTAINER, Failpoint, ScenarioStep, StepAction};
+use squall_scenario::file::{EVENT_CONTAINER, Failpoint, Fault, ScenarioStep, StepAction};
 use squall_scenario::timeline::{TimelineAction, TimelineEvent};
 
 use super::ScenarioRun;
@@ -111,7 +111,7 @@ impl ScenarioRun<'_> {
         self.pending = others;
         for event in cancelled.iter().filter(|event| !event.undo) {
             let TimelineAction::Act(action) = &event.action else { continue };
-            if !matches!(action, StepAction::Stall(_)) {
+            if !matches!(action.fault(), Some(Fault::Stall(_))) {
                 let reason = "its action was skipped, because its stall was cut short";
                 self.faults.skip(&event.action, "skipped, because its stall was cut short");
                 let when = self.failpoints.fired[&event.id].clone();

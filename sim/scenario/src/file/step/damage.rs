@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use squall_fault::disk::FileDamage;
 use squall_yaml::Either;
 
-use super::{RawAction, StepAction};
+use super::{Fault, RawAction, StepAction};
 use crate::file::values::{BoundedInteger, RawNames, non_default};
 
 /// Bits to invert in one file.
@@ -35,7 +35,8 @@ pub(super) fn bit_flip(raw: Either<RawNames, RawBitFlip>) -> StepAction {
         Either::Left(target) => (target, None, None),
         Either::Right(RawBitFlip { target, path, count }) => (target, path, count),
     };
-    StepAction::Damage(target.0, FileDamage::BitFlip { path, count: count.map_or(1, |it| it.0) })
+    let damage = FileDamage::BitFlip { path, count: count.map_or(1, |it| it.0) };
+    StepAction::on_hosts(Fault::Damage(damage), target.0)
 }
 
 pub(super) fn truncate(raw: Either<RawNames, RawTruncate>) -> StepAction {
@@ -43,7 +44,8 @@ pub(super) fn truncate(raw: Either<RawNames, RawTruncate>) -> StepAction {
         Either::Left(target) => (target, None, None),
         Either::Right(RawTruncate { target, path, bytes }) => (target, path, bytes),
     };
-    StepAction::Damage(target.0, FileDamage::Truncate { path, bytes: bytes.map(|it| it.0) })
+    let damage = FileDamage::Truncate { path, bytes: bytes.map(|it| it.0) };
+    StepAction::on_hosts(Fault::Damage(damage), target.0)
 }
 
 pub(super) fn to_raw(target: RawNames, damage: &FileDamage) -> RawAction {

@@ -127,7 +127,7 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
         },
         hit: Default::default(),
     };
-    StepAction::Machine(common.target.0, MachineFault::Disk(vec![rule]))
+    StepAction::on_hosts(MachineFault::Disk(vec![rule]), common.target.0)
 }
 
 pub(super) fn to_raw(of: RawNames, rule: &disk::DiskRule) -> RawDiskFault {

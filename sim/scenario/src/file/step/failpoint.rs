@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_yaml::InvalidValue;
 
-use super::StepAction;
+use super::{Fault, StepAction};
 use crate::file::Located;
 use crate::file::values::{BoundedInteger, non_default};
 use crate::units::Time;
@@ -87,7 +87,7 @@ impl RawFailpoint {
             (StepAction::Load(_) | StepAction::Chaos(_), _) => {
                 Some(("`load` and `chaos` steps do not accept `when`", "remove `when`"))
             }
-            (StepAction::Stall(_), _) if self.stall.is_some() => {
+            (StepAction::Fault(Fault::Stall(_), _), _) if self.stall.is_some() => {
                 Some(("the step sets `stall` twice", "remove `stall` from `when`"))
             }
             (_, None | Some(SyscallClass::Send)) if self.path.is_some() => {

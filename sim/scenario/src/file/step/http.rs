@@ -147,7 +147,7 @@ impl RawHttpFault {
             effect,
             hit: Default::default(),
         };
-        Ok(StepAction::Machine(self.target.0, MachineFault::Http(vec![rule])))
+        Ok(StepAction::on_hosts(MachineFault::Http(vec![rule]), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, rule: &HttpRule) -> Self {

@@ -46,7 +46,7 @@ scalar!(
 impl RawStressFault {
     pub(super) fn into_action(self) -> StepAction {
         let stressor = CpuLoad { workers: self.cpu.0, load: self.load.map_or(1.0, |load| load.0) };
-        StepAction::Machine(self.target.0, MachineFault::Stress(vec![stressor]))
+        StepAction::on_hosts(MachineFault::Stress(vec![stressor]), self.target.0)
     }
 
     pub(super) fn new(of: RawNames, stressor: &CpuLoad) -> Self {
@@ -79,7 +79,7 @@ impl RawClockFault {
             offset_ns: self.offset.map_or(0, |offset| offset.0),
             drift_ppm: self.drift.map_or(0.0, |drift| drift.0),
         };
-        Ok(StepAction::Machine(self.target.0, MachineFault::Clock(skew)))
+        Ok(StepAction::on_hosts(MachineFault::Clock(skew), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, skew: ClockSkew) -> Self {
@@ -111,7 +111,7 @@ impl RawDnsFault {
             return Err(InvalidValue::new(message, "write for example `postgres*`"));
         }
         let rule = dns::DnsRule { patterns, effect: self.respond, hit: Default::default() };
-        Ok(StepAction::Machine(self.target.0, MachineFault::Dns(vec![rule])))
+        Ok(StepAction::on_hosts(MachineFault::Dns(vec![rule]), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, rule: &dns::DnsRule) -> Self {

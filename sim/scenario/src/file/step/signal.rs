@@ -1,6 +1,6 @@
 //! The `signal` step.
 
-use squall_container::ProcessSignal;
+use squall_fault::ProcessSignal;
 use squall_yaml::{InvalidValue, OrderedMap};
 
 use super::{ProcessAction, RawAction, StepAction};
@@ -33,7 +33,7 @@ pub(super) fn into_action(OrderedMap(entries): RawSignal) -> Result<StepAction, 
             format!("use one of {known}; for SIGSTOP and SIGCONT, use `pause` and `unpause`");
         InvalidValue::new(format!("unsupported signal `{}`", name.value), help)
     })?;
-    Ok(StepAction::Process(ProcessAction::Signal(signal), targets))
+    Ok(StepAction::on_hosts(ProcessAction::Signal(signal), targets))
 }
 
 pub(super) fn to_raw(targets: RawNames, signal: ProcessSignal) -> RawAction {

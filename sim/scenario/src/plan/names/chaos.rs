@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use squall_chaos::document::{ChaosExperiment, DocumentBody};
 use squall_chaos::workflow::WorkflowStep;
-use squall_chaos::{ChaosFault, ChaosTarget, LinkPeer, PodSelection, SelectablePod, ServiceRef};
+use squall_chaos::{ChaosTarget, LinkPeer, PodSelection, SelectablePod, ServiceRef};
 use squall_yaml::{Located, suggestion};
 
 use super::TargetLookup;
@@ -33,12 +33,10 @@ impl TargetLookup<'_> {
                 services.iter().for_each(|service| self.service(service))
             }
         }
-        if let ChaosFault::Links { peers, .. } = &chaos.fault {
-            for peer in peers {
-                match peer {
-                    LinkPeer::Selected(selection) => self.selection(selection),
-                    LinkPeer::Named(names) => names.iter().for_each(|name| self.name(name)),
-                }
+        for peer in &chaos.peers {
+            match peer {
+                LinkPeer::Selected(selection) => self.selection(selection),
+                LinkPeer::Named(names) => names.iter().for_each(|name| self.name(name)),
             }
         }
     }

@@ -1,13 +1,13 @@
 //! Proptest strategies for steps.
 
-use proptest::collection::{btree_map, vec};
+use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use squall_fault::Kind;
 use squall_scenario::file::{
     DocumentSource, ExecStep, HealScope, Links, Located, ProcessAction, StepAction,
 };
-use squall_scenario::file::{KubectlCommand, KubectlVerb};
+use squall_scenario::file::{Fault, FaultTargets, KubectlVerb};
 use squall_yaml::{YamlNode, YamlValue};
 
 use super::fault::{link_fault, machine_fault};
@@ -16,14 +16,7 @@ use super::{loads, name, text};
 pub(super) fn without_lines(act: &mut StepAction) {
     let nowhere = |name: &mut Located<String>| name.line = 0;
     match act {
-        StepAction::Process(_, names) | StepAction::Power(names, _) => {
-            names.iter_mut().for_each(nowhere)
-        }
-        StepAction::Scale(name, _) => nowhere(name),
-        StepAction::Kubectl(commands) => commands.iter_mut().for_each(|command| command.line = 0),
-        StepAction::Machine(names, _) | StepAction::Damage(names, _) => {
-            names.iter_mut().for_each(nowhere)
-        }
+        StepAction::Fault(_, FaultTargets::Hosts(names)) => names.iter_mut().for_each(nowhere),
         StepAction::Chaos(applied) => {
             applied.documents = None; // derived from the source
             match &mut applied.source {
@@ -31,9 +24,9 @@ pub(super) fn without_lines(act: &mut StepAction) {
                 DocumentSource::File(name) => nowhere(name),
             }
         }
-        StepAction::Link(links, _) | StepAction::Reset(links) => anywhere(links),
+        StepAction::Fault(_, FaultTargets::Links(links)) => anywhere(links),
         StepAction::Exec(exec) => nowhere(&mut exec.target),
-        StepAction::Heal(_) | StepAction::Load(_) | StepAction::Stall(_) => {}
+        StepAction::Heal(_) | StepAction::Load(_) => {}
     }
 }
 
@@ -66,14 +59,16 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
     let healed =
         prop_oneof![Just(HealScope::All), select(Kind::ALL.to_vec()).prop_map(HealScope::Kind),];
     prop_oneof![
-        (process, names()).prop_map(|(process, names)| StepAction::Process(process, names)),
-        (name(), 0..9_u32).prop_map(|(name, replicas)| StepAction::Scale(name, replicas)),
+        (process, names()).prop_map(|(process, names)| StepAction::on_hosts(process, names)),
+        (name(), 0..9_u32)
+            .prop_map(|(name, replicas)| StepAction::on_hosts(Fault::Scale(replicas), vec![name])),
         kubectl(),
-        (links(), link_fault()).prop_map(|(links, fault)| StepAction::Link(links, fault)),
-        (names(), machine_fault()).prop_map(|(names, fault)| StepAction::Machine(names, fault)),
+        (links(), link_fault()).prop_map(|(links, fault)| StepAction::on_links(fault, links)),
+        (names(), machine_fault()).prop_map(|(names, fault)| StepAction::on_hosts(fault, names)),
         healed.prop_map(StepAction::Heal),
-        links().prop_map(StepAction::Reset),
-        (names(), any::<bool>()).prop_map(|(names, on)| StepAction::Power(names, on)),
+        links().prop_map(|links| StepAction::on_links(Fault::Reset, links)),
+        (names(), select(vec![Fault::PowerOff, Fault::PowerOn]))
+            .prop_map(|(names, fault)| StepAction::on_hosts(fault, names)),
         loads(clients).prop_map(StepAction::Load),
         (name(), vec(text(), 1..4), proptest::option::of(-1..256_i32)).prop_map(
             |(of, command, status)| StepAction::Exec(ExecStep {
@@ -84,14 +79,10 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
     ]
 }
 
-/// Generates one or more `kubectl` commands with the same verb.
+/// Generates a `kubectl` command.
 fn kubectl() -> impl Strategy<Value = StepAction> {
-    let images = btree_map(text(), text(), 1..3);
-    let images = images.prop_map(|all| {
-        let command =
-            |(target, image)| KubectlCommand { verb: KubectlVerb::SetImage(image), target };
-        all.into_iter().map(command).collect::<Vec<_>>()
-    });
+    let image =
+        (text(), text()).prop_map(|(target, image)| (vec![target], KubectlVerb::SetImage(image)));
     let verbs = vec![
         KubectlVerb::DeletePod,
         KubectlVerb::RolloutRestart,
@@ -99,13 +90,12 @@ fn kubectl() -> impl Strategy<Value = StepAction> {
         KubectlVerb::Cordon,
         KubectlVerb::Uncordon,
     ];
-    let others = (vec(text(), 1..3), select(verbs)).prop_map(|(targets, verb)| {
-        let command = |target| KubectlCommand { verb: verb.clone(), target };
-        targets.into_iter().map(command).collect()
-    });
-    let at_0 = |value| Located { line: 0, value };
-    prop_oneof![images, others]
-        .prop_map(move |all| StepAction::Kubectl(all.into_iter().map(at_0).collect()))
+    prop_oneof![image, (vec(text(), 1..3), select(verbs))].prop_map(|(targets, verb)| {
+        StepAction::on_hosts(
+            verb,
+            targets.into_iter().map(|value| Located { line: 0, value }).collect(),
+        )
+    })
 }
 
 fn names() -> impl Strategy<Value = Vec<Located<String>>> {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use squall_record::Event;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A Linux signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,14 +44,10 @@ impl ProcessSignal {
         self.number
     }
 
-    /// Returns the event that records this signal.
-    pub fn event(self) -> Event {
-        Event::Signalled(self.name.to_owned())
-    }
-
-    /// Returns true if a process is expected to exit on this signal.
+    /// Returns true if the signal conventionally terminates a server. Others reload or reconfigure
+    /// it.
     pub fn is_termination(self) -> bool {
-        self.event().ends_processes()
+        matches!(self.name, "SIGINT" | "SIGKILL" | "SIGQUIT" | "SIGTERM")
     }
 
     const fn new(name: &'static str, number: i32) -> Self {
@@ -62,5 +58,18 @@ impl ProcessSignal {
 impl fmt::Display for ProcessSignal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name)
+    }
+}
+
+impl Serialize for ProcessSignal {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name)
+    }
+}
+
+impl<'de> Deserialize<'de> for ProcessSignal {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        Self::parse(&name).ok_or_else(|| de::Error::custom(format!("unsupported signal `{name}`")))
     }
 }

@@ -1,0 +1,179 @@
+//! The [`Fault`] type. Its methods delegate to the module of each family.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::disk::FileDamage;
+use crate::{KubectlVerb, LinkFault, MachineFault, PodFault, ProcessAction};
+
+/// An operation that injects a fault, reconfigures the system or repairs it. It does not include its
+/// targets or its trigger.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fault {
+    Process(ProcessAction),
+    PowerOff,
+    PowerOn,
+    /// Blocks the thread that reaches a failpoint for this duration.
+    Stall(Duration),
+    /// Scales a service to this number of containers.
+    Scale(u32),
+    Kubectl(KubectlVerb),
+    Pod(PodFault),
+    /// Faults on the same links. Only a Chaos Mesh `netem` action has more than one.
+    Link(Vec<LinkFault>),
+    /// Resets the open TCP connections on links.
+    Reset,
+    Machine(MachineFault),
+    Damage(FileDamage),
+    /// The user-defined command with this name.
+    Command(String),
+}
+
+/// The effect of a [`Fault`] on its targets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultClass {
+    /// A fault that terminates processes.
+    Termination,
+    /// A fault that suspends processes.
+    Suspension,
+    /// A fault under which processes keep running.
+    Degradation,
+    /// A change that is not a fault, such as a configuration reload.
+    Reconfiguration,
+    /// The end of a fault.
+    Repair,
+}
+
+/// How a fault is undone.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Undo {
+    /// The fault is removed from the active faults of its links or hosts.
+    Remove,
+    /// This repair is applied to the same targets.
+    Apply(Fault),
+}
+
+impl Fault {
+    pub fn class(&self) -> FaultClass {
+        match self {
+            Self::Process(action) => action.class(),
+            Self::Kubectl(verb) => verb.class(),
+            Self::PowerOff | Self::Pod(_) => FaultClass::Termination,
+            Self::PowerOn => FaultClass::Repair,
+            Self::Scale(_) => FaultClass::Reconfiguration,
+            Self::Stall(_)
+            | Self::Link(_)
+            | Self::Reset
+            | Self::Machine(_)
+            | Self::Damage(_)
+            | Self::Command(_) => FaultClass::Degradation,
+        }
+    }
+
+    /// Returns false for a reconfiguration or a repair.
+    pub fn is_fault(&self) -> bool {
+        !matches!(self.class(), FaultClass::Reconfiguration | FaultClass::Repair)
+    }
+
+    /// Returns true if processes of the targets may exit as a result.
+    pub fn ends_processes(&self) -> bool {
+        self.class() == FaultClass::Termination || matches!(self, Self::Scale(_))
+    }
+
+    /// Returns true if the targets are started, possibly after their termination.
+    pub fn starts_processes(&self) -> bool {
+        match self {
+            Self::Process(action) => action.starts_processes(),
+            Self::Kubectl(verb) => verb.is_rollout(),
+            other => *other == Self::PowerOn,
+        }
+    }
+
+    /// Returns `None` if the fault cannot be undone.
+    pub fn undo(&self) -> Option<Undo> {
+        match self {
+            Self::Process(action) => action.undo().map(|undo| Undo::Apply(undo.into())),
+            Self::Kubectl(verb) => verb.undo().map(|undo| Undo::Apply(undo.into())),
+            Self::PowerOff => Some(Undo::Apply(Self::PowerOn)),
+            Self::Link(_) | Self::Machine(_) | Self::Pod(PodFault::Failure) => Some(Undo::Remove),
+            Self::PowerOn
+            | Self::Stall(_)
+            | Self::Scale(_)
+            | Self::Pod(_)
+            | Self::Reset
+            | Self::Damage(_)
+            | Self::Command(_) => None,
+        }
+    }
+
+    /// Returns the link faults that this fault consists of.
+    pub fn link_faults(&self) -> &[LinkFault] {
+        if let Self::Link(faults) = self { faults } else { &[] }
+    }
+
+    /// Returns the serialized strings that come from a project's files, in order to mask secrets.
+    pub fn texts_mut(&mut self) -> Vec<&mut String> {
+        match self {
+            Self::Kubectl(KubectlVerb::SetImage(text)) | Self::Command(text) => vec![text],
+            Self::Damage(FileDamage::BitFlip { path, .. } | FileDamage::Truncate { path, .. }) => {
+                path.iter_mut().collect()
+            }
+            Self::Machine(MachineFault::Disk(rules)) => {
+                rules.iter_mut().flat_map(|rule| &mut rule.path).collect()
+            }
+            Self::Machine(MachineFault::Dns(rules)) => {
+                rules.iter_mut().flat_map(|rule| &mut rule.patterns).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Describes the fault for reports, without its targets.
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Process(action) => action.fmt(f),
+            Self::PowerOff => f.write_str("power lost"),
+            Self::PowerOn => f.write_str("power restored"),
+            Self::Stall(_) => f.write_str("thread stalled"),
+            Self::Scale(replicas) => write!(f, "scaled to {replicas}"),
+            Self::Kubectl(verb) => verb.fmt(f),
+            Self::Pod(fault) => fault.fmt(f),
+            Self::Link(faults) => {
+                f.write_str(&Vec::from_iter(faults.iter().map(ToString::to_string)).join(", "))
+            }
+            Self::Reset => f.write_str("connections reset"),
+            Self::Machine(fault) => fault.fmt(f),
+            Self::Damage(damage) => f.write_str(damage.name()),
+            Self::Command(name) => write!(f, "command `{name}`"),
+        }
+    }
+}
+
+impl From<ProcessAction> for Fault {
+    fn from(action: ProcessAction) -> Self {
+        Self::Process(action)
+    }
+}
+
+impl From<KubectlVerb> for Fault {
+    fn from(verb: KubectlVerb) -> Self {
+        Self::Kubectl(verb)
+    }
+}
+
+impl From<LinkFault> for Fault {
+    fn from(fault: LinkFault) -> Self {
+        Self::Link(vec![fault])
+    }
+}
+
+impl From<MachineFault> for Fault {
+    fn from(fault: MachineFault) -> Self {
+        Self::Machine(fault)
+    }
+}
