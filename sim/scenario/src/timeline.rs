@@ -5,6 +5,7 @@
 //! it when the end of the part depends on the system.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use squall_chaos::Injection;
@@ -13,8 +14,8 @@ use crate::file::client::PAGES_MAX;
 use crate::file::load::ClientPaces;
 use crate::file::property::PROPERTY_TIMEOUT;
 use crate::file::{
-    AppliedDocuments, ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, RequestPace,
-    Scenario, ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
+    ExecStep, LoadChange, Located, PhaseLength, PropertySchedule, RequestPace, Scenario,
+    ScenarioClient, ScenarioPhase, ScenarioStep, StepAction,
 };
 use crate::units::Time;
 
@@ -78,31 +79,13 @@ pub struct TimelineEvent {
     /// this time, the step runs at the segment's end, and all of the step's events move earlier by
     /// the same amount.
     pub due: Duration,
-    pub action: TimelineAction,
+    /// If the step has a failpoint, the event arms it and the undo event disarms it.
+    pub step: Arc<ScenarioStep>,
+    /// For a `chaos` step, the one of its injections that the event starts or ends.
+    pub injection: Option<Injection>,
     pub undo: bool,
     /// Identifier shared only by an action and its undo event.
     pub id: usize,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum TimelineAction {
-    Act(StepAction),
-    /// One fault injection defined by the Chaos Mesh or Istio documents of a `chaos` step.
-    Inject(Injection),
-    /// Arms the failpoint of this step. Undoing it disarms the failpoint. The runner schedules the
-    /// step's action when the failpoint fires.
-    Arm(Box<ScenarioStep>),
-}
-
-impl TimelineAction {
-    /// Returns true if the action injects a fault.
-    pub fn is_fault(&self) -> bool {
-        match self {
-            Self::Act(action) => action.is_fault(),
-            Self::Inject(_) => true,
-            Self::Arm(step) => step.action.is_fault(),
-        }
-    }
 }
 
 /// An interval during which a client sends at a constant pace.
@@ -128,7 +111,7 @@ impl Timeline {
             let mut bounds = Vec::new();
             for (phase, lasts) in part_phases.iter().zip(&lengths[phases.clone()]) {
                 for step in &phase.steps {
-                    add(&mut events, step, start..start + *lasts, left, &mut id);
+                    events.extend(step_events(step, start..start + *lasts, left, &mut id));
                 }
                 bounds.push((start, start + *lasts));
                 start += *lasts;
@@ -216,34 +199,42 @@ fn split_into_parts(phases: &[ScenarioPhase]) -> Vec<Range<usize>> {
     parts
 }
 
-/// Appends the events of a step. Undo events after `end` are omitted.
-fn add(
-    events: &mut Vec<TimelineEvent>,
+/// Returns the events of a step in `phase`, with ids after `last_id`. Undo events after `end` are
+/// omitted.
+pub fn step_events(
     step: &ScenarioStep,
     phase: Range<Duration>,
     end: Duration,
-    id: &mut usize,
-) {
+    last_id: &mut usize,
+) -> Vec<TimelineEvent> {
     let due = phase.start + step.at;
-    let deleted = step.duration.map(|lasts| due + lasts);
-    let deeds = match (&step.when, &step.action) {
+    let undone = step.duration.map(|lasts| due + lasts);
+    let intervals = match (&step.when, &step.action) {
         (Some(failpoint), _) => {
             // Disarm it before the phase is checked, so that the phase reports a miss.
             let last = phase.end.saturating_sub(Duration::from_millis(1)).max(due);
             let until = failpoint.within.map_or(last, |within| last.min(due + within));
-            vec![(TimelineAction::Arm(Box::new(step.clone())), due, Some(until))]
+            vec![(due, Some(until), None)]
         }
-        (None, StepAction::Chaos(applied)) => injections(applied, due, deleted, end),
-        (None, act) => vec![(TimelineAction::Act(act.clone()), due, deleted)],
+        (None, StepAction::Chaos(applied)) => {
+            // Planning has already rejected documents that inject too many faults.
+            let expand = |one| squall_chaos::expand(one, due, undone, end).unwrap_or_default();
+            let injections = applied.documents.iter().flatten().flat_map(expand);
+            injections.map(|one| (one.from, one.until, Some(one))).collect()
+        }
+        (None, _) => vec![(due, undone, None)],
     };
-    for (deed, at, until) in deeds {
-        *id += 1;
-        let event = |at, undo| TimelineEvent { at, due, action: deed.clone(), undo, id: *id };
-        events.push(event(at, false));
+    let (step, mut events) = (Arc::new(step.clone()), Vec::new());
+    for (at, until, injection) in intervals {
+        *last_id += 1;
+        let event =
+            TimelineEvent { at, due, step: step.clone(), injection, undo: false, id: *last_id };
+        events.push(event.clone());
         // A fault that outlasts the scenario needs no undo event.
         let until = until.filter(|until| *until <= end);
-        events.extend(until.map(|until| event(until, true)));
+        events.extend(until.map(|at| TimelineEvent { at, undo: true, ..event }));
     }
+    events
 }
 
 /// Returns each client's request schedule for a timeline segment with these phases.
@@ -281,24 +272,6 @@ fn turns(
         }
     };
     scenario.clients.iter().enumerate().map(turn).collect()
-}
-
-/// Expands a step's chaos documents into fault injections with start and end times. Planning has
-/// already rejected documents that inject too many faults.
-fn injections(
-    applied: &AppliedDocuments,
-    at: Duration,
-    deleted: Option<Duration>,
-    end: Duration,
-) -> Vec<(TimelineAction, Duration, Option<Duration>)> {
-    let documents = applied.documents.iter().flatten();
-    documents
-        .flat_map(|document| squall_chaos::expand(document, at, deleted, end).unwrap_or_default())
-        .map(|injection| {
-            let (from, until) = (injection.from, injection.until);
-            (TimelineAction::Inject(injection), from, until)
-        })
-        .collect()
 }
 
 fn stretches(

@@ -28,7 +28,7 @@ use squall_scenario::file::{ExecStep, FaultTargets, KubectlCommand, ScenarioStep
 use squall_scenario::file::{
     HealScope, LinkEnd, Links, LoadChange, Located, RequestPace, StepAction, texts,
 };
-use squall_scenario::timeline::{self, TimelineAction};
+use squall_scenario::timeline::TimelineEvent;
 
 /// Delay between power-on and the container start, so that the control plane observes the previous
 /// process's exit first.
@@ -118,23 +118,21 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Executes or undoes a timeline event.
-    pub(super) fn apply(&mut self, event: &timeline::TimelineEvent) -> Vec<RunningStep> {
+    pub(super) fn apply(&mut self, event: &TimelineEvent) -> Vec<RunningStep> {
         if event.undo
             && let Some(ended) = self.active.end(event.id, &*self.runner.platform)
         {
             return self.on_fault_ended(&ended);
         }
-        match &event.action {
-            TimelineAction::Act(act) => match self.roles.resolve(event, act, self.runner) {
+        match &event.injection {
+            // The fault has already ended, or was instantaneous.
+            Some(_) if event.undo => vec![],
+            Some(injection) => self.inject(event.id, injection),
+            None => match self.roles.resolve(event, self.runner) {
                 Ok(Some(act)) => self.act(event.id, &act, event.undo),
                 Ok(None) => vec![],
                 Err(why) => vec![("a step".to_owned(), ready(Err(why)).boxed())],
             },
-            // The fault has already ended, or was instantaneous.
-            TimelineAction::Inject(_) if event.undo => vec![],
-            TimelineAction::Inject(injection) => self.inject(event.id, injection),
-            // The caller arms and disarms failpoints.
-            TimelineAction::Arm(_) => vec![],
         }
     }
 
@@ -159,25 +157,15 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Records that a fault was not injected, and why.
-    pub(super) fn skip(&self, action: &TimelineAction, reason: &str) {
-        let what = match action.clone() {
-            TimelineAction::Act(action) => {
-                format!(
-                    "`{}`",
-                    ScenarioStep {
-                        line: 0,
-                        at: Duration::ZERO,
-                        when: None,
-                        action,
-                        duration: None
-                    }
-                )
+    pub(super) fn skip(&self, step: &ScenarioStep, reason: &str) {
+        let what = match &step.action {
+            StepAction::Chaos(_) => "a `chaos` step".to_owned(),
+            _ if step.when.is_some() => format!("`{step}`"),
+            _ => {
+                format!("`{}`", ScenarioStep { at: Duration::ZERO, duration: None, ..step.clone() })
             }
-            TimelineAction::Inject(_) => "a `chaos` step".to_owned(),
-            TimelineAction::Arm(step) => format!("`{step}`"),
         };
-        let now = self.runner.platform.now().saturating_sub(Duration::from_micros(1));
-        self.coverage.lock().track_missing_target(&what, reason, now);
+        self.record_miss(&what, reason);
     }
 
     fn act(&mut self, id: usize, act: &StepAction, undo: bool) -> Vec<RunningStep> {

@@ -20,10 +20,9 @@ impl RoleBindings {
     pub(super) fn resolve(
         &mut self,
         event: &TimelineEvent,
-        act: &StepAction,
         runner: &Runner,
     ) -> Result<Option<StepAction>, String> {
-        let mut act = act.clone();
+        let mut act = event.step.action.clone();
         let mut named: Vec<(&mut String, &ScenarioRole)> = Vec::new();
         for name in act.names_mut() {
             if let Some(role) = role(&runner.scenario.roles, name) {

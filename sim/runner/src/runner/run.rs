@@ -25,7 +25,7 @@ use super::{Runner, run_check};
 use crate::client;
 use crate::recorder::Recorder;
 use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, StepAction};
-use squall_scenario::timeline::{PartEnd, Timeline, TimelineAction, TimelineEvent, TimelinePart};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
 use squall_scenario::units::text::duration;
 
 /// How long a step such as `stop` may continue after the scenario ends.
@@ -280,23 +280,23 @@ impl<'a> ScenarioRun<'a> {
             return;
         };
         self.release_stalls();
-        if !event.undo && event.action.is_fault() && self.is_quiet() {
+        if !event.undo && event.step.action.is_fault() && self.is_quiet() {
             self.pending.retain(|other| other.id != event.id);
             return self
                 .faults
-                .skip(&event.action, "skipped, because a program had requested a quiet period");
+                .skip(&event.step, "skipped, because a program had requested a quiet period");
         }
         self.execute(&event);
     }
 
     fn execute(&mut self, event: &TimelineEvent) {
-        if let TimelineAction::Arm(step) = &event.action {
-            return self.execute_failpoint(event, step);
+        if let Some(when) = &event.step.when {
+            return self.execute_failpoint(event, when);
         }
         self.recorder.addresses_changed();
         let steps = self.faults.apply(event);
         self.begin(steps);
-        let TimelineAction::Act(StepAction::Exec(exec)) = &event.action else {
+        let StepAction::Exec(exec) = &event.step.action else {
             return;
         };
         if event.undo {
@@ -327,9 +327,9 @@ impl<'a> ScenarioRun<'a> {
         let is_own = |event: &TimelineEvent| part.events.iter().any(|own| own.id == event.id);
         self.undo_started(is_own);
         for event in self.pending.iter().filter(|event| is_own(event) && !event.undo) {
-            if event.action.is_fault() {
-                self.faults.skip(&event.action, "skipped, because the workload had already ended");
-            } else if let TimelineAction::Act(StepAction::Exec(exec)) = &event.action {
+            if event.step.action.is_fault() {
+                self.faults.skip(&event.step, "skipped, because the workload had already ended");
+            } else if let (None, StepAction::Exec(exec)) = (&event.step.when, &event.step.action) {
                 self.commands.cancel(exec);
             }
         }

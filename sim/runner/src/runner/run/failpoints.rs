@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::task::Poll;
 
 use futures::FutureExt;
 use squall_scenario::file::{EVENT_CONTAINER, Failpoint, Fault, ScenarioStep, StepAction};
-use squall_scenario::timeline::{TimelineAction, TimelineEvent};
+use squall_scenario::timeline::TimelineEvent;
 
 use super::ScenarioRun;
 use crate::platform::{ArmedFailpoint, FailpointHit};
@@ -45,13 +46,13 @@ impl Failpoints {
 
 impl ScenarioRun<'_> {
     /// Arms the failpoint of a step or, for an undo event, disarms it.
-    pub(super) fn execute_failpoint(&mut self, event: &TimelineEvent, step: &ScenarioStep) {
+    pub(super) fn execute_failpoint(&mut self, event: &TimelineEvent, when: &Failpoint) {
         if event.undo {
             return self.disarm(event.id);
         }
-        let Some(when) = step.when.clone() else { return };
+        let (step, when) = (ScenarioStep::clone(&event.step), when.clone());
         match self.faults.arm(&when, step.stall().is_some()) {
-            Ok(armed) => drop(self.failpoints.armed.insert(event.id, (step.clone(), when, armed))),
+            Ok(armed) => drop(self.failpoints.armed.insert(event.id, (step, when, armed))),
             Err(why) => {
                 let error = self.runner.step_error((format!("the failpoint {when}"), Err(why)));
                 self.run_errors.extend(error);
@@ -61,19 +62,19 @@ impl ScenarioRun<'_> {
 
     /// Schedules the action of a failpoint that has fired, and the undo event of that action.
     pub(super) fn fire(&mut self, id: usize, hit: FailpointHit) {
-        let Some((step, when, _)) = self.failpoints.armed.remove(&id) else { return };
+        let Some((mut step, when, _)) = self.failpoints.armed.remove(&id) else { return };
         self.pending.retain(|event| event.id != id);
         self.failpoints.fired.insert(id, when.clone());
         let container = self.faults.container_name(hit.node).unwrap_or(when.target.value);
         let stall = step.stall();
         self.faults.record_hit(id, &container, &hit.description, stall);
-        let mut action = step.action;
-        for name in action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
+        for name in step.action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {
             name.clone_from(&container);
         }
-        let (action, due) = (TimelineAction::Act(action), self.now());
+        let (step, due) = (Arc::new(ScenarioStep { when: None, ..step }), self.now());
         let at = due + stall.unwrap_or_default();
-        let event = |at, undo| TimelineEvent { at, due, action: action.clone(), undo, id };
+        let event =
+            |at, undo| TimelineEvent { at, due, step: step.clone(), injection: None, undo, id };
         self.pending.extend(step.duration.map(|duration| event(at + duration, true)));
         self.pending.push_front(event(at, false));
         if stall.is_some() {
@@ -110,10 +111,10 @@ impl ScenarioRun<'_> {
             std::mem::take(&mut self.pending).into_iter().partition(is_stalled);
         self.pending = others;
         for event in cancelled.iter().filter(|event| !event.undo) {
-            let TimelineAction::Act(action) = &event.action else { continue };
+            let action = &event.step.action;
             if !matches!(action.fault(), Some(Fault::Stall(_))) {
                 let reason = "its action was skipped, because its stall was cut short";
-                self.faults.skip(&event.action, "skipped, because its stall was cut short");
+                self.faults.skip(&event.step, "skipped, because its stall was cut short");
                 let when = self.failpoints.fired[&event.id].clone();
                 self.report_incomplete(&when, Some(action), reason);
             }
