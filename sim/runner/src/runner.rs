@@ -51,18 +51,27 @@ use crate::runner::fault_coverage::FaultCoverage;
 use crate::runner::faults::FaultInjector;
 use crate::runner::run::ScenarioRun;
 use squall_scenario::THE_SYSTEM_STARTS;
-use squall_scenario::file::Scenario;
 use squall_scenario::file::length::TIMEOUT_SLACK;
+use squall_scenario::file::{Scenario, ScenarioStep};
 use squall_scenario::plan::WorkloadClient;
 use squall_scenario::timeline::Timeline;
 
-/// Receives progress notifications during a run.
+/// Receives progress notifications during a run, and can add steps to it.
 pub trait ProgressListener: Send + Sync + 'static {
     /// Called first, with the journal that the run writes its events and log lines to.
     fn run_started(&self, _journal: &Arc<Journal>) {}
 
     /// Returns a future that ends the startup with an error message when it completes.
     fn abort_startup(&self) -> BoxFuture<'_, String> {
+        Box::pin(std::future::pending())
+    }
+
+    /// Returns a future that completes with a step to add to the running scenario. The step's `at`
+    /// counts from that time. The future must be cancel-safe.
+    ///
+    /// The step is not validated against the system. It cannot change the load, and a simulation
+    /// accepts a power loss only if the scenario also has one.
+    fn next_step(&self) -> BoxFuture<'_, ScenarioStep> {
         Box::pin(std::future::pending())
     }
 

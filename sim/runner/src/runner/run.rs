@@ -24,8 +24,8 @@ use super::faults::{FaultInjector, RunningStep};
 use super::{Runner, run_check};
 use crate::client;
 use crate::recorder::Recorder;
-use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, StepAction};
-use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart};
+use squall_scenario::file::{Fault, PhaseLength, PropertySchedule, ScenarioStep, StepAction};
+use squall_scenario::timeline::{PartEnd, Timeline, TimelineEvent, TimelinePart, step_events};
 use squall_scenario::units::text::duration;
 
 /// How long a step such as `stop` may continue after the scenario ends.
@@ -73,6 +73,10 @@ pub(super) struct ScenarioRun<'a> {
     begun: u32,
     /// The pending events, ordered by time and then by position in the file.
     pending: VecDeque<TimelineEvent>,
+    /// The highest id of any event.
+    last_id: usize,
+    /// The latest end of the scenario.
+    end: Duration,
     failpoints: failpoints::Failpoints,
     run_errors: Vec<Invariant>,
 }
@@ -98,6 +102,8 @@ impl<'a> ScenarioRun<'a> {
             in_progress: BTreeMap::new(),
             begun: 0,
             pending: VecDeque::new(),
+            last_id: 0,
+            end: Duration::ZERO,
             failpoints: failpoints::Failpoints::default(),
             run_errors: Vec::new(),
         }
@@ -110,6 +116,9 @@ impl<'a> ScenarioRun<'a> {
         timeline: &Timeline,
         known: UnboundedSender<PhaseBounds>,
     ) -> Vec<Invariant> {
+        let events = timeline.parts.iter().flat_map(|part| &part.events);
+        self.last_id = events.map(|event| event.id).max().unwrap_or_default();
+        self.end = timeline.end;
         for property in &self.runner.scenario.properties {
             if let Some(PropertySchedule::Every(_)) = property.schedule() {
                 self.command_futures.push(Box::pin(self.commands.run_property(property)));
@@ -262,11 +271,23 @@ impl<'a> ScenarioRun<'a> {
                 }
                 () = self.runner.platform.machines_changed() => self.faults.machines_changed(),
                 Some(()) = self.command_futures.next() => {}
+                step = self.runner.progress.next_step() => self.add_step(&step),
                 () = sleep_until(at), if next.is_some() => self.execute_next(),
                 value = &mut until, if !is_due => return value,
                 () = sleep(QUIET_POLL_INTERVAL), if polls_quiet => {}
             }
         }
+    }
+
+    /// Schedules a step that is not part of the scenario.
+    fn add_step(&mut self, step: &ScenarioStep) {
+        if let StepAction::Load(_) = step.action {
+            let why =
+                "the load cannot be changed by a step that is added during the run".to_owned();
+            return self.run_errors.extend(self.runner.step_error((format!("`{step}`"), Err(why))));
+        }
+        self.pending.extend(step_events(step, self.now()..self.end, self.end, &mut self.last_id));
+        self.sort_pending();
     }
 
     /// Returns true during a quiet period that a program requested.

@@ -9,7 +9,7 @@ use squall_runner::journal::Journal;
 use squall_runner::runner::RunMeasurements;
 use squall_runner::{ProgressListener, Runner};
 use squall_scenario::Scenario;
-use squall_scenario::file::ProcessAction;
+use squall_scenario::file::{ProcessAction, ScenarioStep};
 
 use crate::fake::{Fake, Handle};
 
@@ -44,8 +44,18 @@ clients:
 ";
 
 async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) {
-    let handle = Handle(fake.clone());
-    let (journal, progress) = (Arc::new(Journal::new()), Arc::new(ProgressLog::default()));
+    let progress = Arc::new(ProgressLog::default());
+    let record = run_with_listener(fake, text, progress.clone()).await;
+    let lines = progress.0.lock().unwrap().clone();
+    (record, lines)
+}
+
+async fn run_with_listener(
+    fake: &Arc<Fake>,
+    text: &str,
+    progress: Arc<dyn ProgressListener>,
+) -> RunRecord {
+    let (handle, journal) = (Handle(fake.clone()), Arc::new(Journal::new()));
     fake.state.lock().unwrap().log = Some(journal.clone());
     let runner = Runner {
         scenario: Arc::new(Scenario::read("x.yaml".into(), text).unwrap()),
@@ -53,7 +63,7 @@ async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) 
         platform: Arc::new(handle.clone()),
         system: Arc::new(handle),
         journal: journal.clone(),
-        progress: progress.clone(),
+        progress,
         seed: fake.seed,
         may_miss: false,
         records_exchanges: false,
@@ -65,9 +75,7 @@ async fn run_scenario(fake: &Arc<Fake>, text: &str) -> (RunRecord, Vec<String>) 
         virtual_time: fake.began.elapsed(),
         ..RunMeasurements::default()
     };
-    let record = reported.into_record(measured, &journal);
-    let progress = progress.0.lock().unwrap().clone();
-    (record, progress)
+    reported.into_record(measured, &journal)
 }
 
 #[tokio::test(start_paused = true)]
@@ -913,4 +921,32 @@ async fn record_lists_the_targets_of_each_step() {
         ]
     );
     assert!(record.events[0].event.ends_processes());
+}
+
+#[tokio::test(start_paused = true)]
+async fn step_that_arrives_during_the_run_is_executed_and_undone() {
+    struct StepAt(tokio::time::Instant, Mutex<Option<ScenarioStep>>);
+
+    impl ProgressListener for StepAt {
+        fn next_step(&self) -> futures::future::BoxFuture<'_, ScenarioStep> {
+            Box::pin(async {
+                tokio::time::sleep_until(self.0).await;
+                let step = self.1.lock().unwrap().take();
+                let Some(step) = step else { return std::future::pending().await };
+                step
+            })
+        }
+    }
+
+    let text = |step| format!("{HEAD}phases: [{{phase: one, for: 10s, steps: [{step}]}}]");
+    let added = Scenario::read("x.yaml".into(), &text("{at: 1s, pause: b, for: 2s}")).unwrap();
+    let fake = Arc::new(Fake::new());
+    // The system is up after 5 s.
+    let arrival = tokio::time::Instant::now() + Duration::from_secs(7);
+    let listener = StepAt(arrival, Mutex::new(added.phases[0].steps.first().cloned()));
+    let scenario = text("{at: 1s, isolate: a, for: 8s}");
+    let record = run_with_listener(&fake, &scenario, Arc::new(listener)).await;
+    let intervals = record.fault_intervals();
+    let times = Vec::from_iter(intervals.iter().map(|one| (one.from_us, one.to_us)));
+    assert_eq!(times, [(6_000_000, Some(14_000_000)), (8_000_000, Some(10_000_000))]);
 }
