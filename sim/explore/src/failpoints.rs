@@ -3,6 +3,8 @@
 //! The kind of event is selected first, so that the many shapes of log lines do not displace the
 //! few files. Within a kind, rare classes are more likely. Some events occur only during startup,
 //! recovery or an election, so a failpoint may be armed together with a restart.
+//!
+//! A failpoint is only a trigger. Its action is a stall, or a fault that the budget lists.
 
 use std::time::Duration;
 
@@ -10,7 +12,7 @@ use squall_fault::SeededRandom;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_runner::event_counts::{EventClass, EventCount, STARTUP_WINDOW, ServiceEvents};
 use squall_scenario::file::{
-    Failpoint, FailpointEvent, Fault, ProcessAction, ScenarioStep, StepAction, SyscallPattern,
+    Failpoint, FailpointEvent, Fault, ScenarioStep, StepAction, SyscallPattern,
 };
 
 /// Probability of a restart, if the slot has time for one.
@@ -31,13 +33,15 @@ pub struct FailpointSlot<'a> {
     pub at: Duration,
     /// The length of the slot. All generated steps are undone within it. A restart needs 6 s.
     pub duration: Duration,
-    /// Whether the action may be `power_off`.
-    pub may_power_off: bool,
+    /// The crashes that the budget allows: a kill, a power loss, both in this order, or none.
+    pub crashes: &'a [Fault],
+    /// Another action that the budget allows.
+    pub other: Option<&'a StepAction>,
     /// Another container that may be down during the slot too. Its restart can cause an election.
     pub peer: Option<&'a str>,
 }
 
-/// Returns a step with a failpoint, possibly preceded by a `kill`. `events` are those of the target's
+/// Returns a step with a failpoint, possibly preceded by a crash. `events` are those of the target's
 /// service. Returns no steps if it had no events or if the slot is too short.
 pub fn generate_failpoint(
     events: &ServiceEvents,
@@ -45,7 +49,8 @@ pub fn generate_failpoint(
     random: &mut SeededRandom,
 ) -> Vec<ScenarioStep> {
     let has_steady = events.classes.iter().any(|(_, count)| count.steady > 0);
-    let restarts = slot.duration >= DOWNTIME + STARTUP_WINDOW
+    let restarts = !slot.crashes.is_empty()
+        && slot.duration >= DOWNTIME + STARTUP_WINDOW
         && (!has_steady || random.chance(RESTART_PROBABILITY));
     let count = |count: &EventCount| if restarts { count.startup } else { count.steady };
     let classes = events.classes.iter().map(|(class, own)| (class, count(own)));
@@ -82,7 +87,7 @@ pub fn generate_failpoint(
         let victim = slot.peer.filter(|_| random.coin()).unwrap_or(slot.target);
         // A peer stays down for long enough to be replaced as the leader.
         let downtime = if victim == slot.target { DOWNTIME } else { slot.duration / 2 };
-        let action = StepAction::on_hosts(ProcessAction::Kill, vec![victim.to_owned().into()]);
+        let action = StepAction::on_hosts(slot.crashes[0].clone(), vec![victim.to_owned().into()]);
         ScenarioStep { line: 0, at: slot.at, when: None, action, duration: Some(downtime) }
     });
     restart.into_iter().chain([step]).collect()
@@ -135,19 +140,19 @@ fn choose_action(
     let quarter = Duration::from_millis(slot.duration.as_millis() as u64 / 4);
     let stall = Duration::from_millis(random.choose(&STALLS_MS)).min(quarter);
     let is_lock = kind(class) == Some(SyscallClass::Lock);
+    let only_stall = (StepAction::on_hosts(Fault::Stall(stall), Vec::new()), None, None);
     if random.chance(if is_lock { 0.8 } else { 0.15 }) {
-        return (StepAction::on_hosts(Fault::Stall(stall), Vec::new()), None, None);
+        return only_stall;
     }
-    let is_file = matches!(class, EventClass::File(..));
-    if !is_file && random.chance(0.3) {
-        return (StepAction::on_hosts(ProcessAction::Pause, targets), None, Some(quarter * 2));
-    }
-    let action = if slot.may_power_off && random.chance(0.7) {
-        StepAction::on_hosts(Fault::PowerOff, targets)
-    } else {
-        StepAction::on_hosts(ProcessAction::Kill, targets)
+    let prefers_crash = matches!(class, EventClass::File(..)) || !random.chance(0.3);
+    let crash = match (slot.crashes, slot.other) {
+        ([], None) => return only_stall,
+        (crashes, Some(other)) if crashes.is_empty() || !prefers_crash => {
+            return (other.clone(), None, other.can_be_undone().then_some(quarter * 2));
+        }
+        (crashes, _) => &crashes[if random.chance(0.7) { crashes.len() - 1 } else { 0 }],
     };
-    (action, random.coin().then_some(stall), Some(quarter))
+    (StepAction::on_hosts(crash.clone(), targets), random.coin().then_some(stall), Some(quarter))
 }
 
 fn to_event(class: &EventClass, is_any_path: bool, random: &mut SeededRandom) -> FailpointEvent {
@@ -179,7 +184,8 @@ mod tests {
         let classes = vec![sync("/wal", 0, 10_000), sync("/snap", 0, 4), sync("/epoch", 2, 0)];
         let events = ServiceEvents { steady_time: Duration::from_secs(30), classes };
         let (at, duration) = (Duration::from_secs(3), Duration::from_secs(8));
-        let slot = FailpointSlot { target: "a", at, duration, may_power_off: false, peer: None };
+        let crashes = &[squall_fault::ProcessAction::Kill.into()];
+        let slot = FailpointSlot { target: "a", at, duration, crashes, other: None, peer: None };
         let mut paths = Vec::new();
         for seed in 0..500 {
             let steps = generate_failpoint(&events, &slot, &mut SeededRandom::new(seed, "test"));

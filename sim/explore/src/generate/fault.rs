@@ -38,6 +38,8 @@ pub(super) struct FaultBuilder<'a> {
     pub(super) length: Duration,
     /// For a follow-up fault, the targets of the fault before it.
     pub(super) previous_targets: Vec<String>,
+    /// If set, the result of every selection of targets.
+    pub(super) fixed_target: Option<Targets>,
     fault: GeneratedFault,
 }
 
@@ -51,7 +53,16 @@ impl<'a> FaultBuilder<'a> {
     ) -> Self {
         let fault = GeneratedFault { from: at, to: at, group, steps: vec![], impacts: vec![] };
         let group = &space.groups[group];
-        Self { space, group, random, at, length, previous_targets: Vec::new(), fault }
+        Self {
+            space,
+            group,
+            random,
+            at,
+            length,
+            previous_targets: Vec::new(),
+            fixed_target: None,
+            fault,
+        }
     }
 
     /// Returns `None` if there is no target, or if the fault does not fit into the phase.
@@ -61,6 +72,21 @@ impl<'a> FaultBuilder<'a> {
         let fits = fault.steps.iter().all(|step| step.at < window.start_before)
             && fault.impacts.iter().all(|impact| impact.to <= window.end_by);
         fits.then_some(fault)
+    }
+
+    /// Generates a listed fault on `target` that consists of one step and is not a crash. It does not
+    /// advance this builder's random stream.
+    pub(super) fn single_step_fault(&self, target: &Targets) -> Option<GeneratedFault> {
+        use ExploreFault::{Failpoint, Kill, PowerOff};
+        let (space, random) = (self.space, &mut self.random.clone().branch());
+        let mut kinds = sample::shuffled(&space.budget.faults, random);
+        kinds.retain(|kind| space.allows(kind) && !matches!(kind, Failpoint | Kill | PowerOff));
+        kinds.iter().find_map(|kind| {
+            let mut builder =
+                FaultBuilder::new(space, self.fault.group, self.at, self.length, random);
+            builder.fixed_target = Some(target.clone());
+            builder.build(kind).filter(|fault| fault.steps.len() == 1)
+        })
     }
 
     /// Adds a step at the current time, and its impact.

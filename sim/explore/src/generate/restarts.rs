@@ -7,7 +7,7 @@ use squall_scenario::file::explore::ExploreFault;
 use squall_scenario::file::{Fault, ProcessAction, StepAction};
 
 use super::fault::{FaultBuilder, disk_rule};
-use super::limits::{Aspect, PROCESS_GAP};
+use super::limits::{Aspect, Impact, PROCESS_GAP};
 use super::sample::{self, DurationRange};
 use super::targets::{ANY_SIZE, CRASH_SIZES, Targets};
 use crate::failpoints::{FailpointSlot, generate_failpoint};
@@ -144,11 +144,19 @@ impl FaultBuilder<'_> {
         let peer = sample::element(&others, self.random).filter(|_| self.random.coin());
         let at_least = self.random.choose(&[Duration::ZERO, FAILPOINT_RESTART_SLOT]);
         let available = self.space.window.end_by.saturating_sub(self.at);
+        let crashes = [
+            (ExploreFault::Kill, ProcessAction::Kill.into()),
+            (ExploreFault::PowerOff, Fault::PowerOff),
+        ];
+        let crashes = crashes.into_iter().filter(|(kind, _)| self.space.allows(kind));
+        let crashes = Vec::from_iter(crashes.map(|(_, fault)| fault));
+        let other = self.single_step_fault(&target);
         let slot = FailpointSlot {
             target: target.names.first()?,
             at: self.at,
             duration: self.length.max(at_least).min(available),
-            may_power_off: !layout.shares_machines,
+            crashes: &crashes,
+            other: other.as_ref().map(|fault| &fault.steps[0].action),
             peer: peer.map(|name| name.as_str()),
         };
         let steps = generate_failpoint(layout.events.get(&service.name)?, &slot, self.random);
@@ -157,7 +165,14 @@ impl FaultBuilder<'_> {
         // A second step is the restart of the target or the peer.
         down.containers.extend(slot.peer.filter(|_| steps.len() > 1).map(str::to_owned));
         self.add_impact(self.at, end, Aspect::Process, down);
-        (!steps.is_empty()).then(|| self.add_steps(steps, end))
+        let action = &steps.last()?.action;
+        if let Some(other) = other.filter(|fault| fault.steps[0].action == *action) {
+            for Impact { to, aspect, targets, .. } in other.impacts {
+                self.add_impact(self.at, end + to.saturating_sub(other.to), aspect, targets);
+            }
+        }
+        self.add_steps(steps, end);
+        Some(())
     }
 
     /// Selects targets for several steps. A role could resolve to another container in each.

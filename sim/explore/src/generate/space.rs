@@ -105,6 +105,11 @@ impl<'a> FaultSpace<'a> {
         })
     }
 
+    /// Returns true if the budget lists the kind, and the system supports it.
+    pub(super) fn allows(&self, kind: &ExploreFault) -> bool {
+        self.budget.faults.contains(kind) && self.unsupported(kind).is_none()
+    }
+
     /// Returns the reason if the kind is impossible on any target.
     fn unsupported(&self, kind: &ExploreFault) -> Option<&'static str> {
         let is_kubernetes = self.layout.shares_machines;

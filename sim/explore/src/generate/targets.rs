@@ -50,7 +50,7 @@ pub(super) fn located(names: &[String]) -> Vec<Located<String>> {
 impl FaultBuilder<'_> {
     /// Returns the group's role, or a set of `candidates` of a size that the budget allows.
     pub(super) fn select(&mut self, candidates: &[String], sizes: SizeWeights) -> Option<Targets> {
-        if self.group.role.is_some() {
+        if self.group.role.is_some() || self.fixed_target.is_some() {
             return self.select_one(candidates);
         }
         let replicas = self.group.set.members.len();
@@ -66,6 +66,7 @@ impl FaultBuilder<'_> {
     /// Returns the group's role, or one of `candidates`.
     pub(super) fn select_one(&mut self, candidates: &[String]) -> Option<Targets> {
         match self.group.role {
+            _ if self.fixed_target.is_some() => self.fixed_target.clone(),
             Some(role) => Some(Targets {
                 names: vec![role.name.clone().into()],
                 containers: Vec::new(),

@@ -274,3 +274,29 @@ fn impossible_kinds_are_reported_and_not_replaced() {
     }
     assert!(impossible_faults(&scenario(""), &alone).is_empty());
 }
+
+#[test]
+fn failpoint_triggers_only_stalls_and_listed_faults() {
+    let count = EventCount { startup: 5, steady: 100 };
+    let classes =
+        [EventClass::File(SyscallClass::Sync, "/wal".into()), EventClass::Log("x".into())];
+    let classes = Vec::from_iter(classes.map(|class| (class, count)));
+    let events = ServiceEvents { steady_time: Duration::from_secs(30), classes };
+    let mut layout = cluster(3);
+    layout.events.extend(["db1", "db2", "db3"].map(|name| (name.to_owned(), events.clone())));
+    for (kinds, expected) in [
+        ("kill", &["killed"][..]),
+        ("power_off", &["power lost"]),
+        ("partition", &["partition"]),
+        ("kill, pause, power_off", &["killed", "paused", "power lost"]),
+    ] {
+        let all = schedules(&layout, &format!("faults: [{kinds}, failpoint]"));
+        let faults = |is_triggered: bool| {
+            let steps = all.iter().flatten().filter(|step| step.when.is_some() == is_triggered);
+            BTreeSet::from_iter(steps.map(|step| step.action.fault().unwrap().to_string()))
+        };
+        assert!(faults(false).iter().eq(expected), "{kinds}: {:?}", faults(false));
+        let triggered = expected.iter().chain(&["thread stalled"]);
+        assert!(faults(true).iter().eq(triggered), "{kinds}: {:?}", faults(true));
+    }
+}
