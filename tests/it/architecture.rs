@@ -243,6 +243,7 @@ fn simulator_crates_import_only_their_allowed_dependencies() {
             &[
                 "squall-compose",
                 "squall-container",
+                "squall-fault",
                 "squall-host",
                 "squall-kubernetes",
                 "squall-openapi",

@@ -1,10 +1,10 @@
 //! Chooses the faults of the default scenario: kills, partitions from dependencies, and a redeploy.
 
-use std::time::Duration;
-
 use squall_container::SKIPPED;
 use squall_container::images::{self, ImageKind};
+use squall_fault::LinkFault;
 use squall_kubernetes::plan::WorkloadKind;
+use squall_scenario::file::{Links, Located, ProcessAction, StepAction};
 use squall_scenario::{OutlineUnit, PlannedSystem, ScenarioPlan};
 
 use crate::Discovery;
@@ -15,31 +15,8 @@ const TARGETS_MAX: usize = 8;
 /// Maximum number of Deployments that are restarted.
 const ROLLOUTS_MAX: usize = 3;
 
-pub(crate) enum DefaultFault {
-    /// Kills a container. `needs_start` is true if only a step starts it again.
-    Kill {
-        target: String,
-        needs_start: bool,
-    },
-    Partition {
-        target: String,
-        callers: Vec<String>,
-    },
-    /// Replaces the containers of Compose services, which may take `stop_grace` to exit.
-    Recreate {
-        services: Vec<String>,
-        stop_grace: Duration,
-    },
-    Rollout {
-        workload: String,
-    },
-}
-
 /// Returns the faults in the order of injection, and the services that the limit excludes.
-pub(crate) fn choose(
-    plan: &ScenarioPlan,
-    discovery: &Discovery,
-) -> (Vec<DefaultFault>, Vec<String>) {
+pub(crate) fn choose(plan: &ScenarioPlan, discovery: &Discovery) -> (Vec<StepAction>, Vec<String>) {
     let all = Vec::from_iter(plan.outline.units.iter().filter(|unit| is_target(plan, unit)));
     let callers = |unit: &OutlineUnit| {
         let callers = all.iter().filter(|caller| {
@@ -55,10 +32,10 @@ pub(crate) fn choose(
     });
     let omitted = ranked.split_off(ranked.len().min(TARGETS_MAX));
     let targets = Vec::from_iter(all.iter().copied().filter(|unit| ranked.contains(unit)));
-    let needs_start = matches!(plan.cluster, PlannedSystem::Compose(_));
     // Only one replica is affected, so that the others can take over.
-    let kills =
-        targets.iter().map(|unit| DefaultFault::Kill { target: unit.pods[0].clone(), needs_start });
+    let kills = targets
+        .iter()
+        .map(|unit| StepAction::on_hosts(ProcessAction::Kill, names(&unit.pods[..1])));
     let mut faults = Vec::from_iter(kills);
     let mut pairs: Vec<(String, &String)> = Vec::new();
     for unit in &targets {
@@ -67,7 +44,8 @@ pub(crate) fn choose(
         callers.retain(|caller| !pairs.contains(&(unit.name.clone(), caller)));
         pairs.extend(callers.iter().map(|caller| (caller.clone(), &unit.name)));
         if !callers.is_empty() {
-            faults.push(DefaultFault::Partition { target: unit.pods[0].clone(), callers });
+            let links = Links::between(Some(names(&unit.pods[..1])), Some(names(&callers)));
+            faults.push(StepAction::on_links(LinkFault::Cut, links));
         }
     }
     faults.extend(redeploy(plan, &targets));
@@ -93,19 +71,17 @@ fn is_target(plan: &ScenarioPlan, unit: &OutlineUnit) -> bool {
 }
 
 /// Redeploys the user's own services or, if all images are well known, the first service.
-fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> Vec<DefaultFault> {
+fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> Vec<StepAction> {
     let is_target = |name: &String| targets.iter().any(|unit| unit.name == *name);
+    let recreate = |names| StepAction::on_hosts(ProcessAction::Recreate, names);
     let is_own = |kind| matches!(kind, None | Some(ImageKind::Base));
     match &plan.cluster {
         PlannedSystem::Compose(system) => {
             let services = system.services.iter();
             let services = services.filter(|one| is_target(&one.name) && plan.is_server(&one.name));
             let services = own_or_first(services.collect(), |one| is_own(one.image_kind()));
-            let stop_grace = services.iter().map(|service| service.stop_grace).max();
-            let services = services.iter().map(|service| service.name.clone()).collect();
-            Vec::from_iter(
-                stop_grace.map(|stop_grace| DefaultFault::Recreate { services, stop_grace }),
-            )
+            let services = names(services.iter().map(|service| &service.name));
+            Vec::from_iter((!services.is_empty()).then(|| recreate(services)))
         }
         PlannedSystem::Kubernetes(system, _) => {
             let workloads = system.workloads.iter().filter(|workload| {
@@ -116,9 +92,13 @@ fn redeploy(plan: &ScenarioPlan, targets: &[&OutlineUnit]) -> Vec<DefaultFault> 
                 containers.any(|one| is_own(images::known(&one.image).map(|image| image.kind)))
             });
             let workloads = workloads.iter().take(ROLLOUTS_MAX);
-            workloads.map(|one| DefaultFault::Rollout { workload: one.name.clone() }).collect()
+            workloads.map(|one| recreate(names([&one.name]))).collect()
         }
     }
+}
+
+fn names<'a>(all: impl IntoIterator<Item = &'a String>) -> Vec<Located<String>> {
+    all.into_iter().cloned().map(Located::from).collect()
 }
 
 fn own_or_first<T>(mut all: Vec<T>, is_own: impl Fn(&T) -> bool) -> Vec<T> {

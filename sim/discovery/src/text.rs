@@ -5,11 +5,12 @@ use std::time::Duration;
 use squall_record::Implementation;
 use squall_record::untrusted::one_line;
 use squall_scenario::file::write::write;
-use squall_scenario::file::{DEFAULT_STARTUP_TIMEOUT, FIRST_KEY, SystemSpec};
+use squall_scenario::file::{
+    DEFAULT_STARTUP_TIMEOUT, FIRST_KEY, Fault, Located, ProcessAction, StepAction, SystemSpec,
+};
 use squall_scenario::{PlannedSystem, Scenario, ScenarioPlan};
 
-use crate::faults::{self, DefaultFault};
-use crate::{Discovery, SelectedRequest};
+use crate::{Discovery, SelectedRequest, faults};
 
 /// Time until a killed container is started again, in seconds.
 const KILL_S: u64 = 10;
@@ -60,7 +61,7 @@ impl Discovery {
         let derived = workload.read_clients.clone() + &if_writes(&workload.write_clients);
         let clients = String::from_iter(clients) + &with_host(&derived, workload.host.as_deref());
         let writers = if allows_writes { &workload.writers[..] } else { &[] };
-        let phases = faults.iter().map(|fault| self.phases(fault, recovery_s, writers));
+        let phases = faults.iter().map(|fault| self.phases(plan, fault, recovery_s, writers));
         let phases = String::from_iter(phases);
         format!(
             "{FIRST_KEY}: {name}
@@ -127,30 +128,45 @@ invariants:
     }
 
     /// Returns the phase of a fault and the phase that checks the recovery.
-    fn phases(&self, fault: &DefaultFault, recovery_s: u64, writers: &[String]) -> String {
+    fn phases(
+        &self,
+        plan: &ScenarioPlan,
+        action: &StepAction,
+        recovery_s: u64,
+        writers: &[String],
+    ) -> String {
+        let StepAction::Fault(fault, targets) = action else { return String::new() };
         // The requests of the previous phase complete before the fault starts.
         let at_s = 1 + seconds(self.latency);
         let timed = |fault_s: u64| format!("for: {}s", at_s + fault_s + recovery_s);
-        let list = |names: &[String]| Vec::from_iter(names.iter().map(|one| quote(one))).join(", ");
-        let (name, length, step) = match fault {
-            DefaultFault::Kill { target, needs_start: true } => {
+        let list = |names: &[Located<String>]| {
+            Vec::from_iter(names.iter().map(|one| quote(one))).join(", ")
+        };
+        let (names, is_kill) = (targets.names(), *fault == ProcessAction::Kill.into());
+        let target = &names[0].value;
+        let (name, length, step) = match (fault, &plan.cluster) {
+            (_, PlannedSystem::Compose(_)) if is_kill => {
                 let step = format!("kill: {}, for: {KILL_S}s", quote(target));
                 (format!("kill {target}"), timed(KILL_S), step)
             }
-            DefaultFault::Kill { target, needs_start: false } => {
+            // The kubelet restarts the container.
+            _ if is_kill => {
                 (format!("kill {target}"), timed(0), format!("kill: {}", quote(target)))
             }
-            DefaultFault::Partition { target, callers } => {
-                let ends = format!("between: {}, and: [{}]", quote(target), list(callers));
+            (Fault::Link(_), _) => {
+                let ends = format!("between: {}, and: [{}]", quote(target), list(&names[1..]));
                 let step = format!("partition: {{{ends}}}, for: {PARTITION_S}s");
                 (format!("partition {target}"), timed(PARTITION_S), step)
             }
-            DefaultFault::Recreate { services, stop_grace } => {
-                let step = format!("recreate: [{}]", list(services));
-                ("redeploy".to_owned(), timed(seconds(*stop_grace)), step)
+            (_, PlannedSystem::Compose(system)) => {
+                let services = system.services.iter();
+                let services = services.filter(|one| names.iter().any(|it| it.value == one.name));
+                let stop_grace = services.map(|one| one.stop_grace).max().unwrap_or_default();
+                let step = format!("recreate: [{}]", list(&names));
+                ("redeploy".to_owned(), timed(seconds(stop_grace)), step)
             }
-            DefaultFault::Rollout { workload } => {
-                let (name, workload) = (format!("redeploy {workload}"), quote(workload));
+            (_, PlannedSystem::Kubernetes(..)) => {
+                let (name, workload) = (format!("redeploy {target}"), quote(target));
                 let length = format!(
                     "for: {}s\n    steps: [{{at: {at_s}s, recreate: {workload}}}]
   - phase: {}\n    wait: {{rollout: {workload}, within: 15m}}
@@ -165,9 +181,10 @@ invariants:
         let recovery = recovery(&name);
         let name = quote(&name);
         let step = format!("{{at: {at_s}s, {step}}}");
-        let steps = match fault {
-            DefaultFault::Kill { .. } if !writers.is_empty() => with_burst(&step, at_s, writers),
-            _ => format!(" [{step}]"),
+        let steps = if is_kill && !writers.is_empty() {
+            with_burst(&step, at_s, writers)
+        } else {
+            format!(" [{step}]")
         };
         format!("  - phase: {name}\n    {length}\n    steps:{steps}\n{recovery}")
     }
