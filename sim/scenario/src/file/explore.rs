@@ -16,6 +16,7 @@
 //! the faults. Without `--explore`, the phase runs without them.
 
 use std::fmt;
+use std::mem::discriminant;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -65,7 +66,11 @@ pub struct ExploreBudget {
 impl Default for ExploreBudget {
     fn default() -> Self {
         Self {
-            faults: KINDS.into_iter().filter(|kind| !kind.is_opt_in()).collect(),
+            faults: KINDS
+                .into_iter()
+                .map(|(_, kind)| kind)
+                .filter(|kind| !kind.is_opt_in())
+                .collect(),
             services: Vec::new(),
             target_sets: Vec::new(),
             max_concurrent: 1,
@@ -170,31 +175,31 @@ pub enum ExploreFault {
     Command(CommandFault),
 }
 
-/// Every built-in fault kind, with its default parameter range.
-pub const KINDS: [ExploreFault; 23] = [
-    ExploreFault::Kill,
-    ExploreFault::Stop,
-    ExploreFault::Pause,
-    ExploreFault::PowerOff,
-    ExploreFault::Isolate,
-    ExploreFault::Partition,
-    ExploreFault::OneWay,
-    ExploreFault::Split,
-    ExploreFault::Loss(0.05, 0.5),
-    ExploreFault::Latency(Duration::from_millis(10), Duration::from_millis(500)),
-    ExploreFault::Reset,
-    ExploreFault::Stress(2, 20),
-    ExploreFault::Disk(Duration::from_millis(5), Duration::from_millis(100)),
-    ExploreFault::Clock(Duration::from_secs(1), Duration::from_secs(3600)),
-    ExploreFault::RollingRestart,
-    ExploreFault::CrashLoop,
-    ExploreFault::DiskStall,
-    ExploreFault::DiskError,
-    ExploreFault::DiskFull,
-    ExploreFault::Wipe,
-    ExploreFault::BitFlip,
-    ExploreFault::Truncate,
-    ExploreFault::Failpoint,
+/// Every built-in fault kind, with its name and its default parameter range.
+pub const KINDS: [(&str, ExploreFault); 23] = [
+    ("kill", ExploreFault::Kill),
+    ("stop", ExploreFault::Stop),
+    ("pause", ExploreFault::Pause),
+    ("power_off", ExploreFault::PowerOff),
+    ("isolate", ExploreFault::Isolate),
+    ("partition", ExploreFault::Partition),
+    ("one_way", ExploreFault::OneWay),
+    ("split", ExploreFault::Split),
+    ("loss", ExploreFault::Loss(0.05, 0.5)),
+    ("latency", ExploreFault::Latency(Duration::from_millis(10), Duration::from_millis(500))),
+    ("reset", ExploreFault::Reset),
+    ("stress", ExploreFault::Stress(2, 20)),
+    ("disk", ExploreFault::Disk(Duration::from_millis(5), Duration::from_millis(100))),
+    ("clock", ExploreFault::Clock(Duration::from_secs(1), Duration::from_secs(3600))),
+    ("rolling_restart", ExploreFault::RollingRestart),
+    ("crash_loop", ExploreFault::CrashLoop),
+    ("disk_stall", ExploreFault::DiskStall),
+    ("disk_error", ExploreFault::DiskError),
+    ("disk_full", ExploreFault::DiskFull),
+    ("wipe", ExploreFault::Wipe),
+    ("bit_flip", ExploreFault::BitFlip),
+    ("truncate", ExploreFault::Truncate),
+    ("failpoint", ExploreFault::Failpoint),
 ];
 
 impl ExploreFault {
@@ -211,32 +216,11 @@ impl ExploreFault {
     }
 
     pub fn name(&self) -> &str {
-        match self {
-            Self::Kill => "kill",
-            Self::Stop => "stop",
-            Self::Pause => "pause",
-            Self::PowerOff => "power_off",
-            Self::Isolate => "isolate",
-            Self::Partition => "partition",
-            Self::OneWay => "one_way",
-            Self::Split => "split",
-            Self::Loss(..) => "loss",
-            Self::Latency(..) => "latency",
-            Self::Reset => "reset",
-            Self::Stress(..) => "stress",
-            Self::Disk(..) => "disk",
-            Self::Clock(..) => "clock",
-            Self::RollingRestart => "rolling_restart",
-            Self::CrashLoop => "crash_loop",
-            Self::DiskStall => "disk_stall",
-            Self::DiskError => "disk_error",
-            Self::DiskFull => "disk_full",
-            Self::Wipe => "wipe",
-            Self::BitFlip => "bit_flip",
-            Self::Truncate => "truncate",
-            Self::Failpoint => "failpoint",
-            Self::Command(command) => &command.name,
+        if let Self::Command(command) = self {
+            return &command.name;
         }
+        let own = KINDS.into_iter().find(|(_, kind)| discriminant(kind) == discriminant(self));
+        own.map_or("", |(name, _)| name)
     }
 }
 
@@ -248,11 +232,10 @@ scalar!(
     "a kind of fault",
     ["kill", "pause", "loss"],
     |text| {
-        let kind = KINDS.into_iter().find(|kind| kind.name() == text);
-        kind.map(Self).ok_or_else(|| {
+        let kind = KINDS.into_iter().find(|(name, _)| *name == text);
+        kind.map(|(_, kind)| Self(kind)).ok_or_else(|| {
             let message = format!("`{text}` is not a fault kind that `explore` can generate");
-            let names = KINDS.map(|kind| kind.name().to_owned());
-            InvalidValue::new(message, suggestion(text, &names))
+            InvalidValue::new(message, suggestion(text, &KINDS.map(|(name, _)| name)))
         })
     },
     |kind| kind.0.name()
@@ -321,7 +304,9 @@ impl From<Either<Plain, Ranged>> for ExploreFault {
 impl From<ExploreFault> for Either<Plain, Ranged> {
     fn from(kind: ExploreFault) -> Self {
         Self::Right(match kind {
-            kind if KINDS.contains(&kind) => return Self::Left(Plain(kind)),
+            kind if KINDS.iter().any(|(_, default)| *default == kind) => {
+                return Self::Left(Plain(kind));
+            }
             ExploreFault::Loss(low, high) => Ranged::Loss(Range(Share(low), Share(high))),
             ExploreFault::Latency(low, high) => Ranged::Latency((low, high).into()),
             ExploreFault::Stress(low, high) => {

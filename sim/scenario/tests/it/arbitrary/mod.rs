@@ -530,7 +530,7 @@ pub(crate) fn budget() -> impl Strategy<Value = ExploreBudget> {
         let kind = |(which, a, b, c, d): (usize, f64, f64, u64, u64)| {
             let (low, high) = (c.min(d), c.max(d));
             let times = (Duration::from_millis(low), Duration::from_millis(high));
-            match KINDS[which].clone() {
+            match KINDS[which].1.clone() {
                 ExploreFault::Loss(..) => ExploreFault::Loss(a.min(b), a.max(b)),
                 ExploreFault::Latency(..) => ExploreFault::Latency(times.0, times.1),
                 ExploreFault::Stress(..) => ExploreFault::Stress(low as u32 + 1, high as u32 + 1),
