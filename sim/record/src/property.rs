@@ -52,6 +52,9 @@ pub struct PropertyExample {
     /// The assertion's details, the matching log line, or the end of the command's output.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub details: Value,
+    /// The exit status of the container or command, if that status violates the property.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit_status: Option<i32>,
 }
 
 /// A property that this run did not satisfy or did not reach. It does not affect the run's verdict,

@@ -138,8 +138,12 @@ mod tests {
         let mut table = PropertyTable::default();
         table.entry("a", kind);
         for holds in evaluations {
-            let example =
-                PropertyExample { at_us: 0, container: "c".into(), details: Default::default() };
+            let example = PropertyExample {
+                at_us: 0,
+                container: "c".into(),
+                details: Default::default(),
+                exit_status: None,
+            };
             table.entry("a", kind).evaluate(*holds, String::new(), example);
         }
         table.into_results().0.first().map(|result| result.passed)

@@ -52,14 +52,9 @@ impl FailureSignature {
         let example = property.example.as_ref();
         let output = example.and_then(|example| example.details.as_str()).unwrap_or_default();
         let last_line = output.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
-        // Quoted text is the command's output.
-        let unquoted = result.detail.split('"').next().unwrap_or_default();
-        let status = unquoted.split_once("with status ").and_then(|(_, rest)| {
-            rest.split(|char: char| !char.is_ascii_digit()).next()?.parse().ok()
-        });
         let culprit = example.filter(|_| property.kind == PropertyKind::Default);
         Some(Self {
-            status,
+            status: example.and_then(|example| example.exit_status),
             container: culprit.map(|example| example.container.to_string()),
             last_line: last_line.chars().filter(|char| !char.is_ascii_digit()).collect(),
         })

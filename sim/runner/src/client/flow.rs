@@ -389,7 +389,7 @@ impl FlowRunner {
                     request: ticket.0,
                     line: request.url.line,
                     reason: reason.clone(),
-                    example: PropertyExample { at_us, container, details },
+                    example: PropertyExample { at_us, container, details, exit_status: None },
                 });
             }
         });

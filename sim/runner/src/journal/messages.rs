@@ -96,7 +96,7 @@ impl Reports {
             state.evaluate(
                 holds,
                 detail,
-                PropertyExample { at_us, container: host.into(), details },
+                PropertyExample { at_us, container: host.into(), details, exit_status: None },
             );
         }
     }
@@ -174,8 +174,12 @@ impl Journal {
         for search in &mut reports.log_searches {
             if !search.matches.contains_key(host) && search.pattern.is_match(text) {
                 let details = text[..text.floor_char_boundary(super::LINE_BYTES_MAX)].into();
-                let example =
-                    PropertyExample { at_us: micros(at), container: host.into(), details };
+                let example = PropertyExample {
+                    at_us: micros(at),
+                    container: host.into(),
+                    details,
+                    exit_status: None,
+                };
                 search.matches.insert(host.to_owned(), example);
             }
         }

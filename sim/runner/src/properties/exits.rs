@@ -59,8 +59,12 @@ pub(crate) fn evaluate(
             }
             pending.retain(|other| *other != name);
             let details = last_lines(record, event);
-            let example =
-                PropertyExample { at_us: event.at_us, container: event.host.clone(), details };
+            let exit_status = match event.event {
+                Event::ContainerExited(status) => Some(status),
+                _ => None,
+            };
+            let (at_us, container) = (event.at_us, event.host.clone());
+            let example = PropertyExample { at_us, container, details, exit_status };
             table.entry(name, PropertyKind::Default).evaluate(false, detail, example);
         }
     }

@@ -324,10 +324,9 @@ impl<'a> CommandRunner<'a> {
         stdout: Option<&str>,
     ) -> (bool, String, PropertyExample) {
         let actual = output.stdout.trim();
+        let exit_status = status.filter(|status| *status != output.status).map(|_| output.status);
         let (holds, detail) = match stdout.map(str::trim) {
-            _ if status.is_some_and(|status| status != output.status) => {
-                (false, format!("exited with status {}", output.status))
-            }
+            _ if exit_status.is_some() => (false, format!("exited with status {}", output.status)),
             Some(expected) if expected != actual => {
                 let start = &actual[..actual.floor_char_boundary(80)];
                 (false, format!("printed {start:?}, expected {expected:?}"))
@@ -341,7 +340,7 @@ impl<'a> CommandRunner<'a> {
             .collect();
         let details = if lines.is_empty() { Default::default() } else { lines.join("\n").into() };
         let at_us = micros(self.runner.platform.now());
-        (holds, detail, PropertyExample { at_us, container, details })
+        (holds, detail, PropertyExample { at_us, container, details, exit_status })
     }
 
     fn has_faults(&self) -> bool {
