@@ -14,12 +14,6 @@ use crate::entry;
 use crate::mounts::VisibleFiles;
 use crate::settings::{Guest, GuestUser, UserAccounts};
 
-/// Reserved environment entries, which planning sets (`squall_container::guest_env`).
-const DOCKER_SOCKETS: &str = "squall.docker-sockets";
-const INIT: &str = "squall.init";
-const WRITABLE_VOLUMES: &str = "squall.writable-volumes";
-const EXECUTABLE_MOUNTS: &str = "squall.executable-mounts";
-
 impl Config {
     /// Applies a container's settings to a lower layer and its accounts. The caller sets `program`.
     pub(crate) fn for_container(
@@ -40,10 +34,6 @@ impl Config {
         };
         let files = spec.files.all().filter(|(path, content)| !is_bound(path, content));
         let mut env = spec.env.clone();
-        let has_init = env.remove(INIT).is_some();
-        let docker_sockets = env.remove(DOCKER_SOCKETS).unwrap_or_default();
-        let writable_volumes = env.remove(WRITABLE_VOLUMES).unwrap_or_default();
-        let executable_mounts = env.remove(EXECUTABLE_MOUNTS).unwrap_or_default();
         env.entry("HOME".to_owned()).or_insert_with(|| accounts.home(user));
         env.extend([no_rdrand()]);
         let mut limits = Guest::default().limits();
@@ -73,10 +63,10 @@ impl Config {
             read_only_paths: spec.read_only_mounts.clone(),
             is_read_only: spec.has_read_only_root,
             volumes,
-            writable_volumes: writable_volumes.lines().map(PathBuf::from).collect(),
-            executable_mounts: executable_mounts.lines().map(PathBuf::from).collect(),
-            has_init,
-            docker_sockets: docker_sockets.lines().map(PathBuf::from).collect(),
+            writable_volumes: spec.writable_volumes.iter().map(PathBuf::from).collect(),
+            executable_mounts: spec.executable_mounts.iter().map(PathBuf::from).collect(),
+            has_init: spec.has_init,
+            docker_sockets: spec.docker_sockets.iter().map(PathBuf::from).collect(),
             sdk_command_id: spec.has_sdk.then_some(0),
         };
         if let (Some(name), None) = (&spec.stop_signal, config.stop_signal) {
@@ -99,8 +89,7 @@ pub(crate) fn is_mounted_program(spec: &ProcessSpec, path: &Path) -> bool {
     match bind_source(spec, path).and_then(|source| fs::metadata(source).ok()) {
         Some(metadata) => is_executable(&metadata),
         None => {
-            let mut mounts = spec.env.get(EXECUTABLE_MOUNTS).into_iter().flat_map(|it| it.lines());
-            let has_mode = mounts.any(|mount| path.starts_with(mount));
+            let has_mode = spec.executable_mounts.iter().any(|mount| path.starts_with(mount));
             let mut files = spec.files.all();
             files.any(|(file, text)| Path::new(&file) == path && (has_mode || is_script(&text)))
         }

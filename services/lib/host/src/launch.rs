@@ -53,6 +53,14 @@ pub struct ProcessSpec {
     pub tmpfs_mounts: Vec<String>,
     /// Mounted files and directories that are read-only for a guest.
     pub read_only_mounts: Vec<String>,
+    /// A guest's volumes that start empty with mode 0777, such as a Kubernetes `emptyDir`.
+    pub writable_volumes: Vec<String>,
+    /// Mount points whose files a guest can execute even without a `#!` line.
+    pub executable_mounts: Vec<String>,
+    /// The paths at which a guest finds the Docker socket.
+    pub docker_sockets: Vec<String>,
+    /// Whether the container has an init process that forwards signals to a guest.
+    pub has_init: bool,
     /// The image that provides a guest's root filesystem. If `None`, the local machine's is used.
     pub image: Option<Arc<ImageFiles>>,
     /// The service's place in its system, from the Compose or Kubernetes files. Empty in

@@ -31,7 +31,6 @@ pub mod dns;
 pub mod dockerfile;
 pub mod endpoints;
 mod files;
-pub mod guest_env;
 pub mod images;
 mod interpolate;
 pub mod limits;

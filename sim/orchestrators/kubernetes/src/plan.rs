@@ -346,6 +346,8 @@ pub struct PodContainerAccess {
     pub(super) read_only_mounts: Vec<String>,
     pub(super) writable_volumes: Vec<String>,
     pub(super) executable_mounts: Vec<String>,
+    /// Whether the pod's pause container is pid 1.
+    pub(super) has_init: bool,
 }
 
 /// The startup settings that a container takes from its real image rather than from the manifest.

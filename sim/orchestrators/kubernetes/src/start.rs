@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use squall_container::limits::ExpansionBudget;
 use squall_container::notes::with_default_origin;
-use squall_container::{guest_env, images, scripts};
+use squall_container::{images, scripts};
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, ProcessSpec, Program};
 
@@ -50,15 +50,6 @@ impl PodContainer {
         if self.fills_templates {
             images::render_templates(&mut files, &env);
         }
-        // Without an image, the container's user already owns its volumes.
-        let writable = &self.access.writable_volumes;
-        if self.deployed.is_some() && !writable.is_empty() {
-            env.insert(guest_env::WRITABLE_VOLUMES.to_owned(), writable.join("\n"));
-        }
-        let executable = &self.access.executable_mounts;
-        if self.implementation.is_real() && !executable.is_empty() {
-            env.insert(guest_env::EXECUTABLE_MOUNTS.to_owned(), executable.join("\n"));
-        }
         let directories = self.mounts.iter().map(|mount| mount.directory.clone());
         let of_image: Vec<String> = match &self.deployed {
             Some(deployed) => deployed.volumes.clone(),
@@ -78,6 +69,10 @@ impl PodContainer {
             user: self.access.user.clone(),
             has_read_only_root: self.access.has_read_only_root,
             read_only_mounts: self.access.read_only_mounts.clone(),
+            // Without an image, the container's user already owns its volumes.
+            writable_volumes: deployed.map_or(Vec::new(), |_| self.access.writable_volumes.clone()),
+            executable_mounts: self.access.executable_mounts.clone(),
+            has_init: self.access.has_init,
             args,
             env,
             files: Files::mounted(files).covering(self.covered.clone()),

@@ -2,9 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use itertools::Itertools;
 use squall_container::dockerfile::{DockerfileImage, absolute};
-use squall_container::{BaseDirectory, commands, guest_env};
+use squall_container::{BaseDirectory, commands};
 
 use super::ServicePlan;
 use super::mounts::{is_shared_writable, is_system_path};
@@ -19,7 +18,7 @@ impl ServicePlanner<'_> {
         spec.has_read_only_root = service.read_only.is_some();
         match &service.init {
             Some(origin) if plan.implementation.is_real() => {
-                spec.env.insert(guest_env::INIT.to_owned(), String::new());
+                spec.has_init = true;
                 let what = "init: signals are simulated, but orphaned processes are not reaped; \
                     without the image, `sh -c` may still take the whole grace period to stop";
                 self.notes.note_ignored(origin, what);
@@ -27,10 +26,7 @@ impl ServicePlanner<'_> {
             Some(origin) => self.notes.note_ignored(origin, "init"),
             None => {}
         }
-        if plan.implementation.is_real() && !service.docker_sockets.is_empty() {
-            let paths = service.docker_sockets.iter().map(|path| &path.value).join("\n");
-            spec.env.insert(guest_env::DOCKER_SOCKETS.to_owned(), paths);
-        }
+        spec.docker_sockets = service.docker_sockets.iter().map(|it| it.value.clone()).collect();
         spec.directories.retain(|path| service.mounts.iter().all(|it| it.value.target != *path));
         for mount in &service.mounts {
             let ComposeMount { source, target, is_read_only, .. } = &mount.value;

@@ -40,5 +40,6 @@ pub(super) fn access(
         read_only_mounts,
         writable_volumes,
         executable_mounts,
+        has_init: false,
     }
 }

@@ -3,18 +3,15 @@
 //! The pause container is then pid 1, so a signal without a handler terminates a container's
 //! program. That is simulated. Containers still do not see each other's processes.
 
-use squall_container::guest_env;
-
 use crate::field_path::FieldPath;
-use crate::plan::{EnvValue, FileValue, LifecycleHook, PodContainer, PodTemplate, ProbeCheck};
+use crate::plan::{FileValue, LifecycleHook, PodContainer, PodTemplate, ProbeCheck};
 
 /// Programs that find or signal other processes.
 const PROCESS_TOOLS: [&str; 7] = ["kill", "killall", "pkill", "pgrep", "pidof", "ps", "nsenter"];
 
 pub(super) fn share(template: &mut PodTemplate, place: &FieldPath<'_>) {
-    let containers = template.init.iter_mut().chain(&mut template.containers);
-    for container in containers.filter(|it| it.implementation.is_real()) {
-        container.env.push((guest_env::INIT.to_owned(), EnvValue::Literal(String::new())));
+    for container in template.init.iter_mut().chain(&mut template.containers) {
+        container.access.has_init = true;
     }
     let sidecars = template.init.iter().filter(|init| init.sidecar);
     let concurrent: Vec<_> = template.containers.iter().chain(sidecars).collect();

@@ -117,8 +117,6 @@ impl<'a> ApiView<'a> {
         let published: Map<_, _> =
             bindings.clone().into_iter().filter(|(_, it)| !it.is_null()).collect();
         let has_ports = record.has_network() && service.network_owner.is_none();
-        // Names with this prefix are settings for the sandbox (`squall_container::guest_env`).
-        let env = spec.env.iter().filter(|(name, _)| !name.starts_with("squall."));
         let networks = self.endpoints((member, record));
         Ok(json!({
             "Id": record.id,
@@ -141,7 +139,7 @@ impl<'a> ApiView<'a> {
                 "Hostname": container.hostname,
                 "User": spec.user.as_deref().unwrap_or_default(),
                 "ExposedPorts": exposed,
-                "Env": env.map(|(name, value)| format!("{name}={value}")).collect_vec(),
+                "Env": spec.env.iter().map(|(name, value)| format!("{name}={value}")).collect_vec(),
                 "Cmd": spec.args,
                 "Image": image(plan, container),
                 "WorkingDir": spec.working_dir.as_deref().unwrap_or_default(),
