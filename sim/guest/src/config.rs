@@ -154,15 +154,12 @@ impl Config {
             return;
         }
         let path = self.env.entry("PATH".to_owned()).or_default();
-        let search = format!("{path}:{}", std::env::var("PATH").unwrap_or_default());
-        if let Some(program) = find_program(name, Path::new("/"), &search) {
+        if let Some(program) = find_program(name, Path::new("/"), path) {
             if !program.starts_with("/usr/bin") {
                 self.mounts.merge_program(&program, &UserAccounts::read().homes());
             }
-            let directory = program.parent().unwrap_or(&program).display().to_string();
-            if !path.split(':').any(|own| own == directory) {
-                *path += &format!(":{directory}");
-            }
+            let directory = program.parent().unwrap_or(&program);
+            add_to_path(path, &self.mounts.guest_path(directory), is_venv_bin(directory));
         }
     }
 
@@ -217,9 +214,8 @@ impl Config {
         let workdir = container_workdir.as_deref().unwrap_or("/");
         let mut paths = search_paths(&name.value, workdir, &env["PATH"]).into_iter();
         let mounted = paths.find(|path| is_mounted_program(launch, path));
-        let search = format!("{}:{}", env["PATH"], std::env::var("PATH").unwrap_or_default());
         let installed =
-            find_program(&name.value, &directory, &search).filter(|_| mounted.is_none());
+            find_program(&name.value, &directory, &env["PATH"]).filter(|_| mounted.is_none());
         if installed.is_none() && mounted.is_none() {
             let message = format!("program `{}` not found on this machine", name.value);
             let help = entry::install_command(&name.value);
@@ -257,14 +253,11 @@ impl Config {
         let mounts = cache.for_program(program, &directory, &project, &given, &accounts.homes());
         // An image extends the PATH of its base image, which is unknown here, so add the defaults.
         // Also add the program's own directory: `npm` finds `node` there.
+        let is_in_venv = program.and_then(Path::parent).is_some_and(is_venv_bin);
         let program = installed.map(|path| mounts.guest_path(&path)).or(mounted)?;
-        for directory in PATH.split(':').map(Path::new).chain(program.parent()) {
-            if let Some(path) = env.get_mut("PATH")
-                && !path.split(':').any(|own| Path::new(own) == directory)
-            {
-                path.push_str(&format!(":{}", directory.display()));
-            }
-        }
+        let path = env.entry("PATH".to_owned()).or_default();
+        PATH.split(':').for_each(|directory| add_to_path(path, Path::new(directory), false));
+        add_to_path(path, program.parent()?, is_in_venv);
         if is_from_scenario && !mounts.is_visible(&directory) && directory != Path::new("/") {
             notes.push(format!(
                 "`{}` is not mounted because it is a shared directory: move the project to its own \
@@ -300,13 +293,33 @@ pub(crate) fn no_rdrand() -> (String, String) {
     ("OPENSSL_ia32cap".to_owned(), "~0x4000000000000000:~0x40000".to_owned())
 }
 
-/// Resolves a program name to a path, as a shell does.
-fn find_program(name: &str, directory: &Path, search: &str) -> Option<PathBuf> {
+/// Adds a directory to a guest's `PATH` unless it is present: at the end, or before the system
+/// directories.
+fn add_to_path(path: &mut String, directory: &Path, precedes_system: bool) {
+    let mut entries: Vec<&str> = path.split(':').collect();
+    if entries.iter().all(|entry| Path::new(entry) != directory) {
+        let system = entries.iter().position(|entry| PATH.split(':').any(|it| it == *entry));
+        let directory = directory.to_string_lossy();
+        entries.insert(system.filter(|_| precedes_system).unwrap_or(entries.len()), &directory);
+        *path = entries.join(":");
+    }
+}
+
+/// Returns true for the `bin` directory of a Python virtual environment.
+fn is_venv_bin(directory: &Path) -> bool {
+    directory.parent().is_some_and(|parent| parent.join("pyvenv.cfg").is_file())
+}
+
+/// Resolves a program name to a local path. Searches the active virtual environment, the guest's
+/// `path` and Squall's own `PATH`, in that order.
+fn find_program(name: &str, directory: &Path, path: &str) -> Option<PathBuf> {
     let runs = |path: &PathBuf| std::fs::metadata(path).is_ok_and(|it| is_executable(&it));
     if name.contains('/') {
         return absolute(directory, name).filter(runs);
     }
-    let usual = search.split(':').map(PathBuf::from);
+    let local = std::env::var("PATH").unwrap_or_default();
+    let active = local.split(':').filter(|entry| is_venv_bin(Path::new(entry)));
+    let usual = active.chain(path.split(':')).chain(local.split(':')).map(PathBuf::from);
     let places: Vec<PathBuf> = usual.chain(entry::postgres_bin_dirs()).collect();
     let names = [name.to_owned(), entry::debian_name(name)];
     let mut paths = names.iter().flat_map(|name| places.iter().map(move |place| place.join(name)));

@@ -48,6 +48,8 @@ pub(crate) fn stop_signal(program: &str) -> i32 {
         "haproxy" => libc::SIGUSR1,
         "httpd" | "apache2" => libc::SIGWINCH,
         "nginx" => libc::SIGQUIT,
+        // Debian appends the version: `php-fpm8.2`.
+        _ if program.starts_with("php-fpm") => libc::SIGQUIT,
         "postgres" => libc::SIGINT,
         _ => libc::SIGTERM,
     }

@@ -8,7 +8,7 @@ use squall_host::launch::MountedFile;
 use squall_host::{Files, Origin, ProcessSpec, ProgramInfo};
 
 use crate::PlanningContext;
-use crate::images::{self, KnownImage};
+use crate::images;
 use crate::resolve::{ContainerImplementation, ContainerSpec};
 
 /// Returns the endpoints of a container that runs the real program of `emulator`.
@@ -18,11 +18,12 @@ pub fn of_real_program(
     context: &PlanningContext<'_>,
 ) -> ProgramInfo {
     let provider = spec.known_image().or(images::known_program(emulator));
-    let mut files: BTreeMap<_, _> = provider.into_iter().flat_map(KnownImage::files).collect();
+    let implementation = ContainerImplementation::Emulator(emulator);
+    let files = provider.into_iter().flat_map(|image| image.files(&implementation));
+    let mut files: BTreeMap<_, _> = files.collect();
     files.retain(|path, _| !spec.mount_points.iter().any(|point| path.starts_with(point)));
     files.extend((spec.files)());
     images::render_templates(&mut files, &spec.env);
-    let implementation = ContainerImplementation::Emulator(emulator);
     let args = images::arguments(&implementation, &spec.argv());
     let process = ProcessSpec {
         args: args.or_else(|| images::arguments(&implementation, &[])).unwrap_or_default(),

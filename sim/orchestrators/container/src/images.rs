@@ -134,14 +134,14 @@ pub(crate) fn is_script(argv: &[String]) -> bool {
 const OF_IMAGE: &str = " of the image ";
 
 impl KnownImage {
-    /// Returns the files that the image provides, by path.
-    pub fn files(&self) -> impl Iterator<Item = (String, MountedFile)> {
-        let name = self.name();
-        self.files.iter().map(move |(path, content)| {
-            let shown_as = format!("{path}{OF_IMAGE}{name}").into();
-            let content = (*content).into();
-            ((*path).to_owned(), MountedFile { shown_as, content })
-        })
+    /// Returns the files that substitute for the image's in a container, by path.
+    pub fn files(&self, implementation: &ContainerImplementation) -> Vec<(String, MountedFile)> {
+        let placeholders = if implementation.is_real() { &[] } else { self.placeholders };
+        let files = self.files.iter().copied().chain(placeholders.iter().map(|path| (*path, "")));
+        Vec::from_iter(files.map(|(path, content)| {
+            let shown_as = format!("{path}{OF_IMAGE}{}", self.name()).into();
+            (path.to_owned(), MountedFile { shown_as, content: content.into() })
+        }))
     }
 }
 

@@ -7,7 +7,7 @@ use squall_container::dockerfile::{DockerfileImage, absolute};
 use squall_container::images::{ImageKind, KnownImage};
 use squall_container::notes::PlanningNotes;
 use squall_container::scripts::ScriptFile;
-use squall_container::{BaseDirectory, FileSource, WithOrigin};
+use squall_container::{BaseDirectory, ContainerImplementation, FileSource, WithOrigin};
 use squall_host::launch::MountedFile;
 use squall_host::{Origin, pattern};
 
@@ -62,10 +62,12 @@ impl<'a> ContainerMounts<'a> {
     pub(super) fn new(
         project: &'a ComposeProject,
         notes: &'a PlanningNotes,
-        image: Option<&KnownImage>,
+        image: Option<(&KnownImage, &ContainerImplementation)>,
     ) -> Self {
+        let files =
+            image.into_iter().flat_map(|(image, implementation)| image.files(implementation));
+        let (files, image) = (BTreeMap::from_iter(files), image.map(|(image, _)| image));
         let kept = image.iter().flat_map(|image| image.volumes);
-        let files: BTreeMap<_, _> = image.into_iter().flat_map(KnownImage::files).collect();
         let configured = files.keys().filter_map(|path| Some(path.rsplit_once('/')?.0));
         Self {
             project,

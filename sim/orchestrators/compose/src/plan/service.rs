@@ -68,7 +68,7 @@ impl ServicePlanner<'_> {
         let mounted = service.mounts.iter().map(|it| it.value.target.as_str());
         let copied = image.copies.iter().map(|copy| copy.target.as_str());
         let from = images::file_provider(role.image, implementation, mounted.chain(copied));
-        let from = from.filter(|_| !self.context.is_real_platform);
+        let from = from.filter(|_| !self.context.is_real_platform).zip(Some(implementation));
         let mut mounts = ContainerMounts::new(self.project, self.notes, from);
         mounts.copy(&image, !role.is_substitute);
         mounts.has_binds = is_guest;

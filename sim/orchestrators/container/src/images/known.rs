@@ -22,6 +22,8 @@ pub struct KnownImage {
     pub(crate) takes_options: bool,
     /// The files that the image provides, as path and content.
     pub(super) files: &'static [(&'static str, &'static str)],
+    /// The image's files that are empty for the emulator. An installed program has its own.
+    pub(super) placeholders: &'static [&'static str],
     /// The image's `VOLUME`s, which a recreated container inherits.
     pub volumes: &'static [&'static str],
     /// The image's working directory, if the program depends on it. For example, Redis writes its
@@ -158,6 +160,7 @@ const BARE: KnownImage = KnownImage {
     default_args: &[],
     takes_options: false,
     files: &[],
+    placeholders: &[],
     volumes: &[],
     workdir: None,
     extra_args: &[],
@@ -185,16 +188,16 @@ const fn real(
     }
 }
 
-/// The default files of nginx images. The `*_params` files are empty, because the emulator rejects
-/// configurations that would use them.
+/// The emulator rejects configurations that would use these files.
+const NGINX_PLACEHOLDERS: &[&str] =
+    &["/etc/nginx/fastcgi_params", "/etc/nginx/scgi_params", "/etc/nginx/uwsgi_params"];
+
+/// The default files of nginx images.
 macro_rules! of_nginx {
     ($default:literal) => {
         &[
             ("/etc/nginx/nginx.conf", include_str!("nginx/nginx.conf")),
             ("/etc/nginx/conf.d/default.conf", include_str!($default)),
-            ("/etc/nginx/fastcgi_params", ""),
-            ("/etc/nginx/scgi_params", ""),
-            ("/etc/nginx/uwsgi_params", ""),
             ("/usr/share/nginx/html/index.html", include_str!("nginx/index.html")),
             ("/usr/share/nginx/html/50x.html", include_str!("nginx/50x.html")),
         ]
@@ -210,6 +213,7 @@ const KNOWN: &[KnownImage] = &[
         executables: &["nginx", "openresty"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/default.conf"),
+        placeholders: NGINX_PLACEHOLDERS,
         ..BARE
     },
     KnownImage {
@@ -218,6 +222,7 @@ const KNOWN: &[KnownImage] = &[
         executables: &["nginx"],
         default_args: FOREGROUND_ARGS,
         files: of_nginx!("nginx/unprivileged.conf"),
+        placeholders: NGINX_PLACEHOLDERS,
         ..BARE
     },
     // The image has no configuration file, and HAProxy exits without one.

@@ -181,7 +181,7 @@ fn image_files(
         images::file_provider(image, implementation, mounts.map(|mount| &*mount.mountPath));
     let mut files: VolumeFiles = origin
         .into_iter()
-        .flat_map(KnownImage::files)
+        .flat_map(|image| image.files(implementation))
         .map(|(path, file)| (path, FileValue::Text(file)))
         .collect();
     for (place, mount) in place.each("volumeMounts", &container.volumeMounts) {
