@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: ../scenarios/postgres-compose/docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 network: {latency: 200us, jitter: 100us}
 

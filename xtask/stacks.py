@@ -56,7 +56,7 @@ def run_project(compose, options):
     programs = {name: options.program for name, image in images.items() if not EMULATED.fullmatch(image)}
     scenario = {
         "scenario": "stack",
-        "system": {"compose": compose.name, "programs": programs},
+        "system": {"compose": compose.name, "use": {**programs, "*": "emulator"}},
         "clients": [{"name": "load", "get": options.url, "rate": "5/s", "timeout": "2s"}],
         "phases": [{"phase": "all", "for": "5s"}],
     }

@@ -6,7 +6,7 @@ description: >
 system:
   compose: docker-compose.yml
   start: warm # start with an already initialized database
-  real: [orders, prices, nginx, redis, postgres]
+  use: {orders: real, prices: real, nginx: real, redis: real, postgres: real}
 
 clients:
   - name: buyers

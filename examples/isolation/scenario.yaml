@@ -6,7 +6,7 @@ description: >
 system:
   compose: docker-compose.yml
   start: warm # start with an already initialized database
-  real: [tests, postgres]
+  use: {tests: real, postgres: real}
 
 workload: {service: tests, command: python3 workload.py}
 

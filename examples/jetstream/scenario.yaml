@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [tests, nats]
+  use: {tests: real, nats: real}
   environment: {CONFIG: always.conf}
 
 workload: {service: tests, command: python3 /workload.py}

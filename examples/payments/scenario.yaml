@@ -2,7 +2,7 @@ scenario: payments
 description: A pytest suite places orders. With `--explore`, it finds one that is charged twice.
 system:
   compose: docker-compose.yml
-  programs:
+  use:
     shop: {run: [python3, shop.py]}
     payments: {run: [python3, payments.py]}
     tests: {run: [sleep, infinity]}

@@ -14,5 +14,6 @@ services:
     command: [plain, rates]
   db:
     image: postgres:15
+    x-squall: {use: emulator}
     environment: {POSTGRES_PASSWORD: secret}
     healthcheck: {test: ["CMD", "pg_isready", "-h", "localhost"], interval: 1s, retries: 30}

@@ -6,7 +6,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [redis, visits]
+  use: {redis: real, visits: real}
 
 clients:
   - {name: visitors, post: http://localhost:8080/, rate: 5/s, timeout: 3s, operation: {f: add, value: 1}}

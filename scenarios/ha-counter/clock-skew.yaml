@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter}
+  use: {squall/etcd: etcd, squall/counter: counter, "*": emulator}
 
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}

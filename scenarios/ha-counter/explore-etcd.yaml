@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter}
+  use: {squall/etcd: etcd, squall/counter: counter, "*": emulator}
   exclude: [counter1, counter2, counter3, nginx]
 
 # Cross-zone latency, so that some packets are always in flight.

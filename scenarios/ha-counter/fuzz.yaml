@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/etcd: etcd, squall/counter: counter}
+  use: {squall/etcd: etcd, squall/counter: counter, "*": emulator}
 
 network: {latency: 1ms, jitter: 250us}
 

@@ -12,7 +12,7 @@ expected: {failures: [linearizable]}
 system:
   compose: docker-compose.yml
   environment: {INCREMENT_MODE: lock-early-release}
-  programs: {squall/counter: counter, squall/etcd: etcd}
+  use: {squall/counter: counter, squall/etcd: etcd, "*": emulator}
   exclude: etcd1
 
 network: {latency: 2ms, jitter: 500us}

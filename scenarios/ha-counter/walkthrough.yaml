@@ -5,7 +5,7 @@ description: >
 
 system:
   kubernetes: [k8s/etcd.yaml, k8s/counter.yaml]
-  programs: {localhost/counter: counter}
+  use: {localhost/counter: counter, "*": emulator}
 
 seed: 1
 

@@ -16,7 +16,7 @@ allow_failure:
 
 system:
   compose: docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 clients:
   - name: load

@@ -7,7 +7,7 @@ description: >
 system:
   compose: docker-compose.yml
   environment: {VARIANT: fixed-resolve}
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 clients:
   - name: load

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 clients:
   - name: load

@@ -11,7 +11,7 @@ expected: {verdict: failed}
 
 system:
   compose: docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 clients:
   - name: load

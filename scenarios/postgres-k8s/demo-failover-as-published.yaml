@@ -8,7 +8,7 @@ description: >
 system:
   kubernetes: [k8s/base, k8s/as-published]
   namespace: highload-dns
-  programs:
+  use:
     k3d-registry.localhost:5000/postgres-*: postgres
     k3d-registry.localhost:5000/haproxy: haproxy
     k3d-registry.localhost:5000/backend: users-api

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs:
+  use:
     k3d-registry.localhost:5000/postgres-*: postgres
     k3d-registry.localhost:5000/haproxy: haproxy
     k3d-registry.localhost:5000/backend: users-api

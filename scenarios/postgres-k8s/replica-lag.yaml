@@ -9,7 +9,7 @@ expected: {verdict: failed}
 system:
   kubernetes: [k8s/base, k8s/fixed]
   namespace: highload-dns
-  programs:
+  use:
     k3d-registry.localhost:5000/postgres-*: postgres
     k3d-registry.localhost:5000/haproxy: haproxy
     k3d-registry.localhost:5000/backend: users-api

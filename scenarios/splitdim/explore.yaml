@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
+  use: {squall/kvstore: kvstore, squall/splitdim: splitdim, "*": emulator}
 
 network: {latency: 2ms, jitter: 500us}
 

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
+  use: {squall/kvstore: kvstore, squall/splitdim: splitdim, "*": emulator}
 
 # High latency, so that even under light load a fault is likely to interrupt a transfer.
 network: {latency: 20ms, jitter: 2ms}

@@ -4,7 +4,7 @@ description: >
 
 system:
   kubernetes: [k8s]
-  programs: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
+  use: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
 
 seed: 0
 

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
+  use: {squall/kvstore: kvstore, squall/splitdim: splitdim, "*": emulator}
 
 # Cross-zone latency, so that some packets are always in flight.
 network: {latency: 2ms, jitter: 500us}

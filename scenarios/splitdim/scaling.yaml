@@ -5,7 +5,7 @@ description: >
 
 system:
   kubernetes: [k8s/kvstore.yaml, k8s/splitdim.yaml, k8s/mode-transactionalkvstore.yaml]
-  programs: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
+  use: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
 
 seed: 4
 

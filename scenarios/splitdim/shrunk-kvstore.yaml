@@ -12,7 +12,7 @@ expected: {failures: [bank/balances-sum-to-zero]}
 system:
   compose: docker-compose.yml
   environment: {KVSTORE_MODE: kvstore}
-  programs: {squall/kvstore: kvstore, squall/splitdim: splitdim}
+  use: {squall/kvstore: kvstore, squall/splitdim: splitdim, "*": emulator}
 
 network: {latency: 2ms, jitter: 500us}
 

@@ -17,6 +17,7 @@ system:
   exclude: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, exporter2, prometheus, alertmanager, telegram]
   environment: {MEMBERS: 'pg0=pg0:5432,pg1=pg1:5432,pg2=pg2:5432'}
   startup_timeout: 120s
+  use: {"*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

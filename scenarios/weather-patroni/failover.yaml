@@ -10,6 +10,7 @@ system:
   exclude: [weather1, weather2, weather3, nginx, haproxy, exporter0, exporter1, prometheus, alertmanager, telegram]
   environment: {RATE: '20'}
   startup_timeout: 120s
+  use: {"*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

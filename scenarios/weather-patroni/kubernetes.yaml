@@ -7,6 +7,7 @@ system:
   kubernetes: [k8s/]
   forward: {8080: svc/nginx:80}
   startup_timeout: 120s
+  use: {"*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

@@ -11,6 +11,7 @@ system:
   environment: {ON_DATABASE_LOSS: crash}
   exclude: [exporter0, exporter1, prometheus, alertmanager, telegram]
   profiles: witness
+  use: {"*": emulator}
 
 network: {jitter: 50us}
 

@@ -1,6 +1,6 @@
 scenario: first-try
 description: An unmodified Compose project whose application images have no configured program, so stubs replace them.
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {"*": emulator}}
 clients:
   - {name: reads, get: http://localhost:9999/orders, rate: 20/s, backend: $.backend_id, database: $.postgres_ip, operation: {f: read, value: $.users}}
   - {name: writes, post: http://localhost:9999/orders, rate: 5/s, operation: {f: add, value: 1}}

@@ -6,7 +6,7 @@ description: >
 system:
   compose: docker-compose.yml
   environment: {DB_PORT: "5433"}
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api, "*": emulator}
 
 network: {latency: 200us, jitter: 200us}
 

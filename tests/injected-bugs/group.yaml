@@ -6,6 +6,7 @@ description: >
 system:
   compose: group-compose.yml
   startup_timeout: 60s
+  use: {"*": emulator}
 
 network: {latency: 200us, jitter: 50us}
 

@@ -7,7 +7,7 @@ use squall_tests::{plan_scenario, root, run_seed};
 const SYSTEM: &str = "\
 system:
   kubernetes: [k8s/base, k8s/fixed]
-  programs:
+  use:
     k3d-registry.localhost:5000/postgres-*: postgres
     k3d-registry.localhost:5000/haproxy: haproxy
     k3d-registry.localhost:5000/backend: users-api
@@ -57,7 +57,7 @@ fn unknown_workload_and_node_names_are_rejected() {
 #[test]
 fn kubernetes_steps_are_rejected_for_compose() {
     let system = "\
-system: {compose: docker-compose.yml, programs: {squall/users-api: users-api}}
+system: {compose: docker-compose.yml, use: {squall/users-api: users-api}}
 clients: [{name: load, get: 'http://localhost:8080/data', rate: 1/s}]
 ";
     let phases = "phases:

@@ -38,8 +38,8 @@ phases:
 """
 FILES = {
     "image.yaml": SCENARIO % "images: [web.tar]",
-    "installed.yaml": SCENARIO % "programs: {web: {run: [busybox, httpd, -f, -p, '8000', -h, /www]}}",
-    "emulated.yaml": SCENARIO % "programs: {web: stub}",
+    "installed.yaml": SCENARIO % "use: {web: {run: [busybox, httpd, -f, -p, '8000', -h, /www]}}",
+    "emulated.yaml": SCENARIO % "use: {web: stub}",
     "docker-compose.yml": """\
 services:
   web:

@@ -6,7 +6,7 @@ description: >
 
 system:
   kubernetes: [../../scenarios/splitdim/k8s]
-  programs: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
+  use: {localhost/kvstore: kvstore, localhost/splitdim: splitdim}
   cluster: {nodes: [node-1, node-2]}
 
 clients:

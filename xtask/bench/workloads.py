@@ -68,7 +68,7 @@ def shop(directory):
     url = "http://localhost:8080/orders"
     scenario = {
         "scenario": "database-dies",
-        "system": {"compose": "docker-compose.yml", "real": ["orders", "prices", "nginx", "redis", "postgres"]},
+        "system": {"compose": "docker-compose.yml", "use": {"*": "real"}},
         "clients": [
             {"name": "buyers", "post": url, "rate": "5/s", "operation": {"f": "add", "value": 1}, **orders},
             {"name": "office", "get": url, "rate": "2/s", "operation": {"f": "read", "value": "$.orders"}, **orders},
@@ -120,6 +120,6 @@ def compose(directory, programs, seconds):
     (directory / "docker-compose.yml").write_text(json.dumps({"services": services}, indent=1))
     return {
         "scenario": "bench",
-        "system": {"compose": "docker-compose.yml", "programs": {name: {"run": command} for name, command in programs.items()}},
+        "system": {"compose": "docker-compose.yml", "use": {name: {"run": command} for name, command in programs.items()}},
         "phases": [{"phase": "run", "for": f"{seconds}s"}],
     }

@@ -108,7 +108,7 @@ def run(*args):
 def simulate(command):
     """Returns the count of each kind of work, and the startup times of the report."""
     (WORK / "compose.yaml").write_text("services: {api: {image: api}}")
-    system = {"compose": "compose.yaml", "preemptions": [], "programs": {"api": {"run": ["sh", "-c", command]}}}
+    system = {"compose": "compose.yaml", "preemptions": [], "use": {"api": {"run": ["sh", "-c", command]}}}
     scenario = {"scenario": "startup", "system": system, "phases": [{"phase": "start", "for": "4s"}]}
     (WORK / "scenario.yaml").write_text(json.dumps(scenario))
     with tempfile.TemporaryDirectory() as directory:

@@ -3,7 +3,7 @@ description: Transactions at the isolation level `serializable` have no dependen
 
 system:
   compose: docker-compose.yml
-  real: [postgres]
+  use: {postgres: real}
   start: warm
 
 workload: {service: client, command: python3 /workloads/postgres.py 3}

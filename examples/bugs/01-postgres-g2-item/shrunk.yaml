@@ -8,7 +8,7 @@ expected: {failures: list-append}
 
 system:
   compose: docker-compose.yml
-  programs: {postgres: run}
+  use: {postgres: real}
   preemptions: []
   start: warm
 

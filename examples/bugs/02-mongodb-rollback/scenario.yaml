@@ -3,7 +3,7 @@ description: A replica set retains every acknowledged insert.
 
 system:
   compose: docker-compose.yml
-  real: [mongo1, mongo2, mongo3]
+  use: {mongo1: real, mongo2: real, mongo3: real}
 
 workload: {service: client, command: python3 /workloads/mongodb.py 20}
 

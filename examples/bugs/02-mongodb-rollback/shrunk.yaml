@@ -8,7 +8,7 @@ expected: {failures: set}
 
 system:
   compose: docker-compose.yml
-  programs: {mongo1: run, mongo2: run, mongo3: run}
+  use: {mongo1: real, mongo2: real, mongo3: real}
   preemptions: []
 
 phases:

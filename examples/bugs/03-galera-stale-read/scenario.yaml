@@ -3,7 +3,7 @@ description: A transaction observes every transaction that committed before it b
 
 system:
   compose: docker-compose.yml
-  real: [galera1, galera2, galera3]
+  use: {galera1: real, galera2: real, galera3: real}
   start: warm
 
 workload: {service: client, command: python3 /workloads/galera.py 4}

@@ -8,7 +8,7 @@ expected: {failures: list-append}
 
 system:
   compose: docker-compose.yml
-  programs: {galera1: run, galera2: run, galera3: run}
+  use: {galera1: real, galera2: real, galera3: real}
   start: warm
 
 phases:

@@ -8,7 +8,7 @@ expected: {failures: set}
 
 system:
   compose: docker-compose.yml
-  programs: {nats1: run, nats2: run, nats3: run}
+  use: {nats1: real, nats2: real, nats3: real}
   preemptions: []
 
 phases:

@@ -3,7 +3,7 @@ description: Every node of a replicated list retains every acknowledged element.
 
 system:
   compose: docker-compose.yml
-  real: [node1, node2, node3]
+  use: {node1: real, node2: real, node3: real}
 
 workload: {service: client, command: python3 /workloads/syncobj.py 28}
 

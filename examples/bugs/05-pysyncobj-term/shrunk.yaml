@@ -8,7 +8,7 @@ expected: {failures: set}
 
 system:
   compose: docker-compose.yml
-  programs: {node1: run, node2: run, node3: run}
+  use: {node1: real, node2: real, node3: real}
   preemptions: []
 
 phases:

@@ -3,7 +3,7 @@ description: A cluster of one member retains every acknowledged put.
 
 system:
   compose: docker-compose.yml
-  real: [etcd1]
+  use: {etcd1: real}
 
 workload: {service: client, command: python3 /workloads/etcd.py set 12}
 

@@ -8,7 +8,7 @@ expected: {failures: set}
 
 system:
   compose: docker-compose.yml
-  programs: {etcd1: run}
+  use: {etcd1: real}
   preemptions: []
 
 phases:

@@ -3,7 +3,7 @@ description: Every replica of a stream retains every acknowledged message when t
 
 system:
   compose: docker-compose.yml
-  real: [nats1, nats2, nats3]
+  use: {nats1: real, nats2: real, nats3: real}
 
 workload: {service: client, command: python3 /workloads/nats.py set 18}
 

@@ -3,7 +3,7 @@ description: A watch on each member delivers every acknowledged put once.
 
 system:
   compose: docker-compose.yml
-  real: [etcd1, etcd2, etcd3]
+  use: {etcd1: real, etcd2: real, etcd3: real}
 
 workload: {service: client, command: python3 /workloads/etcd.py watch 28}
 

@@ -8,7 +8,7 @@ expected: {failures: set}
 
 system:
   compose: docker-compose.yml
-  programs: {etcd1: run, etcd2: run, etcd3: run}
+  use: {etcd1: real, etcd2: real, etcd3: real}
 
 phases:
   - phase: setup

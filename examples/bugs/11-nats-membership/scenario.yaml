@@ -3,7 +3,7 @@ description: A stream retains every acknowledged message when servers are remove
 
 system:
   compose: docker-compose.yml
-  real: [nats1, nats2, nats3, nats4, nats5]
+  use: {nats1: real, nats2: real, nats3: real, nats4: real, nats5: real}
 
 workload: {service: client, command: python3 /workloads/nats.py set 27}
 

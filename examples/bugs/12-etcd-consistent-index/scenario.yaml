@@ -3,7 +3,7 @@ description: Every member retains every acknowledged put.
 
 system:
   compose: docker-compose.yml
-  real: [etcd1, etcd2, etcd3]
+  use: {etcd1: real, etcd2: real, etcd3: real}
 
 workload: {service: client, command: python3 /workloads/etcd.py set 18}
 

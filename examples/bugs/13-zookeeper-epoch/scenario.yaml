@@ -3,7 +3,7 @@ description: Every server retains every acknowledged znode.
 
 system:
   compose: docker-compose.yml
-  real: [zk1, zk2, zk3]
+  use: {zk1: real, zk2: real, zk3: real}
 
 workload: {service: client, command: python3 /workloads/zookeeper.py 29}
 

@@ -3,7 +3,7 @@ description: A database in WAL mode retains every committed row while connection
 
 system:
   compose: docker-compose.yml
-  real: [client]
+  use: {client: real}
 
 workload: {service: client, command: python3 /workloads/sqlite.py 6}
 

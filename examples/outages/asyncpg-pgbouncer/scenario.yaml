@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [app, pgbouncer, db]
+  use: {app: real, pgbouncer: real, db: real}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 30/s, timeout: 5s}

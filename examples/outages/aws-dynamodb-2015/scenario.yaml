@@ -3,7 +3,7 @@ description: >
   A service is unreachable for 3 s. Its clients time out after 1 s and retry up to three times. The retries exceed its
   capacity and cause more timeouts, so it never recovers.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/metadata: stub}}
 
 # Gives the service a capacity of about 17 requests per second, against a load of 10.
 cpu: {poll: 20ms}

@@ -3,7 +3,7 @@ description: On 29 February no VM can start, because its certificate would expir
 
 system:
   compose: docker-compose.yml
-  real: [agent]
+  use: {agent: real}
 
 clients:
   - {name: machines, post: http://localhost:8080/certificates, rate: 2/s}

@@ -3,7 +3,7 @@ description: Redis is down for 10 s. The Celery worker reconnects, but never con
 
 system:
   compose: docker-compose.yml
-  real: [web, worker]
+  use: {web: real, worker: real}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [web, worker]
+  use: {web: real, worker: real}
 
 clients:
   - {name: users, post: http://localhost:8080/reminders, think_time: 1s, operation: {f: add, value: 1}}

@@ -3,7 +3,7 @@ description: >
   A faulty switch drops 40% of one etcd member's packets. That member misses heartbeats and repeatedly starts elections.
   Each election blocks writes for seconds, although the other two members are healthy.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {"*": emulator}}
 
 roles:
   leader: {among: 'etcd*', last_logged: became leader at term}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {web: {stub: {start: {without_database: exit}}}}
+  use: {web: {stub: {start: {without_database: exit}}}, "*": emulator}
 
 clients:
   - {name: users, get: 'http://localhost:8000/', rate: 10/s, timeout: 5s}

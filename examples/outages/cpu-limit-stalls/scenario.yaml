@@ -3,7 +3,7 @@ description: >
   A service uses a third of its CPU limit on average. But one request needs more than the quota of a 100 ms period, so
   it is throttled until the next period.
 
-system: {kubernetes: api.yaml}
+system: {kubernetes: api.yaml, use: {example.com/api: stub}}
 
 # A request takes about 15 ms of CPU time.
 cpu: {poll: 5ms}

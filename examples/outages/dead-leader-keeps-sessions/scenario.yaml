@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {worker: {stub: {calls: [], pool: sqlalchemy}}}
+  use: {worker: {stub: {calls: [], pool: sqlalchemy}}, "*": emulator}
 
 roles:
   leader: {among: ['m0', 'm1'], last_logged: the leader with the lock}

@@ -3,7 +3,7 @@ description: >
   1% of packets are lost. TCP retransmits within a second, but the resolver retries a lost DNS query only after 5 s.
   Some requests therefore take 5 s, although every service responds in milliseconds.
 
-system: {kubernetes: [prices.yaml, shop.yaml]}
+system: {kubernetes: [prices.yaml, shop.yaml], use: {example.com/prices: stub, example.com/shop: stub}}
 
 network: {loss: 1%}
 
@@ -24,5 +24,5 @@ expected: {failures: [max latency in "a minute"]}
 variants:
   fixed:
     description: The service connects to the Service's fixed cluster IP, without a DNS lookup.
-    system: {programs: {example.com/shop: {stub: {calls: ['http://10.43.0.20:8080/']}}}}
+    system: {use: {example.com/shop: {stub: {calls: ['http://10.43.0.20:8080/']}}}}
     expected: {verdict: passed, failures: []}

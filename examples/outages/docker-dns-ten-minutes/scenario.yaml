@@ -3,7 +3,7 @@ description: >
   nginx re-resolves its upstream name, but Docker's DNS records have a TTL of 600 s. A server that restarts with a new
   address is unreachable for ten minutes.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/api: stub, example/worker: stub, "*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 1/s, timeout: 5s}

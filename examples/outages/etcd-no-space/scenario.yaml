@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [etcd]
+  use: {etcd: real}
 
 clients:
   - name: writers

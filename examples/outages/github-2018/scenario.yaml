@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {site: {stub: {calls: []}}}
+  use: {site: {stub: {calls: []}}, "*": emulator}
 
 links:
   - {between: west, and: [east, haproxy, etcd], latency: 30ms}

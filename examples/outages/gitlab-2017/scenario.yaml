@@ -5,8 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {example/replica: postgres}
-  real: [app, postgres]
+  use: {example/replica: postgres, app: real, postgres: real}
 
 clients:
   - {name: users, post: http://localhost:8080/issues, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [app, db]
+  use: {app: real, db: real}
 
 clients:
   - {name: users, get: http://localhost:8080/payments, rate: 5/s, timeout: 5s}

@@ -3,7 +3,7 @@ description: >
   The application on one of two servers stops, and that server returns 404 for every request. HAProxy checks every 2 s
   and needs two failed checks. Until then, half of the requests return 404.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/sabrix: stub, "*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 20/s, timeout: 5s}

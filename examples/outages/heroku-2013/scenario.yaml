@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [dyno1, dyno2, dyno3]
+  use: {dyno1: real, dyno2: real, dyno3: real, "*": emulator}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 10/s, timeout: 30s}

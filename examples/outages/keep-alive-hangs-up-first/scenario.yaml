@@ -3,7 +3,7 @@ description: >
   A load balancer keeps idle connections for 60 s, but its upstream closes them after 5 s. A request that races with the
   close returns 502.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {"*": emulator}}
 
 # Cross-zone latency.
 network: {latency: 1ms, jitter: 1ms}

@@ -3,7 +3,7 @@ description: >
   For 15 s the load exceeds the capacity of two pods. Liveness probes queue behind the requests and time out, so the
   kubelet restarts the pods repeatedly.
 
-system: {kubernetes: api.yaml}
+system: {kubernetes: api.yaml, use: {example.com/api: stub}}
 
 # CPU cost, chosen so that 50 requests per second overload a pod.
 cpu: {poll: 5ms}

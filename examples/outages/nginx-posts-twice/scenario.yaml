@@ -3,7 +3,7 @@ description: >
   An order takes longer than nginx's read timeout. nginx retries the POST on the next server, and both servers process
   it.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/shop: stub, "*": emulator}}
 
 clients:
   - {name: writes, post: 'http://localhost:8080/orders', rate: 2/s, timeout: 10s, operation: {f: add, value: 1}}

@@ -3,7 +3,7 @@ description: >
   Two containers restart and swap addresses. nginx resolved its upstream name only at startup, so it now connects to the
   wrong container.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/api: stub, example/worker: stub, "*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}

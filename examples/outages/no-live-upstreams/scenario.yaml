@@ -3,7 +3,7 @@ description: >
   After one failed request, nginx marks its only live server as unavailable for 10 s. Every request returns 502 with "no
   live upstreams" in the log, although the server is healthy.
 
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {example/music: stub, "*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}

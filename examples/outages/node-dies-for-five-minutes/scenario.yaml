@@ -6,6 +6,7 @@ description: >
 system:
   kubernetes: web.yaml
   cluster: {nodes: [a, b]}
+  use: {"*": emulator}
 
 clients:
   - {name: users, get: 'http://localhost:30080/', rate: 1/s, timeout: 5s}

@@ -3,7 +3,7 @@ description: >
   The database restarts and closes an idle connection in a Node.js service's pool. The error event is unhandled, so the
   service exits.
 
-system: {compose: docker-compose.yml, programs: {api: stub}}
+system: {compose: docker-compose.yml, use: {"*": emulator, api: stub}}
 
 clients:
   - {name: users, get: 'http://localhost:3000/', rate: 10/s, timeout: 5s}
@@ -26,5 +26,5 @@ expected: {failures: [success in "the database is back", no-unexpected-exit]}
 variants:
   fixed:
     description: The service handles pool errors with `pool.on('error', …)`.
-    system: {programs: {api: {stub: {pool: {crashes: false}}}}}
+    system: {use: {api: {stub: {pool: {crashes: false}}}}}
     expected: {verdict: passed, failures: []}

@@ -3,7 +3,7 @@ description: >
   A service scales to four replicas under load. The first three hold all connections that the database allows, so
   requests to the fourth fail.
 
-system: {kubernetes: [db.yaml, observatory.yaml]}
+system: {kubernetes: [db.yaml, observatory.yaml], use: {example.com/observatory: stub, "*": emulator}}
 
 # With this database latency, each replica uses its whole connection pool.
 links:
@@ -30,5 +30,5 @@ expected: {failures: [success in "four replicas"]}
 variants:
   fixed:
     description: Each pool has at most 7 connections, so four pools fit within the limit of 30.
-    system: {programs: {observatory: {stub: {pool: {size: 7}}}}}
+    system: {use: {observatory: {stub: {pool: {size: 7}}}}}
     expected: {verdict: passed, failures: []}

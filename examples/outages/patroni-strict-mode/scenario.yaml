@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {api: {stub: {calls: []}}}
+  use: {api: {stub: {calls: []}}, "*": emulator}
 
 roles:
   leader: {among: ['m0', 'm1'], last_logged: the leader with the lock}

@@ -5,8 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {example/replica: postgres}
-  real: [app, postgres]
+  use: {example/replica: postgres, app: real, postgres: real}
 
 clients:
   - {name: boss, get: http://localhost:8080/report, think_time: 10s, timeout: 60s}

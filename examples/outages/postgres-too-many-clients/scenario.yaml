@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [app, db]
+  use: {app: real, db: real}
 
 clients:
   - {name: users, get: http://localhost:8080/, rate: 2/s, timeout: 5s}

@@ -3,7 +3,7 @@ description: >
   The database is slow for 30 s, and requests take up to 3 s. The readiness probe also queries the database and times
   out after 1 s, so all pods become unready at once.
 
-system: {kubernetes: [site.yaml, db.yaml]}
+system: {kubernetes: [site.yaml, db.yaml], use: {example.com/site: stub, "*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:30080/', rate: 5/s, timeout: 10s}

@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [app]
+  use: {app: real}
 
 clients:
   - {name: buyers, post: http://localhost:8080/basket, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}

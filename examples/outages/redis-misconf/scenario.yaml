@@ -4,7 +4,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [app]
+  use: {app: real}
 
 clients:
   - {name: visitors, post: http://localhost:8080/visits, rate: 5/s, timeout: 5s}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [shop]
+  use: {shop: real}
 
 clients:
   - {name: buyers, post: http://localhost:8080/orders, rate: 5/s, timeout: 5s, operation: {f: add, value: 1}}

@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [editor1, editor2, storage]
+  use: {editor1: real, editor2: real, storage: real, "*": emulator}
 
 clients:
   - {name: writers, post: http://localhost:8080/lines, rate: 1/s, operation: {f: add, value: 1}}

@@ -3,7 +3,7 @@ description: >
   A Deployment with two ready pods is restarted under load. Each old pod exits before it is removed from the Service's
   routing rules, so some connections are refused.
 
-system: {kubernetes: web.yaml}
+system: {kubernetes: web.yaml, use: {"*": emulator}}
 
 clients:
   - {name: users, get: 'http://localhost:30080/', rate: 50/s, timeout: 5s}

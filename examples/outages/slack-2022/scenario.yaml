@@ -5,7 +5,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  real: [web, database, memcached]
+  use: {web: real, database: real, memcached: real}
 
 clients:
   - name: users

@@ -4,7 +4,7 @@ description: >
 
 system:
   kubernetes: store.yaml
-  programs:
+  use:
     example.com/store:v1: stub
     example.com/store:broken: {stub: {start: {duration: 1h}}}
 

@@ -3,7 +3,7 @@ description: The payment service pauses for longer than the shop's timeout, so a
 expected: {verdict: failed}
 system:
   compose: ../docker-compose.yml
-  programs:
+  use:
     shop: {run: {command: [python3, shop.py], workdir: ..}}
     payments: {run: {command: [python3, payments.py], workdir: ..}}
     tests: {run: {command: [sleep, infinity], workdir: ..}}

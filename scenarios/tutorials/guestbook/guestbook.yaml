@@ -5,7 +5,7 @@ description: >
 
 system:
   kubernetes: [store.k8s.yaml, frontend.k8s.yaml]
-  programs:
+  use:
     example.com/guestbook/frontend: users-api
     example.com/guestbook/store-*: postgres
 

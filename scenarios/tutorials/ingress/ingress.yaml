@@ -5,7 +5,7 @@ description: >
 
 system:
   kubernetes: web.k8s.yaml
-  programs: {example.com/hello/web: users-api}
+  use: {example.com/hello/web: users-api, "*": emulator}
   forward: {80: svc/ingress-nginx-controller:80}
 
 clients:

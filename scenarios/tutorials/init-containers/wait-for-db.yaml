@@ -5,7 +5,7 @@ description: >
 
 system:
   kubernetes: shop.k8s.yaml
-  programs: {example.com/shop/app: users-api}
+  use: {example.com/shop/app: users-api, "*": emulator}
 
 clients:
   - name: load

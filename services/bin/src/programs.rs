@@ -20,7 +20,7 @@ macro_rules! built {
 /// A built-in service that can be started by name.
 #[derive(Clone, Copy, Debug)]
 pub struct BuiltinProgram {
-    /// The program's name on the command line and in a scenario's `programs:`.
+    /// The program's name on the command line and in a scenario's `use`.
     pub name: &'static str,
     pub description: &'static str,
     pub usage: &'static str,
@@ -42,7 +42,7 @@ pub fn programs() -> BTreeMap<&'static str, BuiltinProgram> {
             usage: "squall-service stub\n\n\
                     Reads its port, PostgreSQL database and dependencies from the environment: PORT or\n\
                     SERVER_PORT, DATABASE_URL or DB_HOST, http://NAME:PORT, and similar.\n\
-                    In a scenario, `programs: {IMAGE: {stub: {port: 8080, pool: gorm}}}` overrides them.\n\n\
+                    In a scenario, `use: {IMAGE: {stub: {port: 8080, pool: gorm}}}` overrides them.\n\n\
                     Every request gets a JSON response. GET counts the writes; all methods except\n\
                     GET, HEAD and OPTIONS write.",
             load: built!("stub", squall_stub::load),
@@ -238,7 +238,7 @@ pub fn programs() -> BTreeMap<&'static str, BuiltinProgram> {
     all.into_iter().map(|program| (program.name, program)).collect()
 }
 
-/// Returns the JSON schemas of per-program scenario settings: `programs: {IMAGE: {PROGRAM:
+/// Returns the JSON schemas of per-program scenario settings: `use: {IMAGE: {PROGRAM:
 /// SETTINGS}}`.
 pub fn settings() -> BTreeMap<&'static str, serde_json::Value> {
     #[cfg(feature = "stub")]

@@ -118,7 +118,7 @@ pub fn cli() -> Cli {
 }
 
 impl Cli {
-    /// Registers a program that scenarios can refer to under `programs`. `load` parses the
+    /// Registers a program that scenarios can refer to under `use`. `load` parses the
     /// arguments, environment and files, like the service's own `main`.
     #[must_use]
     pub fn program(mut self, name: &str, load: impl Into<ProgramLoader>) -> Self {

@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use squall_container::{ProjectBoundary, REAL};
+use squall_container::{ProjectBoundary, RUN};
 use squall_scenario::Scenario;
 use squall_scenario::file::{DocumentSource, StepAction};
 use squall_testbed::Selection;
@@ -20,7 +20,7 @@ pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
     for path in system.manifests.paths_mut().into_iter().chain(&mut system.images) {
         rebase(&mut path.value);
     }
-    let guests = system.programs.values_mut().filter(|program| program.name.value == REAL);
+    let guests = system.programs.values_mut().filter(|program| program.name.value == RUN);
     for settings in guests.filter_map(|program| program.settings.as_mut()) {
         add_base(settings);
         for_each_text(settings, &["base"], &rebase);
@@ -140,7 +140,7 @@ system:
   override:
     include: [{prefix}i.yml, {{path: [{prefix}j.yml]}}]
     services: {{api: {{extends: {{file: {prefix}e.yml, service: e}}, volumes: ['./v:/v']}}}}
-  programs: {{api: {{run: {short}}}, db: {{run: {{command: [db], workdir: w, base: {base}}}}}}}
+  use: {{api: {{run: {short}}}, db: {{run: {{command: [db], workdir: w, base: {base}}}}}}}
 phases: [{{phase: p, for: 1s, steps: [{{chaos: {prefix}chaos.yaml}}]}}]"
             )
         };

@@ -48,7 +48,7 @@ Exit status:
     mut_arg("seed", |arg| arg.help("The seed of the run in a sweep's results")),
     mut_arg("variant", |arg| arg.help("The variant of the run in a sweep's results")),
     mut_args(|arg| {
-        let hidden = ["default_program", "real", "explore", "test", "files", "profiles", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
+        let hidden = ["implementations", "explore", "test", "files", "profiles", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
         let is_hidden = hidden.contains(&arg.get_id().as_str());
         arg.hide(is_hidden)
     }),

@@ -1,4 +1,4 @@
-//! Guest settings in a scenario file: `programs: {api: {run: [python3, app.py]}}`.
+//! Guest settings in a scenario file: `use: {api: {run: [python3, app.py]}}`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -9,7 +9,7 @@
 //! | `allow_failure` | `allow_failure` |
 //! | `system` | [`system`] |
 //! | `variants` | `variant` |
-//! | `system.programs` | [`program`] |
+//! | `system.use` | [`program`] |
 //! | `compose`, `kubernetes` and related keys | [`manifests`] |
 //! | `network`, `links` | [`link`] |
 //! | `cpu`, `tolerance` | `settings` |

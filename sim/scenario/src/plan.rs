@@ -12,7 +12,6 @@ mod lints;
 mod names;
 mod outline;
 mod permissions;
-mod real_targets;
 mod stubs;
 mod test_workload;
 
@@ -171,7 +170,7 @@ impl ProgramRegistry {
         self.own.insert(name.to_owned(), name.into());
     }
 
-    /// Returns the user-defined programs, keyed by service or image name as in `programs:`.
+    /// Returns the user-defined programs, keyed by service or image name as in `use`.
     pub fn own(&self) -> &BTreeMap<String, ChosenProgram> {
         &self.own
     }
@@ -200,7 +199,6 @@ impl ProgramRegistry {
             check_command: &self.check_command,
             images: find.as_ref().map(|find| find as &ImageSource<'_>),
             stubs: StubPolicy::default(),
-            unsupported_step: None,
             is_real_platform: self.is_for_real_platform(),
         })
     }
@@ -392,7 +390,7 @@ impl ScenarioPlan {
             passed: None,
             detail: format!(
                 "the stub replaced {names}, which may be a test; provide the image, or set \
-                 `real: [{names}]` or `stub: [{names}]` under `system`"
+                 `use: {{SERVICE: real}}` or `use: {{SERVICE: stub}}` under `system`"
             ),
             ..Invariant::default()
         })
@@ -483,12 +481,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn docker_and_kubernetes_platforms_ignore_programs_key() {
+    fn docker_and_kubernetes_platforms_ignore_use_key() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("scenario.yaml");
         let compose = "services: {admin: {image: adminer, ports: ['80:8080']}}";
         std::fs::write(directory.path().join("compose.yaml"), compose).unwrap();
-        let system = "scenario: x\nsystem: {compose: compose.yaml, real: [admin]}\n";
+        let system = "scenario: x\nsystem: {compose: compose.yaml, use: {admin: real}}\n";
         let rest = "clients: [{name: a, get: 'http://localhost/', rate: 1/s}]\nphases: [{phase: all, for: 1s}]\n";
         std::fs::write(&path, format!("{system}{rest}")).unwrap();
         ScenarioPlan::open(&path, &ProgramRegistry::for_real_platform()).unwrap();

@@ -82,6 +82,7 @@ pub(crate) fn service(name: &str, origin: Origin) -> squall_compose::ComposeServ
         image: None,
         init: None,
         build: None,
+        implementation_name: None,
         command: None,
         entrypoint: None,
         environment: BTreeMap::new(),

@@ -193,7 +193,7 @@ impl Test {
     }
 
     /// Registers the program for a service or image of the Compose file, or for a name in the
-    /// scenario's `programs:`. `load` either reads arguments, environment and files as the
+    /// scenario's `use`. `load` either reads arguments, environment and files as the
     /// service's `main` does, or is a [`Guest`](crate::Guest): an unmodified program on the local
     /// machine.
     #[track_caller]
@@ -202,11 +202,11 @@ impl Test {
         self
     }
 
-    /// Runs the real program instead of an emulator for a service or image. That is the image if it is
-    /// available, and otherwise the installed program.
+    /// Selects the implementation of a service or image, like `use` in a scenario: `real`,
+    /// `emulator`, `stub`, `skipped` or a program.
     #[track_caller]
-    pub fn real(&mut self, name: &str) -> &mut Self {
-        let program = file::ScenarioProgram::named(here().line, squall_container::REAL);
+    pub fn use_implementation(&mut self, name: &str, implementation: &str) -> &mut Self {
+        let program = file::ScenarioProgram::named(here().line, implementation);
         self.scenario.system.programs.insert(name.to_owned(), program);
         self
     }
@@ -225,8 +225,8 @@ impl Test {
         self.add(service::service(name, here()))
     }
 
-    /// Adds a service that runs `image`, or Squall's emulator if it is an image such as `nginx`,
-    /// `haproxy` or `postgres`.
+    /// Adds a service that runs `image`. If an image such as `nginx`, `haproxy` or `postgres` is
+    /// absent, Squall's emulator runs instead.
     #[track_caller]
     pub fn image(&mut self, name: &str, image: &str) -> Service<'_> {
         let mut service = service::service(name, here());

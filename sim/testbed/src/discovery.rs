@@ -2,7 +2,7 @@
 
 use squall_discovery::{Discovery, DiscoveryOutcome, StartupRace};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_scenario::file::{ScenarioProgram, SystemManifests, SystemSpec};
+use squall_scenario::file::{SystemManifests, SystemSpec};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::{OpenError, Project, child, project};
@@ -14,22 +14,13 @@ pub struct DefaultScenario {
 }
 
 impl DefaultScenario {
-    /// Runs discovery if the scenario needs it. If an emulator lacks a feature that the system
-    /// uses, repeats it with the real program. After a startup race, repeats it with a delay.
+    /// Runs discovery if the scenario needs it. After a startup race, repeats it with a delay.
     pub fn discover(project: &Project) -> Result<Option<Self>, OpenError> {
         if !project.needs_discovery() {
             return Ok(None);
         }
-        let (mut plan, programs) = (project.base().clone(), &project.programs);
-        let mut outcome = run(&plan, project)?;
-        let unsupported = match &outcome {
-            DiscoveryOutcome::Found(discovery) => &discovery.unsupported,
-            DiscoveryOutcome::NoWorkingRequest(record) => &record.summary.unsupported,
-        };
-        if let Some(with_real) = with_real_programs(&plan, unsupported, programs) {
-            plan = with_real;
-            outcome = run(&plan, project)?;
-        }
+        let (plan, programs) = (project.base().clone(), &project.programs);
+        let outcome = run(&plan, project)?;
         if let DiscoveryOutcome::NoWorkingRequest(record) = &outcome
             && let Some(race) = StartupRace::find(record)
             && let Ok(plan) = project::plan(race.avoid(&plan), programs)
@@ -82,31 +73,6 @@ pub(crate) fn check_reachable(scenario: &Scenario) -> Result<(), Diagnostics> {
         }
         _ => Ok(()),
     }
-}
-
-/// Returns a plan with the real programs that `unsupported` suggests, if they are available.
-fn with_real_programs(
-    plan: &ScenarioPlan,
-    unsupported: &[String],
-    programs: &ProgramRegistry,
-) -> Option<ScenarioPlan> {
-    let names = unsupported.iter().filter_map(|message| remedy(message));
-    // The scenario's own choice takes precedence.
-    let mut names =
-        names.filter(|name| !plan.scenario.system.programs.contains_key(*name)).peekable();
-    names.peek()?;
-    let mut scenario = Scenario::clone(&plan.scenario);
-    for name in names {
-        let real = ScenarioProgram::named(0, squall_container::REAL);
-        scenario.system.programs.insert(name.to_owned(), real);
-    }
-    let with_real = project::plan(scenario, programs).ok()?;
-    (with_real.outline.containers != plan.outline.containers).then_some(with_real)
-}
-
-/// Returns the name in a message that ends with "set `real: [NAME]` under `system`".
-fn remedy(message: &str) -> Option<&str> {
-    Some(message.rsplit_once("`real: [")?.1.split_once("]`")?.0)
 }
 
 fn run(plan: &ScenarioPlan, project: &Project) -> Result<DiscoveryOutcome, OpenError> {

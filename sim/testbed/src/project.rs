@@ -3,13 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_container::REAL;
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
 use squall_scenario::file::{ComposeSelection, ScenarioProgram};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
-use crate::selection::test_workload;
+use crate::selection::{test_workload, use_entry};
 use crate::{Frontend, Selection};
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
@@ -102,14 +101,12 @@ pub(crate) fn read_scenario(
     programs: &ProgramRegistry,
     frontend: &dyn Frontend,
 ) -> Result<Scenario, Diagnostics> {
-    let Selection { variant, default_program, real, test, files, profiles, explore: _ } = selection;
+    let Selection { variant, implementations, test, files, profiles, explore: _ } = selection;
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
-    if let Some(program) = default_program {
-        scenario.system.programs.insert("*".to_owned(), ScenarioProgram::named(0, program));
-    }
-    for name in real {
-        scenario.system.programs.insert(name.clone(), ScenarioProgram::named(0, REAL));
+    for entry in implementations {
+        let (name, program) = use_entry(entry).map_err(Diagnostic::new)?;
+        scenario.system.programs.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
     if let Some(test) = test {
         let workload = test_workload(test).map_err(Diagnostic::new)?;

@@ -15,14 +15,11 @@ pub struct Selection {
     #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
-    /// The program to run for images that have no emulator or `programs` entry [default: stub]
-    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub default_program: Option<String>,
-    /// Run the real program for this service, image or emulator, like `real` in a scenario
-    #[cfg_attr(feature = "clap", arg(long, value_name = "NAME"))]
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub real: Vec<String>,
+    /// Select the implementation of a service or image, like `use` in a scenario: real, emulator,
+    /// stub, skipped or a program (repeatable)
+    #[cfg_attr(feature = "clap", arg(long = "use", value_name = "NAME=IMPLEMENTATION", value_parser = |text: &str| use_entry(text).map(|_| text.to_owned())))]
+    #[serde(rename = "use", skip_serializing_if = "Vec::is_empty")]
+    pub implementations: Vec<String>,
     /// Generate faults from the seed, within the scenario's `explore` budgets
     #[cfg_attr(feature = "clap", arg(long))]
     #[serde(rename = "explored", skip_serializing_if = "std::ops::Not::not")]
@@ -49,12 +46,11 @@ impl Selection {
 
     /// Returns the equivalent command-line arguments, without quoting.
     pub fn to_args(&self) -> Vec<String> {
-        let Self { variant, default_program, real, explore, test, files, profiles } = self;
+        let Self { variant, implementations, explore, test, files, profiles } = self;
         let options = [
             ("-f", files.as_slice()),
             ("--profile", profiles.as_slice()),
-            ("--default-program", default_program.as_slice()),
-            ("--real", real.as_slice()),
+            ("--use", implementations.as_slice()),
             ("--variant", variant.as_slice()),
             ("--test", test.as_slice()),
         ];
@@ -71,6 +67,12 @@ impl Selection {
         args.extend(explore.then(|| "--explore".to_owned()));
         args
     }
+}
+
+/// Parses `NAME=IMPLEMENTATION`.
+pub(crate) fn use_entry(text: &str) -> Result<(&str, &str), &'static str> {
+    let entry = text.split_once('=').filter(|(name, value)| !name.is_empty() && !value.is_empty());
+    entry.ok_or("expected a service or image and its implementation, such as db=emulator")
 }
 
 /// Parses `SERVICE: COMMAND`. The command is split as in Compose.

@@ -1,5 +1,5 @@
 scenario: sockets
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {"*": emulator}}
 clients:
   - {name: load, get: http://localhost:8080/, rate: 20/s, backend: $.backend_id}
 phases:

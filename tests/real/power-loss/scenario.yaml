@@ -4,7 +4,7 @@ description: Real PostgreSQL and etcd lose power twice during writes. Both recov
 system:
   compose: docker-compose.yml
   start: warm
-  real: [tests, db, etcd]
+  use: {tests: real, db: real, etcd: real}
   preemptions: []
 
 workload: {service: tests, command: python3 /workload.py}

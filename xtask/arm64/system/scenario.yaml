@@ -3,7 +3,7 @@ description: Redis is killed and later partitioned from the API. Requests fail d
 
 system:
   compose: docker-compose.yml
-  real: [proxy, api, store]
+  use: {proxy: real, api: real, store: real}
 
 clients:
   - {name: writer, post: 'http://localhost:8080/${id}', rate: 3/s, operation: {f: add, value: '${id}'}}

@@ -27,7 +27,7 @@
 //!   planner regressions.
 //! - Vacuum, bloat, transaction ID wraparound and per-connection memory exhaustion do not occur.
 //! - User-defined functions, triggers, types and most extensions are unsupported. If an init script
-//!   creates one, the service falls back to real PostgreSQL. A client request that needs one fails,
+//!   creates one, Squall reports an error. A client request that needs one fails,
 //!   and the run is inconclusive. The same applies to SQL that the emulator cannot parse.
 //! - Table privileges are not checked.
 //! - A day in an interval is 24 hours, so `36 hours` prints as `1 day 12:00:00`. Intervals with

@@ -57,7 +57,7 @@ impl InstalledCommands {
                 None => line,
             };
             let diagnostic = format!("cannot run `{line}`: {reason}");
-            Diagnostic::new(diagnostic).help("use commands that `squall-service exec` supports, or set a program for the image under `programs:`")
+            Diagnostic::new(diagnostic).help("use commands that `squall-service exec` supports")
         })?;
         let env = launch.env.clone();
         let (mut loaded, mut facts) = Default::default();

@@ -1,4 +1,4 @@
-//! The stub's scenario settings: `programs: {mine/api: {stub: {port: 8080, …}}}`.
+//! The stub's scenario settings: `use: {mine/api: {stub: {port: 8080, …}}}`.
 
 use std::fmt;
 use std::str::FromStr;

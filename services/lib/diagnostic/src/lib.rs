@@ -154,8 +154,8 @@ impl Diagnostics {
         if list.is_empty() { Ok(()) } else { Err(Self(list)) }
     }
 
-    /// Returns true if all diagnostics are about unsupported features, so the real program could
-    /// run instead of the emulator.
+    /// Returns true if all diagnostics are about unsupported features, so the real program may
+    /// accept the input.
     pub fn all_unsupported(&self) -> bool {
         self.0.iter().all(|one| one.is_unsupported)
     }

@@ -87,8 +87,7 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         let mut value = || attached.map(str::to_owned).or_else(|| words.next());
         match name.unwrap_or(&option) {
             "--variant" => run.selection.variant = value(),
-            "--default-program" => run.selection.default_program = value(),
-            "--real" => run.selection.real.extend(value()),
+            "--use" => run.selection.implementations.extend(value()),
             "--test" => run.selection.test = value(),
             "-f" => run.selection.files.extend(value()),
             "--profile" => run.selection.profiles.extend(value()),

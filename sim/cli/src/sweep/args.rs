@@ -163,8 +163,8 @@ fn add_conflicts(arg: clap::Arg) -> clap::Arg {
         "paths" => arg.conflicts_with("update"),
         "update" | "check" | "jobs" | "run_timeout" | "memory_limit" => arg.conflicts_with("merge"),
         "merge" | "metric" | "format" => arg.conflicts_with("update").conflicts_with_all(TABLE),
-        "table" | "columns" | "client" | "base" | "seeds" | "variant" | "default_program"
-        | "real" | "test" | "files" | "profiles" => arg.conflicts_with_all(["merge", "update"]),
+        "table" | "columns" | "client" | "base" | "seeds" | "variant" | "implementations"
+        | "test" | "files" | "profiles" => arg.conflicts_with_all(["merge", "update"]),
         _ => arg.conflicts_with_all(["merge", "update"]).conflicts_with_all(TABLE),
     }
 }

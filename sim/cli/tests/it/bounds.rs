@@ -85,8 +85,7 @@ fn exponential_includes_are_rejected() {
     }
     // Only the extended service is resolved, so this input is not exponential.
     assert_rejected(&directory, "validate extends-0.yaml", "`build:` must be set");
-    // Without `emulate`, the error causes a fallback if nginx is installed.
-    write(&directory, "s.yaml", &scenario("compose: web.yaml, emulate: [web]", ""));
+    write(&directory, "s.yaml", &scenario("compose: web.yaml, use: {web: emulator}", ""));
     assert_rejected(&directory, "validate s.yaml", "the included files exceed the limit");
 }
 

@@ -54,13 +54,13 @@ fn invalid_input_is_reported_with_line_number() {
     write("missing.yaml", SCENARIO);
     write(
         "odd.yaml",
-        "scenario: x\nsystem:\n  compose: c.yml\n  programs:\n    a: no-such-program\nphases: [{phase: p, for: 1s}]\n",
+        "scenario: x\nsystem:\n  compose: c.yml\n  use:\n    a: no-such-program\nphases: [{phase: p, for: 1s}]\n",
     );
     let cases: [(&str, &[&str]); 4] = [
         ("absent.yaml", &["error: absent.yaml: cannot read the scenario", "help: `squall list`"]),
         ("typo.yaml", &["error: typo.yaml:3: phazes: unknown key", "help: did you mean `phases`?"]),
         ("missing.yaml", &["error: missing.yaml:5: no Compose file `docker-compose.yml`"]),
-        ("odd.yaml", &["error: odd.yaml:5: no program `no-such-program`"]),
+        ("odd.yaml", &["error: odd.yaml:5: no implementation `no-such-program`"]),
     ];
     for (file, wanted) in cases {
         for args in [&["run", file][..], &["run", file, "--check-determinism"], &["validate", file]]
@@ -262,8 +262,7 @@ fn error_in_mounted_file_has_its_line_number() {
     let path = directory.join("nginx.conf");
     let text = std::fs::read_to_string(&path).unwrap().replace("listen", "lisen");
     std::fs::write(path, text).unwrap();
-    // Without `emulate`, an installed nginx would check the file.
-    let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, emulate: [web]}\nphases: [{phase: a, for: 1s}]";
+    let scenario = "scenario: x\nsystem: {compose: docker-compose.yml, use: {web: emulator}}\nphases: [{phase: a, for: 1s}]";
     std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
     let output = squall(&directory, &["run", "scenario.yaml"]);
     assert_eq!((output.status.code(), out(&output)), (Some(254), String::new()));

@@ -41,7 +41,7 @@ fn directory(name: &str) -> PathBuf {
     write(
         "kill.yaml",
         "scenario: kill
-system: {compose: compose.yaml, emulate: [web]}
+system: {compose: compose.yaml, use: {web: emulator}}
 clients:
   - {name: load, get: 'http://localhost:8080/', rate: 20/s, timeout: 5s}
 phases:

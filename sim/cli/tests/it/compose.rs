@@ -79,7 +79,7 @@ services:
   web: {image: nginx, environment: {DB_PASSWORD: s3cr3t-of-web}}
 "#;
     let scenario = r#"scenario: socket
-system: {compose: compose.yaml, real: [agent, plain]}
+system: {compose: compose.yaml, use: {agent: real, plain: real}}
 phases:
   - phase: use
     for: 2s

@@ -139,8 +139,7 @@ fn scenario_paths_outside_the_project_are_rejected() {
     project.write(".local/bin/python", "");
     project.write("../../.ssh/python3/file", "");
     project.link(".local/lib", "../keys");
-    let run =
-        |settings: &str| format!("compose: compose.yaml, programs: {{a: {{run: {settings}}}}}");
+    let run = |settings: &str| format!("compose: compose.yaml, use: {{a: {{run: {settings}}}}}");
     for system in [
         "compose: keys/id",
         "compose: compose.yaml, images: [keys/id]",
@@ -184,7 +183,7 @@ fn installed_interpreter_does_not_make_the_projects_files_trusted() {
     project.write("b/pyvenv.cfg", &format!("home = {}", other.display()));
     project.link("b/bin", "/usr/bin");
     for program in ["a/bin/app", "b/bin/env"] {
-        let system = format!("compose: compose.yaml, programs: {{a: {{run: [{program}]}}}}");
+        let system = format!("compose: compose.yaml, use: {{a: {{run: [{program}]}}}}");
         project.scenario(&system, PHASES);
         project.assert_rejected("validate s.yaml", program);
     }
@@ -223,7 +222,7 @@ fn project_without_a_repository_can_use_sibling_directories() {
     let project = Project::new("confine-siblings");
     fs::remove_dir_all(project.root.join(".git")).unwrap();
     project.write("models/weights", "");
-    let programs = "programs: {a: {run: {command: [sh], mounts: [../models]}}}";
+    let programs = "use: {a: {run: {command: [sh], mounts: [../models]}}}";
     project.write(
         "tests/s.yaml",
         &format!("scenario: s\nsystem: {{compose: ../compose.yaml, {programs}}}\n{PHASES}"),
@@ -248,7 +247,7 @@ fn mounted_directory_exposes_neither_symlink_targets_nor_git() {
     let service =
         format!("image: busybox, command: {}, volumes: ['.:/p']", script("envsubst </p/"));
     project.write("compose.yaml", &format!("services: {{a: {{{service}}}}}"));
-    let guest = format!(", programs: {{a: {{run: {}}}}}", script("cat "));
+    let guest = format!(", use: {{a: {{run: {}}}}}", script("cat "));
     for programs in ["", &guest] {
         project.scenario(&format!("compose: compose.yaml{programs}"), PHASES);
         let run = project.squall("run s.yaml --logs");
@@ -327,7 +326,7 @@ fn environment_variables_need_allow_env() {
     assert!(err(&project.squall("validate compose.yaml --allow-env TOKEN")).contains("unset"));
     project.write("compose.yaml", &compose.replace(":?unset", ""));
     let client = "clients: [{name: c, get: 'http://localhost/${TOKEN}', rate: 1/s}]\n";
-    project.scenario("compose: compose.yaml, stub: [a]", &format!("{client}{PHASES}"));
+    project.scenario("compose: compose.yaml, use: {a: stub}", &format!("{client}{PHASES}"));
     assert!(err(&project.squall("run s.yaml")).contains("`--allow-env TOKEN`"));
     let run = project.squall("run s.yaml --allow-env TOKEN --logs --format json");
     assert!(out(&run).contains("\"verdict\""), "{}", err(&run));

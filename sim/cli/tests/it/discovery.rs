@@ -72,7 +72,7 @@ fn warm_up_covers_a_server_that_starts_slowly() {
 fn service_that_starts_before_its_dependency_is_delayed_and_reported() {
     let services =
         "cache: {image: nginx, command: [sh, -c, \"sleep 3; exec nginx -g 'daemon off;'\"]},
-        api: {image: nginx, ports: ['80:80'], command: [sh, -c,
+        api: {image: nginx, x-squall: {use: real}, ports: ['80:80'], command: [sh, -c,
             \"curl -s cache || { echo refused; exit 1; }; exec nginx -g 'daemon off;'\"]}";
     let init = squall(&project("race", services, ""), &["init", "--output", "-"]);
     assert_eq!(init.status.code(), Some(0), "{}", err(&init));

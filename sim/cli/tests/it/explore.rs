@@ -114,7 +114,7 @@ fn server_that_exits_0_is_not_a_finished_job() {
     std::fs::write(directory.join("ends.py"), "import socket\nsocket.create_server(('', 5000))\n")
         .unwrap();
     let file = directory.join("scenario.yaml");
-    let real = ".yml, programs: {task: {run: [python3, ends.py]}}}";
+    let real = ".yml, use: {task: {run: [python3, ends.py]}}}";
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace(".yml}", real)).unwrap();
     let run = squall(&directory, &["run", "scenario.yaml"]);
     if !had_real_programs(&run) {
@@ -268,7 +268,7 @@ fn data_race_shrinks_to_one_preemption() {
     write(
         "race.yaml",
         "scenario: race
-system: {compose: docker-compose.yml, programs: {one: {run: [python3, lost.py]}}}
+system: {compose: docker-compose.yml, use: {one: {run: [python3, lost.py]}}}
 clients: [{name: reader, get: 'http://localhost:8000/', think_time: 1s}]
 phases: [{phase: all, for: 2s}]
 invariants: [no-failed-request]

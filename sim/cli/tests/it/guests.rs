@@ -25,7 +25,7 @@ const COMPOSE: &str = r#"services:
 "#;
 
 const SCENARIO: &str = "scenario: box
-system: {compose: docker-compose.yml, real: [box]}
+system: {compose: docker-compose.yml, use: {box: real}}
 phases:
   - {phase: it runs, for: 2s}
   - {phase: it stops, for: 5s, steps: [{stop: box, for: 2s}]}
@@ -38,7 +38,7 @@ const STUBBORN: &str = "services:
 ";
 
 const STUBBORN_SCENARIO: &str = "scenario: stubborn
-system: {compose: docker-compose.yml, real: [job]}
+system: {compose: docker-compose.yml, use: {job: real}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 5s, steps: [restart: job], expect: {success: 100%}}]
 ";
@@ -66,8 +66,7 @@ const GROUP: &str = r#"services:
 const GROUP_SCENARIO: &str = "scenario: group
 system:
   compose: docker-compose.yml
-  programs: {example/primary: postgres, example/replica: postgres}
-  real: [postgres, client]
+  use: {example/primary: postgres, example/replica: postgres, postgres: real, client: real}
 phases: [{phase: it runs, for: 20s}]
 ";
 
@@ -106,7 +105,7 @@ fn missing_program_error_has_install_hint() {
     let compose = "services: {cache: {image: example/cache, command: [no-such-program]}, node: {image: squall/x, command: [squall-service, users-api]}}";
     std::fs::write(directory.join("docker-compose.yml"), compose).unwrap();
     let scenario = "scenario: missing
-system: {compose: docker-compose.yml, real: [cache, node]}
+system: {compose: docker-compose.yml, use: {cache: real, node: real}}
 phases: [{phase: it runs, for: 1s}]
 ";
     std::fs::write(directory.join("scenario.yaml"), scenario).unwrap();
@@ -176,7 +175,7 @@ fn nginx_stream_module_proxies_tcp() {
         (
             "scenario.yaml",
             "scenario: stream
-system: {compose: docker-compose.yml}
+system: {compose: docker-compose.yml, use: {web: real}}
 clients: [{name: visitors, get: 'http://localhost:8080/', rate: 5/s}]
 phases: [{phase: it runs, for: 2s, expect: {success: 100%}}]
 ",

@@ -399,12 +399,12 @@ esac
 }
 
 #[test]
-fn docker_is_not_queried_for_an_image_that_has_an_emulator() {
+fn docker_is_not_queried_for_a_service_that_selects_its_emulator() {
     let directory = directory("known");
     let docker = directory.join("docker");
     fs::write(&docker, "#!/bin/sh\ntouch asked\n").unwrap();
     fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
-    let compose = "services: {web: {image: 'nginx:1.27', build: ., ports: ['80:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}}";
+    let compose = "services: {web: {image: 'nginx:1.27', x-squall: {use: emulator}, build: ., ports: ['80:80'], volumes: ['./nginx.conf:/etc/nginx/nginx.conf']}}";
     for (file, content) in [
         ("docker-compose.yml", compose),
         (

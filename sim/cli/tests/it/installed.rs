@@ -54,7 +54,7 @@ fn bind_mounts_keep_binaries_large_files_modes_and_symlinks() {
     volumes: [./files:/files]
 "#;
     let scenario = r#"scenario: binds
-system: {compose: docker-compose.yml, real: [box, tests]}
+system: {compose: docker-compose.yml, use: {box: real, tests: real}}
 phases:
   - phase: check
     for: 1s
@@ -86,7 +86,7 @@ fn restart_keeps_all_changes_and_recreate_keeps_those_in_bind_mounts() {
     volumes: [./note:/note, ./data:/data]
 "#;
     let scenario = "scenario: restarts
-system: {compose: docker-compose.yml, real: [box]}
+system: {compose: docker-compose.yml, use: {box: real}}
 phases:
   - phase: change
     for: 8s
@@ -138,7 +138,7 @@ fn user_read_only_root_health_check_and_shared_mounts_apply_without_an_image() {
 volumes: {data: {}}
 "#;
     let scenario = "scenario: users
-system: {compose: docker-compose.yml, real: [example/box]}
+system: {compose: docker-compose.yml, use: {example/box: real}}
 phases: [{phase: run, for: 2s}]
 ";
     let files = [
@@ -160,7 +160,7 @@ fn build_context_and_mounts_are_both_in_the_working_directory() {
     volumes: [./data:/app/data]
 ";
     let scenario = "scenario: context
-system: {compose: docker-compose.yml, real: [box]}
+system: {compose: docker-compose.yml, use: {box: real}}
 phases: [{phase: run, for: 1s}]
 ";
     let files = [
@@ -196,7 +196,7 @@ spec:
       readinessProbe: {exec: {command: [sh, -c, 'grep -q " /settings ro," /proc/self/mountinfo']}, periodSeconds: 1}
 "#;
     let scenario = "scenario: pod
-system: {kubernetes: pod.yaml, real: [box]}
+system: {kubernetes: pod.yaml, use: {box: real}}
 phases: [{phase: run, for: 3s, steps: [signal: {box: HUP}]}]
 ";
     let files = [("pod.yaml", manifest), ("scenario.yaml", scenario)];
@@ -245,8 +245,10 @@ fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
       - {at: 2s, exec: {target: proxy, command: 'cp /next/three /etc/nginx/nginx.conf && nginx -s reload'}}
       - {at: 3s, exec: {target: proxy, command: 'curl -s localhost | grep three'}}
 ";
-    let Some(text) = run(&nginx_project("installed-reload", "", phases), 0) else { return };
-    assert!(text.contains("proxy falls back to the real program"), "{text}");
+    let Some(text) = run(&nginx_project("installed-reload", "use: {proxy: real}", phases), 0)
+    else {
+        return;
+    };
     assert!(text.contains("received SIGHUP"), "{text}");
 }
 
@@ -256,10 +258,10 @@ fn emulator_reports_a_reload_or_a_changed_configuration_as_unsupported() {
         ["signal: {proxy: SIGHUP}", "exec: {target: proxy, command: rm /etc/nginx/nginx.conf}"]
     {
         let phases = format!(" [{{phase: reload, for: 1s, steps: [{step}]}}]");
-        let directory = nginx_project("installed-emulated", "emulate: [proxy]", &phases);
+        let directory = nginx_project("installed-emulated", "use: {proxy: emulator}", &phases);
         let output = squall(&directory, &["run", "scenario.yaml", "--format", "json"]);
         let text = out(&output) + &err(&output);
-        assert!(text.contains("set `real: [proxy]`"), "{text}");
+        assert!(text.contains("set `use: {proxy: real}`"), "{text}");
         assert!(text.contains("inconclusive") && !output.status.success(), "{text}");
     }
 }
@@ -273,7 +275,7 @@ fn exit_is_expected_only_after_a_termination_signal() {
     for (step, status) in [("{target: [box, api], signal: TERM}", INCONCLUSIVE), ("{box: 1}", 1)] {
         let scenario = format!(
             "scenario: exits
-system: {{compose: docker-compose.yml, real: [box], stub: [api]}}
+system: {{compose: docker-compose.yml, use: {{box: real, api: stub}}}}
 clients: [{{name: visitors, get: 'http://localhost:8080/', rate: 5/s}}]
 phases: [{{phase: signal, for: 4s, steps: [{{at: 1s, signal: {step}}}]}}]
 "
@@ -293,7 +295,7 @@ fn paths_next_to_the_scenario_directory_work_without_a_git_repository() {
     let scenario = "scenario: siblings
 system:
   compose: docker-compose.yml
-  programs: {app: {run: {command: [../venv/bin/python, -u, app.py], mounts: [../models]}}}
+  use: {app: {run: {command: [../venv/bin/python, -u, app.py], mounts: [../models]}}}
 phases: [{phase: run, for: 1s}]
 ";
     let script = "import os, sys, time
@@ -325,7 +327,7 @@ fn init_lets_the_stop_signal_terminate_a_program_without_a_handler() {
   box: {image: example/box, command: [sleep, infinity], init: true}
 ";
     let scenario = "scenario: init
-system: {compose: docker-compose.yml, real: [box]}
+system: {compose: docker-compose.yml, use: {box: real}}
 phases:
   - phase: restart
     for: 4s
@@ -349,7 +351,7 @@ fn nginx_logs_to_stdout_and_stderr() {
     steps:
       - exec: {target: proxy, command: 'test $(readlink /var/log/nginx/error.log) = /dev/stderr'}
 ";
-    let Some(text) = run(&nginx_project("installed-logs", "real: [proxy]", phases), 0) else {
+    let Some(text) = run(&nginx_project("installed-logs", "use: {proxy: real}", phases), 0) else {
         return;
     };
     assert!(text.contains("\"GET / HTTP/1.1\" 200"), "{text}");

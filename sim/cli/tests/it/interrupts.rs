@@ -18,7 +18,7 @@ const COMPOSE: &str = "services: {a: {image: acme/a}}";
 const SCENARIO: &str = "scenario: s
 system:
   compose: compose.yaml
-  programs: {a: {run: [sh, -c, 'echo started; sleep 1; exec sh -c \"while :; do sleep 0.01; done\" MARK']}}
+  use: {a: {run: [sh, -c, 'echo started; sleep 1; exec sh -c \"while :; do sleep 0.01; done\" MARK']}}
 phases: [{phase: all, for: DURATION}]
 ";
 

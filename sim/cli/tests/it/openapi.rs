@@ -9,8 +9,10 @@ use crate::common::{err, had_real_programs, out, squall};
 #[test]
 fn duplicate_on_retry_and_acknowledgement_before_commit_are_found_without_a_scenario() {
     let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/openapi");
-    let output =
-        squall(&project, &["run", ".", "--real", "api", "--real", "redis", "--format", "json"]);
+    let output = squall(
+        &project,
+        &["run", ".", "--use", "api=real", "--use", "redis=real", "--format", "json"],
+    );
     if !had_real_programs(&output) {
         return;
     }

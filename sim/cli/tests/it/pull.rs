@@ -313,7 +313,7 @@ fn engine_pulls_only_what_the_policies_allow() {
     let services = "services:
   a: {image: 'team/a', pull_policy: never}
   b: {image: 'localhost/b'}
-  c: {image: 'nginx:1.27'}
+  c: {image: 'nginx:1.27', x-squall: {use: emulator}}
   d: {image: 'team/d:1', pull_policy: daily}
   e: {image: 'team/e:1'}
 ";
@@ -338,7 +338,7 @@ fn engine_pulls_only_what_the_policies_allow() {
 fn systems_in_this_repository_are_not_pulled() {
     let Some(project) = Project::new("repository") else { return };
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    // Unlike the tutorial's, the images of this system have no `pull_policy`.
+    // Unlike the tutorial, this system selects no substitutes.
     let file = root.join("examples/sentinel/docker-compose.yml");
     // The unknown target ends the command after the images are looked up.
     let phases = "phases: [{phase: a, for: 1s, steps: [kill: absent]}]";
@@ -352,6 +352,7 @@ fn systems_in_this_repository_are_not_pulled() {
     }
     project.write("s.yaml", &SCENARIO.replace("compose.yml", "docker-compose.yml"));
     assert_eq!(pulls(&project, "run s.yaml"), "");
+    assert_has(&pulls(&project, "run s.yaml --use web=real"), &["nginx:1.27"]);
 }
 
 #[test]

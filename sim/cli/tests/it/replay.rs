@@ -42,7 +42,7 @@ fn run(directory: &Path, line: &str, status: i32) -> String {
 
 fn squall(directory: &Path, line: &str) -> std::process::Command {
     let mut command = command(directory, &line.split(' ').collect::<Vec<_>>());
-    command.env("SQUALL_IMAGES", directory.join(".store"));
+    command.env("SQUALL_IMAGES", concat!(env!("CARGO_TARGET_TMPDIR"), "/replay-images"));
     command
 }
 
@@ -222,7 +222,7 @@ fn sweep_detects_a_nondeterministic_program() {
     fs::set_permissions(directory.join("random"), fs::Permissions::from_mode(0o755)).unwrap();
     let compose = "services: {web: {image: nginx, ports: ['8080:80']}, job: {image: acme/job}}";
     fs::write(directory.join("compose.yaml"), compose).unwrap();
-    let scenario = SCENARIO.replace(".yaml}", ".yaml, programs: {job: {run: [./random]}}}");
+    let scenario = SCENARIO.replace(".yaml}", ".yaml, use: {job: {run: [./random]}}}");
     fs::write(directory.join("s.yaml"), scenario).unwrap();
     let output = squall(&directory, "run s.yaml --format json").output().unwrap();
     if !had_real_programs(&output) {

@@ -20,7 +20,7 @@ const COMPOSE: &str = "services:
 const SCENARIO: &str = "scenario: web
 system:
   compose: docker-compose.yml
-  programs: {box: {run: [sh, -c, 'echo kept > /tmp/note; exec sleep 1000']}}
+  use: {box: {run: [sh, -c, 'echo kept > /tmp/note; exec sleep 1000']}}
 clients:
   - {name: load, get: 'http://localhost:8080/', rate: 10/s, timeout: 5s}
 phases:

@@ -13,7 +13,7 @@ use crate::common::{command, directory, err, had_real_programs, squall};
 const SCENARIO: &str = "scenario: x
 system:
   compose: compose.yaml
-  programs: {a: {run: [sh, idle.sh]}}
+  use: {a: {run: [sh, idle.sh]}}
 phases:
   - phase: all
     workload: {service: a, command: [sh, /project/workload.sh], within: 100h}

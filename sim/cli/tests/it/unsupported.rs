@@ -44,9 +44,9 @@ fn run(project: &Path, line: &str, status: i32) -> String {
 
 #[test]
 fn failed_check_is_inconclusive_after_unsupported_behaviour() {
-    let project = project("unsupported", ACCEL, "", "emulate: [web]", CLIENT);
+    let project = project("unsupported", ACCEL, "", "use: {web: emulator}", CLIENT);
     let reason = "unsupported-web-1: the nginx emulator does not support the response header X-Accel-Redirect; \
-        set `real: [nginx]` under `system`";
+        set `use: {nginx: real}` under `system`";
     let text = run(&project, "run x.yaml --quiet --junit run.xml", 2);
     assert_eq!(text, format!("inconclusive: x: {reason}"));
     assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
@@ -61,19 +61,21 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
 fn unsupported_behaviour_is_inconclusive_in_every_command_until_the_real_program_is_selected() {
     let project = project("unsupported-real", ACCEL, "", "", CLIENT);
     if !has_program("nginx")
-        || !had_real_programs(&squall(&project, &["run", "x.yaml", "--real", "web"]))
+        || !had_real_programs(&squall(&project, &["run", "x.yaml", "--use", "web=real"]))
     {
         return;
     }
     for command in [
         "run x.yaml",
+        "run compose.yaml",
         "sweep x.yaml --seeds 1 --output sweep.jsonl",
         "replay sweep.jsonl --seed 1",
-        "shrink x.yaml",
     ] {
-        run(&project, command, 2);
+        let text = run(&project, command, 2);
+        assert!(text.contains("X-Accel-Redirect"), "{command}: {text}");
     }
-    run(&project, "sweep x.yaml --real web --seeds 1 --output sweep.jsonl", 0);
+    run(&project, "shrink x.yaml", 2);
+    run(&project, "sweep x.yaml --use web=real --seeds 1 --output sweep.jsonl", 0);
     assert!(run(&project, "replay sweep.jsonl --seed 1", 0).contains("reproduced: passed"));
 }
 
@@ -94,17 +96,22 @@ fn each_emulator_reports_unsupported_requests() {
     });
     let phases = format!("phases: [{{phase: run, for: 6s, steps: [{}]}}]", steps.join(", "));
     let nginx = "events {} http { server { root /; } }";
-    let project =
-        project("unsupported-each", nginx, services, "emulate: [web, db, etcd, proxy]", &phases);
+    let project = project(
+        "unsupported-each",
+        nginx,
+        services,
+        "use: {web: emulator, db: emulator, etcd: emulator, proxy: emulator}",
+        &phases,
+    );
     let haproxy = "listen stats\n  mode http\n  bind :80\n  stats uri /stats\n";
     fs::write(project.join("haproxy.cfg"), haproxy).unwrap();
     let text = run(&project, "run x.yaml", 2);
     for expected in [
-        "cannot parse this statement at or near \"INCREMENT\"; set `real: [postgres]`",
-        "/v3/auth/enable; set `real: [etcd]`",
-        "statistics as JSON; set `real: [haproxy]`",
-        "If-Match for static files; set `real: [nginx]`",
-        "option -6; set `real: [web]`",
+        "cannot parse this statement at or near \"INCREMENT\"; set `use: {postgres: real}`",
+        "/v3/auth/enable; set `use: {etcd: real}`",
+        "statistics as JSON; set `use: {haproxy: real}`",
+        "If-Match for static files; set `use: {nginx: real}`",
+        "option -6; set `use: {SERVICE: real}`",
     ] {
         assert!(text.contains(expected), "{expected}: {text}");
     }

@@ -33,8 +33,8 @@ fn workload_runs_against_the_stub_only_if_it_is_selected() {
     let services = format!("web: {{image: example/web, command: no-such-server}}, {IDLE}");
     let project = project("stub", &services, None);
     let args = ["run", ".", "--test", "tests: true"];
-    check(&project, &args, 254, "`stub: [SERVICE]`");
-    check(&project, &[&args[..], &["--default-program", "stub"]].concat(), 0, "");
+    check(&project, &args, 254, "`use: {SERVICE: stub}`");
+    check(&project, &[&args[..], &["--use", "*=stub"]].concat(), 0, "");
     check(&project, &["validate", "."], 0, "a Compose file");
 }
 
@@ -51,13 +51,7 @@ fn test_service_without_an_image_runs_or_is_inconclusive() {
     check(&compact, &["run", "."], 1, "no-unexpected-exit");
     let other = project("other", &services("no-such-runner"), None);
     check(&other, &["run", "."], 2, "the stub replaced tests");
-    check(&other, &["run", ".", "--default-program", "stub"], 0, "");
-}
-
-#[test]
-fn predicted_startup_failure_of_an_absent_image_is_inconclusive() {
-    let project = project("lint", "web: {image: nginx, user: '101', ports: ['80:80']}", None);
-    check(&project, &["run", "."], 2, "nginx cannot write to /var/cache/nginx");
+    check(&other, &["run", ".", "--use", "*=stub"], 0, "");
 }
 
 #[test]
@@ -95,7 +89,7 @@ properties: [{{finally: zero, service: tests, command: cat /tmp/n, stdout: '0'}}
         top_level,
     ] {
         let project = project("shrink", IDLE, None);
-        let head = "scenario: x\nsystem: {compose: compose.yaml, real: [tests]}\n";
+        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
         if check(&project, &["shrink", "x.yaml", "--max-runs", "8"], 1, "fails in the same way") {
             let shrunk = fs::read_to_string(project.join("x-shrunk.yaml")).unwrap();

@@ -21,7 +21,7 @@ impl Run {
     /// Runs a scenario in which `tests` is a guest. Returns `None` if this machine cannot run guests.
     fn new(name: &str, services: &str, scenario: &str, files: &[(&str, &str)]) -> Option<Self> {
         let project = directory(&format!("workload-{name}"));
-        let head = "scenario: x\nsystem: {compose: compose.yaml, real: [tests]}\n";
+        let head = "scenario: x\nsystem: {compose: compose.yaml, use: {tests: real}}\n";
         fs::write(project.join("compose.yaml"), format!("services:\n{services}")).unwrap();
         fs::write(project.join("x.yaml"), format!("{head}{scenario}")).unwrap();
         for (name, text) in files {

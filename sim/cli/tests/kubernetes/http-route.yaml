@@ -2,6 +2,7 @@ scenario: http-route
 system:
   kubernetes: [http-route.k8s.yaml]
   forward: {80: svc/ingress-nginx-controller:80, 9000: svc/ingress-nginx-controller:9000}
+  use: {"*": emulator}
 clients:
   - {name: split, get: 'http://localhost/split', rate: 20/s, backend: $.by}
   - name: rules

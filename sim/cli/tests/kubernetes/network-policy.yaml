@@ -1,5 +1,5 @@
 scenario: network-policy
-system: {kubernetes: [network-policy.k8s.yaml], forward: {8081: svc/web:81}}
+system: {kubernetes: [network-policy.k8s.yaml], forward: {8081: svc/web:81}, use: {"*": emulator}}
 clients:
   - {name: node-port, get: 'http://localhost:30080/', rate: 1/s, timeout: 1s}
   - {name: forwarded, get: 'http://localhost:8081/', rate: 1/s, timeout: 1s}

@@ -1,5 +1,5 @@
 scenario: processes
-system: {kubernetes: [processes.k8s.yaml], real: [shared]}
+system: {kubernetes: [processes.k8s.yaml], use: {"*": emulator, shared: real}}
 phases: [{phase: run, for: 5s, steps: [delete_pod: shared]}]
 variants:
-  reloader: {system: {kubernetes: [processes.k8s.yaml, processes-reloader.k8s.yaml], real: [shared, reloader]}}
+  reloader: {system: {kubernetes: [processes.k8s.yaml, processes-reloader.k8s.yaml], use: {shared: real, reloader: real}}}

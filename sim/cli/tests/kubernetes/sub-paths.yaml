@@ -8,4 +8,4 @@ phases:
       - exec: {name: separate directories, target: box, command: cp /two/first /two/third, status: 1}
       - {at: 9s, exec: {name: survives a restart, target: box, command: cp /again/second /one/fourth}}
 variants:
-  guests: {system: {real: [prepare, main]}}
+  guests: {system: {use: {prepare: real, main: real}}}

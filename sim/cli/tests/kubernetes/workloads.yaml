@@ -1,5 +1,5 @@
 scenario: workloads
-system: {kubernetes: [workloads.k8s.yaml], cluster: {nodes: 4}}
+system: {kubernetes: [workloads.k8s.yaml], cluster: {nodes: 4}, use: {"*": emulator}}
 phases:
   - {phase: start, for: 1s}
   - {phase: drain, for: 10s, steps: [drain: agent-0]}

@@ -3,8 +3,10 @@ description: Three MongoDB servers form a replica set and replicate a write. Nee
 
 system:
   compose: docker-compose.yml
-  real: [a, b, c]
-  programs:
+  use:
+    a: real
+    b: real
+    c: real
     client: {run: [sleep, infinity]}
 
 workload: {service: client, command: [python3, -u, client.py], within: 30s}

@@ -25,7 +25,7 @@ for language in ${*:-c rust python go java}; do
 scenario: $language
 system:
   compose: docker-compose.yml
-  programs: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
+  use: {one: {run: [sh, -c, 'sleep 1; $command && exec sleep 1000']}}
 phases: [{phase: all, for: 5s}]
 END
     "$squall" sweep race.yaml --seeds 0..40 --until-failure --shrink >sweep.txt 2>&1 || true

@@ -5,8 +5,9 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs:
+  use:
     counter: {run: [python3, -u, counter.py]}
+    "*": emulator
 
 network: {latency: 200us, loss: 1%}
 clients:

@@ -7,7 +7,7 @@ use std::path::Path;
 use squall_host::{Files, ProcessSpec};
 
 use crate::images::file_name;
-use crate::{PlanningContext, REAL};
+use crate::{PlanningContext, RUN};
 
 /// Shell keywords that are followed by a command.
 const PREFIXES: &[&str] =
@@ -32,7 +32,7 @@ pub fn are_programs_available(
     is_mounted: impl Fn(&str) -> bool,
     context: &PlanningContext<'_>,
 ) -> bool {
-    let Some(loader) = (context.load)(REAL) else {
+    let Some(loader) = (context.load)(RUN) else {
         return false;
     };
     programs(command).into_iter().all(|name| {

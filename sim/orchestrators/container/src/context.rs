@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use squall_host::Origin;
 use squall_host::launch::{ProgramLoader, SourceFile};
-use squall_host::{Diagnostic, Origin};
 
 use crate::ContainerImplementation;
 use crate::images::ImageSource;
-use crate::resolve::ContainerSpec;
 
 /// Planning inputs that do not come from Compose files or manifests.
 pub struct PlanningContext<'a> {
-    /// Program overrides, keyed by service name, image (with or without tag), or a pattern ending
-    /// in `*`. They take precedence over the table of well-known images.
+    /// The entries of `use`, keyed by service name, image (with or without tag), emulator name, or
+    /// a pattern ending in `*`.
     pub programs: &'a BTreeMap<String, ChosenProgram>,
     /// The program for images that have no other implementation. If `None`, such images are an
     /// error.
@@ -26,14 +25,9 @@ pub struct PlanningContext<'a> {
     pub images: Option<&'a ImageSource<'a>>,
     /// The limits on the stub as the default program.
     pub stubs: StubPolicy<'a>,
-    /// Finds a scenario step that a container's emulator does not support.
-    pub unsupported_step: Option<&'a FindStep<'a>>,
     /// Whether the system runs on Docker or Kubernetes, where every image runs unmodified.
     pub is_real_platform: bool,
 }
-
-/// Describes the first step that targets a container and that the named emulator does not support.
-pub type FindStep<'a> = dyn Fn(&ContainerSpec<'_>, &str) -> Option<Diagnostic> + 'a;
 
 /// Keeps the stub from deciding a verdict that depends on the user's own code. It responds to every
 /// request and never exits, so a test must neither run against it nor be replaced by it. A stub
@@ -42,8 +36,6 @@ pub type FindStep<'a> = dyn Fn(&ContainerSpec<'_>, &str) -> Option<Diagnostic> +
 pub struct StubPolicy<'a> {
     /// Whether the scenario has tests.
     pub is_forbidden: bool,
-    /// Whether the scenario runs a command in a container, which could read a database's schema.
-    pub has_exec_steps: bool,
     /// A directory that holds tests. The stub is forbidden if any container has it.
     pub test_directory: Option<&'a str>,
     /// The containers that may be tests. They run in the shell emulator if it supports their
@@ -51,7 +43,7 @@ pub struct StubPolicy<'a> {
     pub possible_tests: &'a [String],
 }
 
-/// A program selected by a scenario.
+/// An implementation that a scenario, the command line or a Compose file selects.
 #[derive(Clone, Debug, Default)]
 pub struct ChosenProgram {
     pub name: String,

@@ -46,8 +46,6 @@ pub struct DockerfileImage {
     pub stop_signal: Option<String>,
     /// Directories that persist after the container is removed.
     pub volumes: Vec<String>,
-    /// The text of all `RUN` instructions, searched for installed packages.
-    pub installed: String,
     /// Whether the image has files that planning cannot inspect, because they come from a `RUN` or
     /// another build stage.
     pub has_unseen_files: bool,
@@ -63,8 +61,6 @@ pub struct CopySource {
     pub text: Option<String>,
     /// Whether archives are extracted, as with `ADD`.
     pub unpacks: bool,
-    /// Whether `--chmod` overrides the source's permissions.
-    pub has_mode: bool,
     pub origin: Origin,
 }
 
@@ -180,12 +176,7 @@ impl Reader<'_> {
             }
             "USER" => image.user = Some(located(replace(rest, &scope), origin)),
             "STOPSIGNAL" => image.stop_signal = Some(replace(rest, &scope)),
-            "RUN" => {
-                image.has_unseen_files = true;
-                let documents = instruction.documents.iter().map(|document| &*document.text);
-                let all = std::iter::once(rest).chain(documents);
-                image.installed.extend(all.flat_map(|text| [text, "\n"]));
-            }
+            "RUN" => image.has_unseen_files = true,
             "VOLUME" => {
                 let text = replace(rest, &scope);
                 let words = || text.split_whitespace().map(str::to_owned).collect();
@@ -347,7 +338,6 @@ fn copy(
             target: target.clone(),
             text,
             unpacks: word == "ADD",
-            has_mode: options.iter().any(|option| option.starts_with("chmod=")),
             origin: origin.clone(),
         });
     }

@@ -36,14 +36,16 @@ pub const SHELL_PROGRAM: &str = "shell";
 /// The stub program, which infers its behaviour from the surrounding configuration.
 pub const STUB: &str = "stub";
 
-/// The program that runs the real executable, from the image or from the local machine.
-pub const REAL: &str = "run";
+/// The program that runs a guest. As a value in `use`, it selects an installed program.
+pub const RUN: &str = "run";
 
-/// The value in a scenario's `programs:` that selects the image's emulator.
+/// The value in `use` that selects the image, or else the installed program.
+pub const REAL: &str = "real";
+
+/// The value in `use` that selects the image's emulator.
 pub const EMULATOR: &str = "emulator";
 
-/// The program name for a container that is not run because it is not on any request path. Its
-/// ports refuse connections.
+/// The program name for a container that is not run. Its ports refuse connections.
 pub const SKIPPED: &str = "skipped";
 
 const WRAPPERS: &[&str] = &[
@@ -57,7 +59,8 @@ const WRAPPERS: &[&str] = &[
 ];
 
 /// The help line for an unknown program name.
-pub const NO_PROGRAM: &str = "run `squall-service list` to see the available programs, and correct `programs:` in the scenario file";
+pub const NO_PROGRAM: &str =
+    "set `use` to `real`, `emulator`, or a program from `squall-service list`";
 
 /// The binary that contains all built-in programs. Its first argument selects one.
 const SERVICE_BINARY: &str = "squall-service";
@@ -115,13 +118,6 @@ fn strings(words: &[&str]) -> Vec<String> {
 /// Returns true if `word` is a wrapper that only executes the following arguments.
 pub(crate) fn is_wrapper(word: &str) -> bool {
     WRAPPERS.contains(&file_name(word))
-}
-
-/// Returns true if the official image `image` is known to start as root or as a named user, and to
-/// execute its arguments as a command.
-pub(crate) fn executes_arguments(image: &str) -> bool {
-    let names = ["alpine", "busybox", "debian", "haproxy", "nginx", "postgres", "python", "ubuntu"];
-    names.contains(&plain(image))
 }
 
 /// Returns true if the command line invokes a shell.
@@ -220,10 +216,10 @@ pub fn render_templates(files: &mut BTreeMap<String, MountedFile>, env: &BTreeMa
     files.extend(filled);
 }
 
-/// The key in a scenario's `programs:` that matches all images without another implementation.
+/// The key in `use` that matches the containers without another entry.
 pub(crate) const ALL_OTHERS: &str = "*";
 
-/// Looks up an image in a scenario's `programs:`. An exact name, with or without tag, takes
+/// Looks up an image in `use`. An exact name, with or without tag, takes
 /// precedence over patterns ending in `*`. The longest pattern wins.
 pub(crate) fn selected_program<'p>(
     programs: &'p BTreeMap<String, ChosenProgram>,

@@ -20,8 +20,7 @@
 //! # Simplified
 //!
 //! - Images are pulled before the run. In the simulation, pulls never fail and take no time.
-//! - Without an image, common startup failures are only predicted, and connections between
-//!   containers are inferred from the host names that they mention.
+//! - A substitute does not reproduce the startup failures of an image, such as a missing `curl`.
 //! - Memory limits apply only to real programs.
 
 mod boundary;
@@ -34,7 +33,6 @@ mod files;
 pub mod images;
 mod interpolate;
 pub mod limits;
-mod lints;
 pub mod machine;
 mod model;
 pub mod notes;
@@ -44,11 +42,11 @@ pub mod scripts;
 pub mod values;
 
 pub use boundary::{ProjectBoundary, expand_home};
-pub use context::{ChosenProgram, FindStep, PlanningContext, StubPolicy};
+pub use context::{ChosenProgram, PlanningContext, StubPolicy};
 pub use files::{BaseDirectory, FileSource};
 pub use images::{
-    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, PullPolicy, REAL, SKIPPED,
-    STUB, WantedImage,
+    ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, PullPolicy, REAL, RUN,
+    SKIPPED, STUB, WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
 pub use machine::Machine;

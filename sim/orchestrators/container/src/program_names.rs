@@ -1,4 +1,4 @@
-//! Detects names in a scenario's `programs:` that match nothing in the system. A typo would
+//! Detects names in a scenario's `use` that match nothing in the system. A typo would
 //! otherwise silently leave the container with another implementation.
 
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn misspelled_service_name_in_programs_suggests_nearest_name() {
+    fn misspelled_service_name_in_use_suggests_nearest_name() {
         let reported = |name: &str, origin: Option<Origin>| -> Vec<String> {
             let program = ChosenProgram { origin, ..ChosenProgram::from("stub") };
             let programs = BTreeMap::from([(name.to_owned(), program)]);

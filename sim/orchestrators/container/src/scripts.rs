@@ -7,8 +7,6 @@
 mod partly;
 mod pieces;
 
-use crate::images::file_name;
-use crate::images::shell::COMMAND_PREFIXES;
 use crate::values::split_plain_args;
 pub use partly::partly;
 use pieces::{Piece, pieces};
@@ -18,42 +16,6 @@ const DEPTH_MAX: usize = 4;
 
 /// Maximum total size of the scripts that are inlined into one command.
 const INLINED_MAX_BYTES: usize = 1 << 20;
-
-/// Shell builtins and keywords that are not also executables.
-const BUILTINS: &str = "break case cd continue done esac eval exit export fi for local read return \
-    set shift source trap ulimit umask unset wait";
-
-/// A script file in a container.
-#[derive(Clone)]
-pub struct ScriptFile {
-    pub text: String,
-    pub is_executable: bool,
-}
-
-/// Returns the names of the executables that a command line appears to run.
-pub(crate) fn external_commands(command: &[String]) -> Vec<&str> {
-    let line = match command {
-        [shell, flags, line, ..] if is_shell(shell) && flags.ends_with('c') => line.as_str(),
-        _ => "",
-    };
-    let lines = line.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let is_prefix = |word: &&str| COMMAND_PREFIXES.contains(word) || word.contains('=');
-    let words = lines.flat_map(|line| line.split([';', '|', '&', '(']));
-    let words = words.filter_map(|part| part.split_whitespace().find(|word| !is_prefix(word)));
-    let is_name = |name: &&str| {
-        name.starts_with(|c: char| c.is_ascii_lowercase())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
-            && !BUILTINS.split(' ').any(|builtin| builtin == *name)
-    };
-    command
-        .first()
-        .map(String::as_str)
-        .into_iter()
-        .chain(words)
-        .map(file_name)
-        .filter(is_name)
-        .collect()
-}
 
 /// Returns `command` with shell script files inlined, or `None` if it calls none. `text` reads a
 /// file in the container.

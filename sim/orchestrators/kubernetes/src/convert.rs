@@ -122,7 +122,7 @@ pub fn plan(
     Ok(plan)
 }
 
-/// Reports `programs:` keys that match no workload, container or image.
+/// Reports `use` keys that match no workload, container or image.
 fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagnostic> {
     let templates = plan
         .workloads
@@ -132,7 +132,7 @@ fn unknown_programs(plan: &KubePlan, around: &PlanningContext<'_>) -> Vec<Diagno
         templates.flat_map(|template| template.init.iter().chain(&template.containers)).collect();
     let names = plan.workloads.iter().map(|of| of.name.as_str());
     let names: Vec<&str> = names.chain(containers.iter().map(|of| of.name.as_str())).collect();
-    // `real: [patroni]` refers to containers by the name of their emulator.
+    // `patroni: real` refers to containers by the name of their emulator.
     let emulators = containers.iter().filter(|of| of.implementation.is_real());
     let emulators = emulators.filter_map(|of| of.emulator);
     let images = containers.iter().map(|of| of.image.as_str());

@@ -23,7 +23,7 @@ pub fn programs<N: Into<String>, L: Into<ProgramLoader>>(
     let programs = programs.into_iter().map(|(name, load)| (name.into(), load.into()));
     let real = ProgramLoader::from(squall_guest::load);
     let mut registry =
-        ProgramRegistry::new(programs.chain([(squall_container::REAL.to_owned(), real)]), knows);
+        ProgramRegistry::new(programs.chain([(squall_container::RUN.to_owned(), real)]), knows);
     registry.confined_guest_loader = Some(|source| {
         let cache = squall_guest::MountCache::new(source.view().clone());
         let load = move |spec: &ProcessSpec| {

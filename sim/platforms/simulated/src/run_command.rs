@@ -54,7 +54,7 @@ pub(super) async fn in_emulated_shell(
     Err(CommandError::CannotStart(format!(
         "cannot run `{program}`: the container is emulated, and the emulated shell does not support \
          this command; build or pull the container's image, or run locally installed programs with \
-         `programs: {{SERVICE: {{run: [sleep, infinity]}}}}` under `system`"
+         `use: {{SERVICE: {{run: [sleep, infinity]}}}}` under `system`"
     )))
 }
 
@@ -97,7 +97,7 @@ pub(super) async fn check(
 pub(super) fn report_unobserved(host: &Host, spec: &ProcessSpec, what: &str) {
     host.out.report_unsupported(&format!(
         "{what} has no effect in an emulated container: install its program or provide its image, \
-         and set `real: [{}]` under `system`",
+         and set `use: {{{}: real}}` under `system`",
         spec.topology.name
     ));
 }

@@ -149,12 +149,7 @@ impl Journal {
                 *quiet_until = at.saturating_add(duration).max(*quiet_until);
             }
             Ok(Message::OomKill) => self.record_event(at, host, Event::OomKilled),
-            Ok(Message::Unsupported(mut what)) => {
-                // A program does not know the name of its service.
-                if what.contains("[NAME]") {
-                    let service = self.workloads().0.remove(host).unwrap_or_else(|| host.into());
-                    what = what.replace("[NAME]", &format!("[{service}]"));
-                }
+            Ok(Message::Unsupported(what)) => {
                 push_distinct(&mut self.0.lock().unsupported, format!("{host}: {what}"));
             }
             Ok(Message::Nondeterminism(what)) => {

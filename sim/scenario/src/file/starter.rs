@@ -8,8 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_compose::{self as compose, ComposeOptions, ComposeProject, ComposeService};
-use squall_container::images::ImageKind;
+use squall_compose::{self as compose, ComposeOptions, ComposeProject};
 use squall_host::Diagnostics;
 use squall_yaml::{YamlValue, nearest};
 
@@ -17,7 +16,6 @@ use super::{
     ExecStep, ExploreBudget, FIRST_KEY, PhaseLength, Scenario, ScenarioPhase, ScenarioStep,
     StepAction, WORKLOAD_TIMEOUT, is_scenario,
 };
-use crate::servers::may_be_http;
 use crate::units::Time;
 
 impl Scenario {
@@ -110,21 +108,7 @@ pub(super) fn last_component(path: &Path) -> String {
 }
 
 fn compose_scenario(path: &Path, project: &ComposeProject) -> String {
-    let mut system = format!("  compose: {}\n", quote(&last_component(path)));
-    // Auxiliary tools are skipped, unless only they can receive requests.
-    let mut servers = project.services.iter().filter(|service| may_serve_http(service));
-    if servers.clone().all(|service| service.image_kind() == Some(ImageKind::Tool))
-        && let Some(tool) = servers.next()
-    {
-        system += &format!("  real: [{}]\n", quote(&tool.name));
-    }
-    scenario(&project.name, &system)
-}
-
-fn may_serve_http(service: &ComposeService) -> bool {
-    let mut ports = service.ports.iter().map(|port| &port.value);
-    ports.any(|port| !port.udp && may_be_http(port.target))
-        || (service.host_network && service.image_kind() != Some(ImageKind::Tool))
+    scenario(&project.name, &format!("  compose: {}\n", quote(&last_component(path))))
 }
 
 fn scenario(name: &str, system: &str) -> String {
@@ -164,17 +148,6 @@ mod tests {
             assert!(scenario.is_generated() && scenario.clients.is_empty(), "{name}");
             assert!(scenario.phases.len() == 1 && scenario.phases[0].steps.is_empty(), "{name}");
         }
-    }
-
-    #[test]
-    fn admin_ui_runs_only_if_no_other_service_publishes_a_port() {
-        let runs_admin = |other: &str| {
-            let text =
-                format!("services: {{admin: {{image: adminer, ports: ['81:80']}}, {other}}}");
-            open("compose.yml", &text).unwrap().system.programs.contains_key("admin")
-        };
-        assert!(!runs_admin("api: {image: shop, ports: ['82:80']}"));
-        assert!(runs_admin("db: {image: postgres, ports: ['5432:5432']}"));
     }
 
     #[test]

@@ -6,7 +6,6 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_container::limits::REPLICAS_MAX;
-use squall_container::{EMULATOR, REAL, STUB};
 use squall_yaml::{FileProblems, MergedFields, YamlNode};
 
 use super::Located;
@@ -75,20 +74,12 @@ pub(super) struct SystemOptions {
     environment: BTreeMap<String, String>,
     /// Compose profiles to enable. Compose only. Default: none.
     profiles: Option<RawNames>,
-    /// The program that implements an image or service: `{IMAGE or SERVICE: PROGRAM}`, or with
-    /// settings `{IMAGE: {PROGRAM: {KEY: VALUE}}}`. The key `*` matches all images that have no
-    /// other implementation. Default: chosen from the image name.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    /// The implementation of a service or image: `{NAME: IMPLEMENTATION}`, which is `real`,
+    /// `emulator`, `stub`, `skipped` or a program, or with settings `{NAME: {PROGRAM: {KEY:
+    /// VALUE}}}`. The key `*` matches the other containers. Default: the image if it is available,
+    /// and otherwise a substitute.
+    #[serde(rename = "use", skip_serializing_if = "BTreeMap::is_empty")]
     programs: BTreeMap<String, ScenarioProgram>,
-    /// Images or services that run unmodified, from their image if it is available:
-    /// `[nginx, postgres]`. Default: none.
-    real: Option<RawNames>,
-    /// Images or services that use Squall's built-in emulator, even if their image is available
-    /// locally. Default: none.
-    emulate: Option<RawNames>,
-    /// Images or services that are replaced by the `stub` program, even if their image is available
-    /// locally. Default: none.
-    stub: Option<RawNames>,
     /// `docker save` archives or OCI image layouts to search before the local container engine.
     /// Paths are relative to the scenario file. Default: none.
     images: Option<RawNames>,
@@ -138,29 +129,12 @@ pub(super) fn read(
     });
     let startup = more.startup.into_iter();
     let startup = startup.map(|(name, time)| (name, Located { line: time.line, value: time.0 }));
-    let mut programs = more.programs;
-    for (key, names, program) in
-        [("real", more.real, REAL), ("emulate", more.emulate, EMULATOR), ("stub", more.stub, STUB)]
-    {
-        for name in all(names) {
-            let chosen = ScenarioProgram::named(name.line, program);
-            if let Some(other) = programs.insert(name.value.clone(), chosen) {
-                let message = format!(
-                    "`{name}` is listed in `{key}`, but `programs` also assigns it the program `{program}`",
-                    name = name.value,
-                    program = other.name.value
-                );
-                let help = format!("`{key}: [{}]` is enough: remove the other entry", name.value);
-                problems.add_with_help(name.line, message, help);
-            }
-        }
-    }
     Some(SystemSpec {
         manifests,
         over: more.over,
         environment: more.environment,
         profiles: more.profiles.map(RawNames::texts).unwrap_or_default(),
-        programs,
+        programs: more.programs,
         images: all(more.images),
         start: more.start,
         startup_timeout: more.startup_timeout.map_or(DEFAULT_STARTUP_TIMEOUT, |time| time.0),
@@ -182,10 +156,6 @@ pub(super) fn to_raw(system: &SystemSpec) -> RawSystem {
             environment: system.environment.clone(),
             profiles: NonEmptyList::new(located(&system.profiles)),
             programs: system.programs.clone(),
-            // These three are already included in `programs`.
-            real: None,
-            emulate: None,
-            stub: None,
             images: NonEmptyList::new(system.images.clone()),
             start: system.start,
             startup: startup.collect(),

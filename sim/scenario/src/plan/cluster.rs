@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use squall_compose::{self as compose, ComposeProject, plan};
 use squall_container::limits::CONTAINERS_MAX;
-use squall_container::resolve::ContainerSpec;
-use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext, StubPolicy};
+use squall_container::{ChosenProgram, EMULATOR, FileSource, PlanningContext, REAL, StubPolicy};
 use squall_host::launch::SourceFile;
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_kubernetes as kubernetes;
@@ -51,12 +50,13 @@ pub(super) fn plan(
         scenario.system.programs.iter().filter(|_| !programs.is_for_real_platform())
     {
         let name = &program.name;
-        if name.value != EMULATOR && programs.load(name).is_none() {
+        let known = [&[REAL, EMULATOR], &programs.names()[..]].concat();
+        if !known.contains(&name.as_str()) {
             all_known = false;
             problems.add_with_help(
                 name.line,
-                format!("no program `{}`", name.value),
-                squall_yaml::suggestion(name, &programs.names()),
+                format!("no implementation `{}`", name.value),
+                squall_yaml::suggestion(name, &known),
             );
         }
         let settings = program.settings.as_ref().map(|settings| SourceFile {
@@ -86,10 +86,7 @@ pub(super) fn plan(
     let cluster = programs.with_context(&assigned, &archives, |around| {
         // Skip planning if a program is unknown, because it would repeat that error.
         let stubs = if around.is_real_platform { around.stubs } else { stubs::policy(scenario) };
-        let find_step = |container: &ContainerSpec<'_>, emulator: &str| {
-            super::real_targets::unsupported_step(scenario, programs, container, emulator)
-        };
-        let around = PlanningContext { stubs, unsupported_step: Some(&find_step), ..*around };
+        let around = PlanningContext { stubs, ..*around };
         let around = all_known.then_some(&around);
         match (manifest, &scenario.system.manifests) {
             (ManifestSource::Read(project), _) => plan_compose(project.clone(), scenario, around),

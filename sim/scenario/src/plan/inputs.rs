@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_container::REAL;
+use squall_container::RUN;
 use squall_host::launch::ProgramLoader;
 use squall_host::{Mutex, ProcessSpec};
 use squall_view::ProjectView;
@@ -50,7 +50,7 @@ impl InputRecorder {
                 })
             }));
         }
-        if let Some(loader) = programs.loaders.get_mut(REAL) {
+        if let Some(loader) = programs.loaders.get_mut(RUN) {
             let (recorder, inner) = (recorder.clone(), loader.clone());
             *loader = ProgramLoader::from(move |spec: &ProcessSpec| {
                 recorder.update(|inputs| {

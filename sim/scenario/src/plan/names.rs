@@ -169,8 +169,8 @@ impl TargetLookup<'_> {
                 command = command.join(" ")
             );
             let help = format!(
-                "{reason}; `{}` is not a real container in this run: provide its image, or list it in `system.real`",
-                target.value
+                "{reason}; `{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`",
+                name = target.value
             );
             self.problems.add_with_help(target.line, message, help);
         }

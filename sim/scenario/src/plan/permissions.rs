@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use squall_container::{FileSource, ProjectBoundary, PullPolicy, REAL};
+use squall_container::{FileSource, ProjectBoundary, PullPolicy, RUN};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 
 use super::ProgramRegistry;
@@ -71,7 +71,7 @@ impl ProgramRegistry {
     pub fn confined_to(&self, source: &FileSource) -> Self {
         let mut programs = self.clone();
         if let Some(loader) = self.confined_guest_loader {
-            programs.loaders.insert(REAL.to_owned(), loader(source.clone()));
+            programs.loaders.insert(RUN.to_owned(), loader(source.clone()));
         }
         programs
     }

@@ -16,7 +16,6 @@ pub(super) fn policy(scenario: &Scenario) -> StubPolicy<'static> {
     let templates = scenario.antithesis.templates.as_ref();
     StubPolicy {
         is_forbidden: has_tests(scenario) || templates.is_some_and(|names| !names.is_empty()),
-        has_exec_steps: scenario.exec_commands().next().is_some(),
         test_directory: templates.is_none().then_some(harness::TEMPLATES),
         possible_tests: &[],
     }

@@ -137,7 +137,9 @@ impl Scenario {
         let disabled = vec![(key("disable"), node(YamlValue::Bool(true)))];
         self.override_service(&name, "healthcheck", YamlValue::Map(disabled));
         // Without the image, the command is an installed program.
-        self.system.programs.entry(name).or_insert(ScenarioProgram::named(0, REAL));
+        if service.implementation_name.is_none() {
+            self.system.programs.entry(name).or_insert(ScenarioProgram::named(0, REAL));
+        }
         Ok(true)
     }
 

@@ -20,7 +20,7 @@ description: >
 system:
   compose: docker-compose.yml
   environment: {PORT: 8080}
-  programs: {backend1: users-api, "my/image:*": users-api}
+  use: {backend1: users-api, "my/image:*": users-api}
   startup_timeout: 1m
 network: {latency: 500us, jitter: 100us}
 cpu: {poll: 20us, cores: 4}

@@ -62,7 +62,7 @@ expected: {verdict: failed}
 
 system:
   compose: docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api}
   scale: {backend: 1}
   exclude: [a, b]
 

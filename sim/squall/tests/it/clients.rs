@@ -9,6 +9,7 @@ use crate::library::hello;
 #[test]
 fn postgres_client_honours_all_url_parameters() {
     let mut test = Test::new("dialing");
+    test.use_implementation("db", "emulator");
     test.image("db", "postgres:16").env("POSTGRES_PASSWORD", "secret");
     let seen = test.workload("dialer", async |host: Host| {
         // The first host does not exist; the second does.

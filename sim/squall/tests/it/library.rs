@@ -275,6 +275,7 @@ fn program_that_no_service_uses_is_rejected() {
 fn image_runs_in_its_built_in_emulator() {
     let mut test = hello();
     let nginx = "events {}\nhttp { server { listen 80; location / { proxy_pass http://api; } } }\n";
+    test.use_implementation("proxy", "emulator");
     test.image("proxy", "nginx:1.27").file("/etc/nginx/nginx.conf", nginx).after("api");
     test.client("through", "http://proxy/").rate(5);
     test.invariant(NoFailedRequest);

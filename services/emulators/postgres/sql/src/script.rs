@@ -1,7 +1,7 @@
 //! Parses psql scripts into SQL statements and meta-commands, of which `\connect` is supported.
 //!
 //! Out of scope: other meta-commands that affect execution, and the inline rows of COPY. Scripts
-//! that need them fall back to real PostgreSQL.
+//! that need them require real PostgreSQL.
 
 use std::ops::Range;
 use std::sync::Arc;

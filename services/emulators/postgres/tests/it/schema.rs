@@ -1,4 +1,4 @@
-//! Tests which schema features are emulated, and which fall back to real PostgreSQL.
+//! Tests which schema features are emulated, and which require real PostgreSQL.
 
 use crate::support::{Server, code, load, start, start_with, value};
 
@@ -54,8 +54,7 @@ async fn drop_table_drops_only_its_own_sequences() {
     }
 }
 
-/// Errors for unsupported statements must be marked as such: Squall falls back to real PostgreSQL
-/// only if all errors in a script have that mark.
+/// Errors for unsupported statements must be marked as such, to distinguish them from invalid SQL.
 #[test]
 fn unsupported_statement_is_reported_with_its_line() {
     let path = format!("{DIRECTORY}/init.sql");

@@ -37,7 +37,7 @@ description: >
 
 system:
   compose: docker-compose.yml
-  programs: {squall/users-api: users-api}
+  use: {squall/users-api: users-api}
 
 phases:
   - phase: one

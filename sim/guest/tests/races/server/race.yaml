@@ -1,7 +1,7 @@
 scenario: race
 description: A threaded server loses an update. `--explore` injects CPU stress, which makes that more likely.
 
-system: {compose: docker-compose.yml, programs: {one: {run: [python3, count.py]}}}
+system: {compose: docker-compose.yml, use: {one: {run: [python3, count.py]}}}
 
 clients:
   - {name: writer, post: 'http://localhost:8000/', rate: 50/s, operation: {f: add, value: 1}}

@@ -50,7 +50,7 @@ pub(super) fn ports(containers: &[ContainerPlan], notes: &PlanningNotes) {
                         && (implementation.is_stub() || implementation.is_real())
                 };
                 if is_guess(container) || is_guess(other) {
-                    let help = "set each port in the scenario file: `programs: {SERVICE: {stub: {port: 8081}}}`";
+                    let help = "set each port in the scenario file: `use: {SERVICE: {stub: {port: 8081}}}`";
                     notes.warn(&port.origin, message, help);
                 } else {
                     let help = "use a different host port for each: `\"HOST:CONTAINER\"`";
@@ -219,7 +219,7 @@ pub(super) fn healthchecks(
     }
 }
 
-/// Reports `programs` keys that match no service or image. `bases` are the base images of built
+/// Reports `use` keys that match no service or image. `bases` are the base images of built
 /// services.
 pub(super) fn programs(
     project: &ComposeProject,
@@ -231,7 +231,7 @@ pub(super) fn programs(
     let services = || project.services.iter().chain(&project.inactive);
     let names: Vec<&str> = services().map(|service| service.name.as_str()).collect();
     let images = services().filter_map(|service| Some(service.image.as_ref()?.value.as_str()));
-    // `real: [patroni]` refers to a service by the name of its emulator.
+    // `patroni: real` refers to a service by the name of its emulator.
     let emulators = planned.iter().filter(|service| service.implementation.is_real());
     let emulators = emulators.filter_map(|service| service.emulator);
     let images = images.chain(bases.iter().map(String::as_str));

@@ -6,7 +6,6 @@ use std::path::Path;
 use squall_container::dockerfile::{DockerfileImage, absolute};
 use squall_container::images::{ImageKind, KnownImage};
 use squall_container::notes::PlanningNotes;
-use squall_container::scripts::ScriptFile;
 use squall_container::{BaseDirectory, ContainerImplementation, FileSource, WithOrigin};
 use squall_host::launch::MountedFile;
 use squall_host::{Origin, pattern};
@@ -300,22 +299,18 @@ pub(super) fn file(
     service: &ComposeService,
     image: &DockerfileImage,
     path: &str,
-) -> Option<ScriptFile> {
+) -> Option<String> {
     let directory = service.working_dir.as_ref().unwrap_or(&image.workdir);
     let path = &absolute(directory, path);
     let (directory, source) = (BaseDirectory::from_file(&project.file), &project.source);
-    let read = |path: &str, has_mode: bool| {
-        let text = source.read_text(path).ok()?;
-        Some(ScriptFile { text, is_executable: has_mode || source.is_executable(path) })
-    };
-    let made = |text: &String| ScriptFile { text: text.clone(), is_executable: true };
+    let read = |path: &str| source.read_text(path).ok();
     let mut mounts = service.mounts.iter().rev();
     let mounted = mounts.find_map(|mount| {
         let below = path.strip_prefix(mount.value.target.trim_end_matches('/'))?;
         match &mount.value.source {
-            MountSource::Content(text) if below.is_empty() => Some(made(text)),
+            MountSource::Content(text) if below.is_empty() => Some(text.clone()),
             MountSource::Path(own) if below.is_empty() || below.starts_with('/') => {
-                read(&format!("{}{below}", directory.resolve(own)), false)
+                read(&format!("{}{below}", directory.resolve(own)))
             }
             _ => None,
         }
@@ -324,7 +319,7 @@ pub(super) fn file(
         let context = image.context.as_ref()?;
         image.copies.iter().rev().find_map(|copy| {
             if let Some(text) = &copy.text {
-                return (copy.target_of(&copy.source) == *path).then(|| made(text));
+                return (copy.target_of(&copy.source) == *path).then(|| text.clone());
             }
             let below = path.strip_prefix(copy.target.trim_end_matches('/'))?;
             let below = below.trim_start_matches('/');
@@ -337,7 +332,7 @@ pub(super) fn file(
                     (false, name) if Path::new(&own).ends_with(name) => own,
                     _ => return None,
                 };
-                read(&inside, copy.has_mode || image.installed.contains("chmod"))
+                read(&inside)
             })
         })
     };

@@ -1,16 +1,14 @@
 //! Describes a service for [`squall_container::resolve`], and reports the result.
 
 use squall_container::dockerfile::DockerfileImage;
+use squall_container::images::ImageKind;
 use squall_container::notes::PlanningNotes;
-use squall_container::resolve::{
-    ContainerSpec, ProbeSpec, Resolution, ResolveError, ResolvedContainer,
-};
+use squall_container::resolve::{ContainerSpec, Resolution, ResolveError, ResolvedContainer};
 use squall_host::Origin;
 
-use super::local_image::effective_healthcheck;
 use super::mounts::{self, ContainerMounts};
 use super::service::{ServicePlanner, wanted_image};
-use crate::project::{ComposeService, DependencyCondition};
+use crate::project::ComposeService;
 
 /// The explicitly configured part of a container's command line, and its source location.
 pub(super) struct Command {
@@ -54,16 +52,9 @@ impl<'a> ServicePlanner<'a> {
         let aliases = service.networks.iter().flat_map(|network| &network.value.aliases);
         let container_name = service.container_name.as_ref().map(|name| &name.value);
         let host_names = [&service.name].into_iter().chain(aliases).chain(container_name);
-        let mut dependencies = project.services.iter().flat_map(|other| &other.depends_on);
-        let is_awaited = dependencies.any(|dependency| {
-            dependency.value.service == service.name
-                && dependency.value.condition == DependencyCondition::Healthy
-        });
-        let probe = effective_healthcheck(service, image).map(|check| ProbeSpec {
-            command: check.value.test,
-            origin: check.origin,
-            has_effect: is_awaited,
-        });
+        let others = project.services.iter().filter(|it| it.image_kind() != Some(ImageKind::Tool));
+        let mut dependencies = others.flat_map(|other| &other.depends_on).map(|it| &it.value);
+        let declared = service.implementation_name.as_deref();
         let files = move || {
             // Errors are reported when the service is planned.
             let notes = PlanningNotes::default();
@@ -78,25 +69,22 @@ impl<'a> ServicePlanner<'a> {
             host_names: host_names.chain(&service.hostname).cloned().collect(),
             origin: service.origin.clone(),
             chosen: self.context.programs.get(&service.name).cloned(),
+            declared: declared.filter(|_| !self.context.is_real_platform).map(Into::into),
             image: service.image.as_ref().map(|image| image.value.clone()),
             wanted: wanted_image(project, service),
             base: image.base.clone(),
-            has_unseen_files: image.has_unseen_files,
-            run_instructions: image.installed.clone(),
             command: written,
             command_origin: origin,
             uses_image_entrypoint: service.entrypoint.is_none() && image.entrypoint.is_none(),
             env: image.env.clone().into_iter().chain(service.environment.clone()).collect(),
-            user: service.user.as_ref().or(image.user.as_ref()).map(|user| user.value.clone()),
-            requires_non_root: false,
             has_read_only_root: service.read_only.is_some(),
             mount_points: service.mounts.iter().map(|mount| mount.value.target.clone()).collect(),
             copy_targets: image.copies.iter().map(|copy| copy.target_of(&copy.source)).collect(),
             file: Box::new(move |path| mounts::file(project, service, image, path)),
             files: Box::new(files),
-            probes: Vec::from_iter(probe),
             hooks: hooks.map(|it| it.with(it.value.command.clone())).collect(),
             is_job: service.is_job_among(&project.services),
+            is_dependency: dependencies.any(|it| it.required && it.service == service.name),
             is_interactive: service.is_interactive,
         }
     }

@@ -298,7 +298,7 @@ impl ServicePlanner<'_> {
             return None;
         }
         let WithOrigin { mut value, origin } = effective_healthcheck(service, image)?;
-        let text = |path: &str| Some(mounts::file(self.project, service, image, path)?.text);
+        let text = |path: &str| mounts::file(self.project, service, image, path);
         value.test = normalize_shell(&value.test);
         if let Some(script) = scripts::inline_scripts(&value.test, text) {
             value.test = script;

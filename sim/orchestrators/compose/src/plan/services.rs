@@ -8,7 +8,7 @@ use squall_container::dockerfile::DockerfileImage;
 use squall_container::notes::PlanningNotes;
 use squall_container::resolve::{self, ContainerSpec, Resolution, ResolvedContainer};
 use squall_container::{PlanningContext, endpoints, images};
-use squall_host::{Diagnostic, Diagnostics, ProgramInfo};
+use squall_host::{Diagnostic, ProgramInfo};
 
 use super::service::ServicePlanner;
 use super::{ServicePlan, check, sockets, sql_files, topology};
@@ -37,12 +37,7 @@ pub(super) fn plan_services(
     });
     let sources: Vec<ServiceSource<'_>> = sources.collect();
     let specs: Vec<_> = sources.iter().map(|one| planner.spec(one.service, &one.image)).collect();
-    let resolutions = resolve::resolve_system(&specs, context, |preferred| {
-        // An emulator's input includes the SQL files and socket paths of other services.
-        let planner = ServicePlanner { notes: &PlanningNotes::default(), ..planner };
-        let services = planner.plan_all(&sources, &specs, preferred);
-        specs.iter().map(|spec| emulator_errors(&project.name, &services, &spec.name)).collect()
-    });
+    let resolutions = resolve::resolve_system(&specs, context);
     let services = match share_image_volumes(project, &sources, &resolutions) {
         None => planner.plan_all(&sources, &specs, &resolutions),
         Some(project) => {
@@ -151,11 +146,4 @@ impl ServicePlanner<'_> {
         info.listens = info.listens.into_iter().unique_by(|(address, _)| address.port()).collect();
         info
     }
-}
-
-/// Returns the load errors of the service `name`, if it uses an emulator.
-fn emulator_errors(project: &str, services: &[ServicePlan], name: &str) -> Option<Diagnostics> {
-    let service =
-        services.iter().find(|one| one.name == name && one.implementation.is_emulator())?;
-    service.load_program(&service.replica_name(project, 1)).err()
 }

@@ -26,7 +26,7 @@ macro_rules! mappings {
     ($(
         $(#[$about:meta])*
         $name:ident $(($($must:ident: $must_type:ty),*))? {
-            $($can:ident: $can_type:ty,)*
+            $($(#[$attribute:meta])* $can:ident: $can_type:ty,)*
             $(.. $($other:ident $(: $good:ident)?)*)?
         }
     )*) => {$(
@@ -34,7 +34,7 @@ macro_rules! mappings {
         #[derive(Debug, Default, Deserialize)]
         pub(super) struct $name {
             $($(pub(super) $must: $must_type,)*)?
-            $(#[serde(default)] pub(super) $can: $can_type,)*
+            $(#[serde(default)] $(#[$attribute])* pub(super) $can: $can_type,)*
             $($(#[serde(default)] #[allow(dead_code)] $other: mappings!(@type $($good)?),)*)?
             #[serde(default, rename = "x-*")]
             _extensions: WithoutEffect,
@@ -114,6 +114,8 @@ mappings! {
         volumes: Vec<Located<VolumeEntry>>,
         volumes_from: Vec<Located<String>>,
         working_dir: Option<String>,
+        #[serde(rename = "x-squall")]
+        x_squall: Option<Extension>,
         // These keys configure the kernel, the Docker daemon or other tools.
         .. blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota cpu_rt_period
         cpu_rt_runtime cpu_shares cpuset credential_spec device_cgroup_rules devices dns_opt dns_search domainname gpus group_add
@@ -123,6 +125,9 @@ mappings! {
         annotations: Irrelevant attach: Irrelevant develop: Irrelevant platform: Irrelevant
         pull_refresh_after: Irrelevant provider: Provider
     }
+
+    /// Squall's settings for a service.
+    Extension(r#use: String) {}
 
     Build {
         context: Option<String>,

@@ -61,6 +61,8 @@ pub struct ComposeService {
     pub origin: Origin,
     pub image: Option<WithOrigin<String>>,
     pub build: Option<WithOrigin<ImageBuild>>,
+    /// `x-squall.use`.
+    pub implementation_name: Option<String>,
     /// `build.dockerfile_inline`.
     pub inline_dockerfile: Option<String>,
     /// `command:`. An empty list clears the image's command.

@@ -145,6 +145,7 @@ impl ServiceReader<'_> {
             origin: self.sources.origin(line),
             image: own.image.map(|image| self.located(image)),
             build: build.map(|build| self.at(build.line, self.build(build.value))),
+            implementation_name: own.x_squall.map(|extension| extension.r#use),
             command,
             entrypoint,
             environment: self.environment(&path, own.env_file, own.environment),

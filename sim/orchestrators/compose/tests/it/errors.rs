@@ -182,7 +182,7 @@ fn unknown_programs_are_rejected() {
         &[
             (
                 3,
-                "services.a: cannot determine which program to run for the image mine/a\n    help: select its implementation in the scenario file: `programs: {a: PROGRAM}`",
+                "services.a: cannot determine which program to run for the image mine/a\n    help: select its implementation in the scenario file: `use: {a: PROGRAM}`",
             ),
             (6, "the nginx emulator does not support the command"),
         ],
@@ -327,7 +327,9 @@ fn only_root_cause_error_is_reported() {
     );
     let Err(Diagnostics(list)) = common::plan_text(&text, &[]) else { panic!("expected an error") };
     let reported: Vec<String> = list.iter().map(ToString::to_string).collect();
-    assert_eq!(reported, ["demo/docker-compose.yml:5: services.db: BROKEN is set"]);
+    let expected = "demo/docker-compose.yml:5: services.db: BROKEN is set\n    help: this message is \
+        from the postgres emulator; set `use: {db: real}` under `system` to run the real program";
+    assert_eq!(reported, [expected]);
 }
 
 /// Planning does not panic on a Compose file that is truncated or has a deleted line or a replaced

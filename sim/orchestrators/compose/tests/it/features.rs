@@ -431,7 +431,7 @@ fn scenario_can_run_the_real_program_instead_of_an_emulator() {
     let programs = [("mine/proxy", "nginx"), ("nginx", squall_container::REAL)];
     let plan = common::plan_text(text, &programs).unwrap_or_else(|d| panic!("{d}"));
     let service = &plan.containers[0].service;
-    assert_eq!(service.implementation.program(), squall_container::REAL);
+    assert_eq!(service.implementation.program(), squall_container::RUN);
     assert_eq!(service.launch.args, ["nginx", "-g", "daemon off;"]);
 }
 

@@ -172,7 +172,6 @@ fn postgres_compose_example_project_loads_without_errors() {
             check_command: &common::check_command,
             images: None,
             stubs: Default::default(),
-            unsupported_step: None,
             is_real_platform: false,
         };
         let plan = squall_compose::plan::plan(&project, &around).unwrap_or_else(|d| panic!("{d}"));

@@ -45,7 +45,7 @@ pub enum ImageKind {
     Server,
     /// Only a shell and basic commands.
     Base,
-    /// A tool that is not on any request path.
+    /// An auxiliary tool. It is skipped if its image is absent and no service depends on it.
     Tool,
 }
 
@@ -359,7 +359,7 @@ const KNOWN: &[KnownImage] = &[
         &["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertmanager"], 9093, &["/alertmanager"]),
     real(&["prometheuscommunity/postgres-exporter", "postgres-exporter"], &["postgres_exporter"], &[], 9187, &[]),
 
-    // Admin and observability tools that are not on any request path.
+    // Admin and observability tools.
     KnownImage {
         names: &[
             "adminer", "phpmyadmin", "phpmyadmin/phpmyadmin", "dpage/pgadmin4", "pgadmin4", "sosedoff/pgweb", "mongo-express",
@@ -387,7 +387,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{REAL, SKIPPED};
+    use crate::{RUN, SKIPPED};
 
     #[test]
     fn well_known_images_are_recognized_from_any_registry() {
@@ -413,19 +413,19 @@ mod tests {
             ("busybox:1.28 curlimages/curl", "shell"),
             (
                 "redis valkey/valkey redis/redis-stack redislabs/redismod public.ecr.aws/bitnami/redis",
-                REAL,
+                RUN,
             ),
             (
                 "mysql mariadb:11 percona lscr.io/linuxserver/mariadb mongo rabbitmq:3-management memcached",
-                REAL,
+                RUN,
             ),
             (
                 "traefik caddy:2 envoyproxy/envoy httpd confluentinc/cp-kafka zookeeper quay.io/keycloak/keycloak",
-                REAL,
+                RUN,
             ),
             (
                 "docker.elastic.co/elasticsearch/elasticsearch:8 mcr.microsoft.com/mssql/server:2022",
-                REAL,
+                RUN,
             ),
             (
                 "adminer dpage/pgadmin4 portainer/portainer-ce gcr.io/cadvisor/cadvisor mailhog/mailhog",

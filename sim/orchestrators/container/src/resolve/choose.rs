@@ -1,65 +1,37 @@
-//! Chooses the preferred implementation of one container, without regard to the others.
+//! Chooses the implementation of one container, without regard to the others.
 
 use std::path::Path;
 
-use squall_host::Diagnostic;
-use squall_host::launch::SourceFile;
+use squall_host::launch::{ProgramLoader, SourceFile};
+use squall_host::{Diagnostic, ProcessSpec};
 
-use super::ContainerImplementation::{self, Emulator, Image, Installed, Shell, Stub};
-use super::{ContainerSpec, Resolution, ResolveError, ResolvedContainer, command, fallback};
+use super::ContainerImplementation::{self, Emulator, Image, Installed, Shell, Skipped, Stub};
+use super::{ContainerSpec, Resolution, ResolveError, ResolvedContainer, command};
 use crate::PlanningContext;
-use crate::images::{self, ALL_OTHERS, EMULATOR, ImageUnavailable, KnownImage, LocalImage};
+use crate::images::{self, ALL_OTHERS, EMULATOR, ImageUnavailable, KnownImage, LocalImage, REAL};
 
 const NO_DEFAULT_STUB: &str = "tests do not run against the stub by default: provide the image, \
-    install the service's command and list the service in `real`, or select the stub with \
-    `stub: [SERVICE]` under `system`";
+    or set `use: {SERVICE: real}` or `use: {SERVICE: stub}` under `system`";
 
 /// The candidates for a container's implementation.
-#[derive(Clone)]
 pub(super) struct Selection<'a> {
     pub(super) spec: &'a ContainerSpec<'a>,
-    /// The implementation that the scenario selects.
+    /// The implementation that `use` selects. `real` yields the installed program here.
     pub(super) selected: Option<ContainerImplementation>,
     pub(super) settings: Option<SourceFile>,
-    /// See [`ResolvedContainer::is_pinned`].
-    is_pinned: bool,
-    /// The implementation that the image or the command suggests, if either is well known.
+    /// Whether `use` names a program for this very container. It then replaces the command.
+    pub(super) names_program: bool,
+    /// The substitute that the image or the command suggests, if either is well known.
     known: Option<ContainerImplementation>,
     /// See [`ResolvedContainer::emulator`].
     pub(super) emulator: Option<&'static str>,
-    /// The local image. It is looked up only if it is the preferred implementation.
-    local: Option<LocalImage>,
-    /// A hint on how to obtain the image, if it was looked up and is absent.
-    pub(super) missing_image_hint: Option<String>,
-    /// Whether the image is absent because pulling it failed.
-    has_failed_pull: bool,
+    /// The result of the image lookup, or `None` if the selection rules out the image.
+    image: Option<Result<LocalImage, ImageUnavailable>>,
 }
 
 impl<'a> Selection<'a> {
-    /// Applies the scenario's `programs`, and looks up the image if it is needed.
+    /// Applies `use`, and looks up the image unless that selects a substitute.
     pub(super) fn new(
-        spec: &'a ContainerSpec<'a>,
-        context: &PlanningContext<'_>,
-    ) -> Result<Self, ResolveError> {
-        let mut selection = Self::without_image(spec, context)?;
-        let is_image_preferred = match (&selection.selected, &selection.known) {
-            (Some(selected), _) => selected.is_real() && selection.settings.is_none(),
-            _ if images::builtin_program(&spec.argv()).is_some() => false,
-            // `image: nginx` together with `build:` declares that the build produces nginx.
-            (None, Some(known)) if known.is_emulator() => {
-                spec.has_unseen_files && spec.image.as_deref().and_then(images::known).is_none()
-            }
-            (None, Some(known)) => known.is_real(),
-            (None, None) => !context.programs.contains_key(ALL_OTHERS),
-        };
-        if is_image_preferred {
-            selection.local = selection.find_image(context)?;
-        }
-        Ok(selection)
-    }
-
-    /// Applies the scenario's `programs`.
-    pub(super) fn without_image(
         spec: &'a ContainerSpec<'a>,
         context: &PlanningContext<'_>,
     ) -> Result<Self, ResolveError> {
@@ -74,72 +46,89 @@ impl<'a> Selection<'a> {
         let programs = context.programs;
         let mut names = [spec.image_name(), &spec.base].into_iter();
         let by_image = names.find_map(|image| images::selected_program(programs, image));
-        let chosen = spec.chosen.as_ref().or(by_image);
-        // `real: [patroni]` applies to every container that would use that emulator.
-        let by_emulator = chosen.map(|chosen| &*chosen.name).or(builtin);
+        let entry = spec.chosen.as_ref().or(by_image);
+        // `patroni: real` applies to every container that would use that emulator, unless the
+        // container has its own entry `emulator`.
+        let declared = spec.declared.as_ref().filter(|it| it.name != EMULATOR);
+        let by_emulator = entry.or(declared).map(|chosen| &*chosen.name).or(builtin);
         let by_emulator = by_emulator.and_then(|name| programs.get(name));
-        let chosen = by_emulator.filter(|it| it.implementation().is_real()).or(chosen);
-        let requires_emulator = chosen.is_some_and(|chosen| chosen.name == EMULATOR);
-        let selected = match builtin {
-            _ if !requires_emulator => chosen.map(|chosen| chosen.implementation()),
-            Some(name) => Some(ContainerImplementation::from_name(name)),
-            None => {
+        let by_emulator = by_emulator.filter(|it| it.implementation().is_real());
+        let others = programs.get(ALL_OTHERS).filter(|it| match (&*it.name, &known) {
+            (REAL, _) | (EMULATOR, Some(Emulator(_))) => true,
+            // An image that is built on a base image contains the user's own program.
+            (EMULATOR, known) => *known == Some(Shell) && spec.wanted.build.is_none(),
+            (_, known) => known.is_none(),
+        });
+        let chosen = by_emulator.or(entry).or(spec.declared.as_ref()).or(others);
+        let selected = match (chosen, builtin) {
+            (Some(chosen), Some(name)) if chosen.name == EMULATOR => {
+                Some(ContainerImplementation::from_name(name))
+            }
+            (Some(chosen), None) if chosen.name == EMULATOR => {
                 let message = format!("Squall has no emulator for {}", spec.image_name());
-                let help = format!("remove `{}` from `emulate:` in the scenario file", spec.name);
+                let help = "set `use` to `real`, `stub` or the name of an emulator".to_owned();
                 return Err(ResolveError::Image(message, help));
             }
+            _ => chosen.map(|chosen| chosen.implementation()),
         };
-        // `programs: {mine/lb: haproxy}` declares which well-known program a custom image runs.
-        let declared = by_image.map(|chosen| chosen.implementation());
-        let emulator = [&selected, &known, &declared].into_iter().find_map(|one| match one {
+        // `use: {mine/lb: haproxy}` declares which well-known program a custom image runs.
+        let named = by_image.or(declared).map(|chosen| chosen.implementation());
+        let emulator = [&selected, &known, &named].into_iter().find_map(|one| match one {
             Some(Emulator(name)) => Some(*name),
             _ => None,
         });
+        // A command that starts `squall-service` selects the same program in-process.
+        let may_run_image =
+            chosen.map_or(images::builtin_program(&argv).is_none(), |it| it.name == REAL);
+        let image = context.images.filter(|_| may_run_image).map(|find| find(&spec.wanted));
+        // Docker and Kubernetes obtain their own images, and report their own errors.
+        if let Some(Err(ImageUnavailable::Broken(reason))) = &image
+            && !context.is_real_platform
+        {
+            let (image, name) = (&spec.wanted.reference, &spec.name);
+            let message = format!("cannot use the image {image}: {reason}");
+            let is_built = spec.wanted.build.is_some();
+            let no_build = if is_built { " pass `--no-build` to run without it," } else { "" };
+            let help = format!(
+                "fix the image,{no_build} or select another implementation, such as `--use {name}=stub`"
+            );
+            return Err(ResolveError::Image(message, help));
+        }
+        let own = spec.chosen.as_ref().or(spec.declared.as_ref().filter(|_| entry.is_none()));
         Ok(Self {
             spec,
             selected,
             settings: chosen.and_then(|chosen| chosen.settings.clone()),
-            is_pinned: requires_emulator || spec.chosen.is_some(),
+            names_program: own.is_some_and(|it| it.name != EMULATOR),
             known,
             emulator,
-            local: None,
-            missing_image_hint: None,
-            has_failed_pull: false,
+            image,
         })
     }
 
-    /// Looks up the container's image, and builds or pulls it if necessary. Fails if the image is broken.
-    pub(super) fn find_image(
-        &mut self,
-        context: &PlanningContext<'_>,
-    ) -> Result<Option<LocalImage>, ResolveError> {
-        match context.images.map(|find| find(&self.spec.wanted)) {
-            None => Ok(None),
-            Some(Ok(image)) => Ok(Some(image)),
-            Some(Err(ImageUnavailable::Broken(reason))) if !context.is_real_platform => {
-                let (image, name) = (&self.spec.wanted.reference, &self.spec.name);
-                let message = format!("cannot use the image {image}: {reason}");
-                let is_built = self.spec.wanted.build.is_some();
-                let no_build = if is_built { " pass `--no-build` to run without it," } else { "" };
-                let help = format!(
-                    "fix the image,{no_build} or select another implementation in a scenario file, such as `stub: [{name}]`"
-                );
-                Err(ResolveError::Image(message, help))
-            }
-            Some(Err(ImageUnavailable::PullFailed(reason))) => {
-                (self.missing_image_hint, self.has_failed_pull) = (Some(reason), true);
-                Ok(None)
-            }
-            // Docker and Kubernetes obtain their own images, and report their own errors.
-            Some(Err(
-                ImageUnavailable::Absent(hint)
-                | ImageUnavailable::NotPulled(hint)
-                | ImageUnavailable::Broken(hint),
-            )) => {
-                self.missing_image_hint = Some(hint);
-                Ok(None)
-            }
-        }
+    /// Returns a hint on how to obtain the image, if it was looked up and is absent.
+    pub(super) fn missing_image_hint(&self) -> Option<&str> {
+        use ImageUnavailable::{Absent, Broken, NotPulled, PullFailed};
+        let (Absent(hint) | Broken(hint) | NotPulled(hint) | PullFailed(hint)) =
+            self.image.as_ref()?.as_ref().err()?;
+        Some(hint)
+    }
+
+    /// Returns the setting that replaces an emulator with the image or the installed program.
+    pub(super) fn real_program_hint(&self) -> String {
+        format!("set `use: {{{}: real}}` under `system` to run the real program", self.spec.name)
+    }
+
+    /// Returns true if the image is absent only because the current command does not pull.
+    pub(super) fn awaits_pull(&self) -> bool {
+        // A misspelled official image cannot be pulled.
+        matches!(self.image, Some(Err(ImageUnavailable::NotPulled(_))))
+            && self.selected.is_none()
+            && images::suggest_name(&self.spec.wanted.reference).is_none()
+    }
+
+    fn local_image(&self) -> Option<&LocalImage> {
+        self.image.as_ref()?.as_ref().ok()
     }
 
     /// Returns true if the container's image or mounts provide the directory that holds tests.
@@ -156,29 +145,34 @@ impl<'a> Selection<'a> {
             Path::new(path).starts_with(directory)
                 || (path.matches('/').count() > 1 && Path::new(directory).starts_with(path))
         };
-        self.local.as_ref().is_some_and(is_in_image) || self.spec.provided_paths().any(provides)
+        self.local_image().is_some_and(is_in_image) || self.spec.provided_paths().any(provides)
     }
 
     /// Chooses the implementation. If `is_stub_allowed` is false, the stub is used only if the
     /// scenario selects it.
     pub(super) fn choose(
-        mut self,
+        &self,
         is_stub_allowed: bool,
         context: &PlanningContext<'_>,
     ) -> Resolution {
-        let local = self.local.take().map(Image);
-        let resolution = match local.or(self.selected.clone()).or(self.known.clone()) {
-            Some(implementation) => self.build(implementation, context),
-            None => self.choose_for_unknown_image(is_stub_allowed, context),
+        let preferred = self.local_image().cloned().map(Image).or(self.selected.clone());
+        let resolution = match (preferred, &self.known) {
+            (Some(implementation), _) => self.build(implementation, context),
+            (None, Some(Skipped)) if self.spec.is_dependency => {
+                let message = "a service depends on this one, but its image is absent".to_owned();
+                let help = format!(
+                    "{}; or exclude it under `system`: `exclude: [{}]`",
+                    self.missing_image_hint().unwrap_or("provide the image"),
+                    self.spec.name
+                );
+                Err(ResolveError::Image(message, help))
+            }
+            (None, Some(known)) => self.build(known.clone(), context),
+            (None, None) => self.choose_for_unknown_image(is_stub_allowed, context),
         };
         match resolution {
             // The platform runs the image, so the implementation is never loaded from these values.
             Err(_) if context.is_real_platform => self.build(Stub, context),
-            Err(ResolveError::Command(reason, help)) if !self.is_pinned => {
-                let cause = Diagnostic::at(self.spec.command_origin.clone(), reason.clone());
-                fallback::to_real_program(self.spec, cause, context)?
-                    .map_err(|hint| ResolveError::Command(reason, format!("{help}; or {hint}")))
-            }
             resolution => resolution,
         }
     }
@@ -190,11 +184,6 @@ impl<'a> Selection<'a> {
         context: &PlanningContext<'_>,
     ) -> Resolution {
         let (spec, name) = (self.spec, &self.spec.name);
-        if let Some(program) = context.programs.get(ALL_OTHERS) {
-            let selection = Self { settings: program.settings.clone(), ..self.clone() };
-            let resolved = selection.build(program.implementation(), context)?;
-            return Ok(ResolvedContainer { is_selected: true, ..resolved });
-        }
         let pulled = spec.image.as_deref().filter(|_| spec.wanted.build.is_none());
         let argv = spec.argv();
         // A locally installed interpreter can run the user's script as the image would.
@@ -207,7 +196,7 @@ impl<'a> Selection<'a> {
         if let Some(suggestion) = pulled.and_then(images::suggest_name) {
             let message = format!("there is no official image {}", images::plain(&spec.base));
             let help = format!(
-                "did you mean `{suggestion}`? If this is your own image, select its implementation in a scenario file: `programs: {{{name}: stub}}`"
+                "did you mean `{suggestion}`? If this is your own image, select its implementation in a scenario file: `use: {{{name}: stub}}`"
             );
             return Err(ResolveError::Image(message, help));
         }
@@ -228,11 +217,11 @@ impl<'a> Selection<'a> {
                 self.build(Shell, context)
             }
             // The user expects the image to run, and a stub could pass where the image fails.
-            Some(Stub) if self.has_failed_pull => {
+            Some(Stub) if let Some(Err(ImageUnavailable::PullFailed(reason))) = &self.image => {
                 let help = format!(
-                    "to run with the stub instead, pass `--pull never`, or select it in a scenario file: `stub: [{name}]`"
+                    "to run with the stub instead, pass `--pull never` or `--use {name}=stub`"
                 );
-                Err(ResolveError::Image(self.missing_image_hint.clone().unwrap_or_default(), help))
+                Err(ResolveError::Image(reason.clone(), help))
             }
             Some(default) => self.build(default, context),
             None => {
@@ -240,7 +229,7 @@ impl<'a> Selection<'a> {
                 let message =
                     format!("cannot determine which program to run for the image {image}");
                 let help = format!(
-                    "select its implementation in the scenario file: `programs: {{{name}: PROGRAM}}`"
+                    "select its implementation in the scenario file: `use: {{{name}: PROGRAM}}`"
                 );
                 Err(ResolveError::Image(message, help))
             }
@@ -274,8 +263,20 @@ impl<'a> Selection<'a> {
             warnings.push(Diagnostic::at(spec.command_origin.clone(), message).help(help));
             load = load.ignoring_shutdown();
         }
-        if let Some(hint) = &self.missing_image_hint {
+        if let Some(hint) = self.missing_image_hint() {
             load = load.assuming(hint);
+        }
+        let mut unsupported = Vec::new();
+        if implementation.is_emulator() && !context.is_real_platform {
+            let hint = self.real_program_hint();
+            load = with_help(load, format!("this message is from the {program} emulator; {hint}"));
+            for hook in spec.hooks.iter().filter(|hook| !hook.value.is_empty()) {
+                if (context.check_command)(&spec.expand(&hook.value)).is_err() {
+                    let message =
+                        format!("{}: the shell emulator does not support this hook", spec.name);
+                    unsupported.push(Diagnostic::at(hook.origin.clone(), message).help(&hint));
+                }
+            }
         }
         let line = spec.line();
         Ok(ResolvedContainer {
@@ -285,10 +286,9 @@ impl<'a> Selection<'a> {
             command: line.join(" "),
             is_substitute: !runs_image && !is_own_program,
             is_selected: self.selected.is_some(),
-            is_pinned: self.is_pinned,
             settings: self.settings.clone(),
             emulator: self.emulator,
-            unsupported: Vec::new(),
+            unsupported,
             implementation,
             load,
             args,
@@ -298,4 +298,14 @@ impl<'a> Selection<'a> {
             warnings,
         })
     }
+}
+
+/// Adds a help line to each error of a loader.
+fn with_help(load: ProgramLoader, help: String) -> ProgramLoader {
+    ProgramLoader::from(move |process: &ProcessSpec| {
+        load.load(process).map_err(|mut errors| {
+            errors.0.iter_mut().for_each(|error| error.add_help(&help));
+            errors
+        })
+    })
 }

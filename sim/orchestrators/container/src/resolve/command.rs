@@ -42,7 +42,7 @@ pub(super) fn invocation(
 ) -> Result<Invocation, ResolveError> {
     let spec = selection.spec;
     let starts_prompt = spec.command.is_empty()
-        && selection.selected.is_none()
+        && matches!(selection.selected, None | Some(Shell))
         && !spec.is_job
         && images::is_interactive_image(&spec.base);
     let mut invocation = match implementation {
@@ -58,7 +58,7 @@ pub(super) fn invocation(
         Stub | Skipped if spec.is_job => job(spec, context),
         Installed if selection.settings.is_none() => installed(selection, context)?,
         Installed | Skipped => Invocation::new(implementation, Vec::new()),
-        _ => builtin(spec, implementation, context)?,
+        _ => builtin(selection, implementation, context)?,
     };
     if invocation.implementation == Shell {
         invocation.args = images::shell::with_image_shell(&spec.base, invocation.args);
@@ -117,14 +117,14 @@ fn installed(
 ) -> Result<Invocation, ResolveError> {
     let spec = selection.spec;
     let (image, name) = (spec.image_name(), &spec.name);
-    let pull = selection.missing_image_hint.as_deref();
+    let pull = selection.missing_image_hint();
     let argv = spec.script().unwrap_or_else(|| spec.argv());
     let known = spec.known_image().or_else(|| images::known_program(selection.emulator?));
     let Some(command) = images::real_command(known, &argv, &|path| spec.text(path)) else {
         let message = format!("cannot determine the command of image {image}");
         let pull = pull.map(|hint| format!("{hint}; or ")).unwrap_or_default();
         let help = format!(
-            "{pull}set the command in the scenario file: `programs: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`"
+            "{pull}set the command in the scenario file: `use: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`"
         );
         return Err(ResolveError::Image(message, help));
     };
@@ -137,7 +137,7 @@ fn installed(
             let pull = pull.map(|hint| format!("{hint}; ")).unwrap_or_default();
             let install = error.help.as_deref().unwrap_or("install it");
             let help = format!(
-                "{pull}{install}; or select its implementation in a scenario file, `programs: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`, or exclude it, `exclude: [{name}]`"
+                "{pull}{install}; or select its implementation in a scenario file, `use: {{{name}: {{run: [PROGRAM, ARGUMENT]}}}}`, or exclude it, `exclude: [{name}]`"
             );
             return Err(ResolveError::Image(message, help));
         }
@@ -161,11 +161,12 @@ fn installed(
 /// Extracts the arguments of an emulator, a service or the stub from the command, or switches to
 /// the shell emulator to run the whole command.
 fn builtin(
-    spec: &ContainerSpec<'_>,
+    selection: &Selection<'_>,
     implementation: ContainerImplementation,
     context: &PlanningContext<'_>,
 ) -> Result<Invocation, ResolveError> {
-    let replaces_command = spec.chosen.is_some() || !implementation.is_emulator();
+    let spec = selection.spec;
+    let replaces_command = selection.names_program || !implementation.is_emulator();
     let mut invocation = Invocation::new(implementation, Vec::new());
     let mut argv = spec.argv();
     if let Some(script) = spec.script() {
@@ -192,8 +193,8 @@ fn builtin(
         invocation.args = args;
     } else if !replaces_command {
         let message = format!("the {program} emulator does not support the command `{line}`");
-        let help = "run the program directly, without a wrapper script";
-        return Err(ResolveError::Command(message, help.to_owned()));
+        let help = format!("remove the wrapper script, or {}", selection.real_program_hint());
+        return Err(ResolveError::Command(message, help));
     } else if spec.uses_image_entrypoint && is_option && !implementation.is_stub() {
         // Options without a command go to the image's default program.
         invocation.args = argv;

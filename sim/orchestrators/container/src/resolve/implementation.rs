@@ -4,7 +4,7 @@ use squall_host::launch::{ProgramLoader, SourceFile};
 use squall_host::{Diagnostic, Origin, ProcessSpec, ProgramInfo};
 use squall_record::{ContainerInfo, Implementation};
 
-use crate::images::{self, KnownImage, LocalImage, REAL, SHELL_PROGRAM, SKIPPED, STUB};
+use crate::images::{self, KnownImage, LocalImage, REAL, RUN, SHELL_PROGRAM, SKIPPED, STUB};
 use crate::notes::PlanningNotes;
 
 /// What runs in a container.
@@ -26,10 +26,10 @@ pub enum ContainerImplementation {
 }
 
 impl ContainerImplementation {
-    /// Parses a program name from a scenario.
+    /// Parses a value of `use` other than `emulator`.
     pub fn from_name(name: &str) -> Self {
         match name {
-            REAL => Self::Installed,
+            REAL | RUN => Self::Installed,
             STUB => Self::Stub,
             SKIPPED => Self::Skipped,
             SHELL_PROGRAM => Self::Shell,
@@ -46,7 +46,7 @@ impl ContainerImplementation {
             Self::Emulator(name) => name,
             Self::Shell => SHELL_PROGRAM,
             Self::Service(name) => name,
-            Self::Image(_) | Self::Installed => REAL,
+            Self::Image(_) | Self::Installed => RUN,
             Self::Stub => STUB,
             Self::Skipped => SKIPPED,
         }
@@ -126,10 +126,8 @@ pub struct ResolvedContainer {
     pub is_substitute: bool,
     /// Whether nginx configuration templates must be rendered in place of the image's entrypoint.
     pub renders_templates: bool,
-    /// Whether the scenario selects the implementation.
+    /// Whether `use` selects the implementation.
     pub is_selected: bool,
-    /// Whether the scenario's selection rules out a fallback to the real program.
-    pub(crate) is_pinned: bool,
     /// Notes on the parts of the command that are ignored.
     pub notes: Vec<String>,
     /// Other settings that the implementation ignores.

@@ -6,9 +6,8 @@ use squall_host::Origin;
 use squall_host::launch::MountedFile;
 
 use crate::images::{self, KnownImage, WantedImage};
-use crate::scripts::{self, ScriptFile};
 use crate::values::normalize_shell;
-use crate::{ChosenProgram, WithOrigin};
+use crate::{ChosenProgram, WithOrigin, scripts};
 
 /// A Compose service, or one container of a pod template.
 pub struct ContainerSpec<'a> {
@@ -17,28 +16,21 @@ pub struct ContainerSpec<'a> {
     /// The names under which other containers reach this one.
     pub host_names: Vec<String>,
     pub origin: Origin,
-    /// The program that the scenario selects for this container by name, rather than by image.
+    /// The entry of `use` for this container's name, rather than for its image.
     pub chosen: Option<ChosenProgram>,
+    /// The implementation that the manifest selects, in `x-squall`.
+    pub declared: Option<ChosenProgram>,
     /// The image reference, or `None` if the container has only a build section.
     pub image: Option<String>,
     pub wanted: WantedImage,
     /// The base image if the image is built, otherwise the image itself.
     pub base: String,
-    /// Whether the image has files that planning cannot inspect, such as those created by a
-    /// Dockerfile's `RUN`.
-    pub has_unseen_files: bool,
-    /// The text of the Dockerfile's `RUN` instructions.
-    pub run_instructions: String,
     /// The command line as written in the manifest or Dockerfile.
     pub command: Vec<String>,
     pub command_origin: Origin,
     /// Whether the command line is passed to the base image's entrypoint.
     pub uses_image_entrypoint: bool,
     pub env: BTreeMap<String, String>,
-    /// The configured `USER[:GROUP]`.
-    pub user: Option<String>,
-    /// Whether `runAsNonRoot` is set.
-    pub requires_non_root: bool,
     pub has_read_only_root: bool,
     /// The mount points of files and volumes.
     pub mount_points: Vec<String>,
@@ -48,25 +40,17 @@ pub struct ContainerSpec<'a> {
     pub file: Box<ReadFile<'a>>,
     /// Reads all mounted and copied text files, keyed by path.
     pub files: Box<dyn Fn() -> BTreeMap<String, MountedFile> + 'a>,
-    /// The health checks and probes that execute a command.
-    pub probes: Vec<ProbeSpec>,
     /// The commands of the lifecycle hooks.
     pub hooks: Vec<WithOrigin<Vec<String>>>,
     /// Whether other containers wait for this one to exit.
     pub is_job: bool,
+    /// Whether a service requires this one, and is not itself an auxiliary tool.
+    pub is_dependency: bool,
     /// Whether the container has a TTY or an open stdin.
     pub is_interactive: bool,
 }
 
-type ReadFile<'a> = dyn Fn(&str) -> Option<ScriptFile> + 'a;
-
-/// A health check or probe that executes a command.
-pub struct ProbeSpec {
-    pub command: Vec<String>,
-    pub origin: Origin,
-    /// Whether a failure affects the system, for example by blocking a dependent service.
-    pub has_effect: bool,
-}
+type ReadFile<'a> = dyn Fn(&str) -> Option<String> + 'a;
 
 impl ContainerSpec<'_> {
     /// Returns the image reference, or the base image if there is none.
@@ -88,7 +72,7 @@ impl ContainerSpec<'_> {
     }
 
     pub(crate) fn text(&self, path: &str) -> Option<String> {
-        Some((self.file)(path)?.text)
+        (self.file)(path)
     }
 
     /// Returns the command line with its script files inlined, or `None` if it runs none.

@@ -3,8 +3,6 @@
 
 #[path = "common/programs.rs"]
 mod common;
-mod fallback;
-mod init_scripts;
-mod lints;
+mod order;
 mod resolve;
 mod system;

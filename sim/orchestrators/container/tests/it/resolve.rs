@@ -47,7 +47,6 @@ fn with_context<T>(
         },
         images: None,
         stubs: Default::default(),
-        unsupported_step: None,
         is_real_platform: false,
     })
 }
@@ -123,7 +122,7 @@ fn missing_program_error_lists_alternatives() {
             image,
             "this machine has no program",
             "INSTALL",
-            "`programs: {x: {run: [PROGRAM, ARGUMENT]}}`",
+            "`use: {x: {run: [PROGRAM, ARGUMENT]}}`",
             "`exclude: [x]`",
         ] {
             assert!(output.contains(part), "no `{part}` in {output}");
@@ -155,40 +154,9 @@ configs:
 ";
 
 #[test]
-fn unsupported_config_falls_back_to_real_program() {
-    let plan = compose(ACL, &[], &["haproxy"]).unwrap_or_else(|bad| panic!("{bad}"));
-    assert_eq!(plan.services[0].implementation.program(), "run");
-    let warning = plan.warnings[0].to_string();
-    let output = "`only-real` is not supported, so lb falls back to the real program";
-    assert!(warning.contains(":2: ") && warning.contains(output), "{warning}");
-    let called = &plan.services[1].launch.topology.client_ports;
-    assert_eq!(called[0].0, 3000, "the stub's port is read from the config");
-
-    let missing = compose(ACL, &[], &[]).unwrap_err().to_string();
-    assert!(missing.contains("INSTALL"), "{missing}");
-    let chosen = compose(ACL, &[("lb", "haproxy")], &["haproxy"]).unwrap_err();
-    assert!(chosen.to_string().contains("`real: [lb]`"), "{chosen}");
-}
-
-#[test]
-fn real_postgres_replaces_emulator_if_a_client_is_a_real_program() {
-    let text = "services: {db: {image: postgres}, api: {image: mine/api, command: serve}, cache: {image: redis}}";
-    let resolve = |programs: &[(&str, &str)], installed| {
-        let plan = compose(text, programs, installed).unwrap_or_else(|bad| panic!("{bad}"));
-        let output = plan.warnings.iter().map(ToString::to_string).collect::<String>();
-        (plan.services[0].implementation.program().to_owned(), output)
-    };
-    let real_api = ("api", "run");
-    let (program, output) = resolve(&[], &["redis-server", "postgres"]);
-    assert_eq!((&*program, &*output), ("postgres", ""), "no real program uses the database");
-    let (program, output) = resolve(&[real_api], &["redis-server", "postgres", "serve"]);
-    assert_eq!(program, "run");
-    assert!(output.contains("a subset of SQL, so db falls back to the real program"), "{output}");
-    let (program, output) = resolve(&[real_api], &["redis-server", "serve"]);
-    assert_eq!(program, "postgres");
-    assert!(output.contains("a subset of SQL") && output.contains("INSTALL"), "{output}");
-    let (program, output) = resolve(&[real_api, ("db", "postgres")], &["redis-server", "serve"]);
-    assert_eq!((&*program, &*output), ("postgres", ""), "the scenario selected the emulator");
+fn stub_port_is_read_from_a_config_that_only_the_real_program_supports() {
+    let plan = compose(ACL, &[("lb", "real")], &["haproxy"]).unwrap_or_else(|bad| panic!("{bad}"));
+    assert_eq!(plan.services[1].launch.topology.client_ports[0].0, 3000);
 }
 
 #[test]

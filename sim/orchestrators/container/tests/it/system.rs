@@ -6,7 +6,9 @@ use std::fs;
 use squall_compose::plan::ComposePlan;
 use squall_compose::{self as compose, ComposeOptions};
 use squall_container::values::normalize_shell;
-use squall_container::{ImageUnavailable, LocalImage, PlanningContext, StubPolicy, WantedImage};
+use squall_container::{
+    ContainerImplementation, ImageUnavailable, LocalImage, PlanningContext, StubPolicy, WantedImage,
+};
 use squall_host::{Diagnostics, Files, ProcessSpec};
 use squall_kubernetes::{self as kubernetes, KubePlan};
 
@@ -51,10 +53,15 @@ impl Setup {
         self.with_context(|context| kubernetes::plan::plan(&manifests, context, &[]))
     }
 
-    /// Returns the program of each Compose service, separated by spaces.
+    /// Returns the implementation of each Compose service, separated by spaces.
     pub(crate) fn programs(self, services: &str) -> String {
         let plan = self.compose(services).unwrap_or_else(|errors| panic!("{errors}"));
-        Vec::from_iter(plan.services.iter().map(|one| one.implementation.program())).join(" ")
+        let names = plan.services.iter().map(|service| match &service.implementation {
+            ContainerImplementation::Image(_) => "image",
+            ContainerImplementation::Installed => "installed",
+            other => other.program(),
+        });
+        Vec::from_iter(names).join(" ")
     }
 
     fn with_context<T>(self, plan: impl FnOnce(&PlanningContext<'_>) -> T) -> T {
@@ -64,7 +71,6 @@ impl Setup {
             None => Err(ImageUnavailable::Absent("pull it".to_owned())),
         };
         let load = |name: &str| match name {
-            "postgres" => Some(crate::init_scripts::postgres()),
             "etcd" | "patroni" => crate::common::find("nginx"),
             "run" if self.images.is_some() => {
                 let load = crate::common::find(name)?;
@@ -88,7 +94,6 @@ impl Setup {
             },
             images: Some(&find),
             stubs: StubPolicy::default(),
-            unsupported_step: None,
             is_real_platform: self.is_real_platform,
         })
     }
@@ -101,7 +106,7 @@ fn broken_image_is_an_error_but_an_absent_one_is_stubbed() {
     for service in ["a: {build: .}", "a: {image: mine/api}"] {
         assert_eq!(absent.programs(service), "stub");
         let error = broken.compose(service).unwrap_err().to_string();
-        assert!(error.contains("the store is full") && error.contains("`stub: [a]`"), "{error}");
+        assert!(error.contains("the store is full") && error.contains("`--use a=stub`"), "{error}");
         assert_eq!(error.contains("`--no-build`"), service.contains("build"), "{error}");
         assert_eq!(Setup { programs: &[("a", "stub")], ..broken }.programs(service), "stub");
     }
@@ -111,7 +116,7 @@ fn broken_image_is_an_error_but_an_absent_one_is_stubbed() {
 fn unparsable_dockerfile_is_an_error_only_without_the_image() {
     let setup = Setup { files: &[("Dockerfile", "# no instructions\n")], ..Setup::default() };
     assert!(setup.compose("a: {build: .}").unwrap_err().to_string().contains("no FROM"));
-    assert_eq!(setup.with_images().programs("a: {build: .}"), "run");
+    assert_eq!(setup.with_images().programs("a: {build: .}"), "image");
 }
 
 #[test]

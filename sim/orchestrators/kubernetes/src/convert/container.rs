@@ -32,7 +32,10 @@ pub(super) fn container(
     }
     let ports = ports(container, place);
     let (mounted, mounts) = disks.mounts(container, place);
-    let file = |path: &str| disks.file(container, &mounted, path);
+    let file = |path: &str| match mounted.get(path)? {
+        FileValue::Text(file) => Some(file.content.to_string()),
+        FileValue::Field(_) => None,
+    };
     let role = resolution::report(container, resolution, place, seen).cloned();
     let covered = covered(container, &mounted);
     let own = probes::ProbeContext { ports: &ports, file: &file, role: role.as_ref(), seen };
@@ -73,7 +76,7 @@ pub(super) fn container(
         role.implementation.local_image().is_some() || seen.around.surroundings.is_real_platform;
     if is_replica && container.command.is_empty() && !has_image {
         let message = "the image's entrypoint configures replication, which is not simulated";
-        place.key("env").report_unmodeled(message, "provide the image and list it under `real`");
+        place.key("env").report_unmodeled(message, "provide the image");
     }
     if memory_limit_bytes.is_some() && !role.implementation.is_real() {
         let place = place.at("resources.limits.memory");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_container::commands;
 use squall_container::resolve::ResolvedContainer;
-use squall_container::scripts::{self, ScriptFile};
+use squall_container::scripts;
 use squall_container::values::normalize_shell;
 
 use super::template::PodContext;
@@ -21,7 +21,7 @@ pub(super) type Ports<'a> = &'a [(Option<String>, u16)];
 pub(super) struct ProbeContext<'a> {
     pub(super) ports: Ports<'a>,
     /// Looks up a manifest-provided file by its path in the container.
-    pub(super) file: &'a dyn Fn(&str) -> Option<ScriptFile>,
+    pub(super) file: &'a dyn Fn(&str) -> Option<String>,
     pub(super) role: Option<&'a ResolvedContainer>,
     pub(super) seen: &'a PodContext<'a>,
 }
@@ -162,7 +162,7 @@ fn command(
 }
 
 fn unfolded(exec: &api::ExecAction, own: &ProbeContext<'_>) -> Option<Vec<String>> {
-    scripts::inline_scripts(&normalize_shell(&exec.command), |path| Some((own.file)(path)?.text))
+    scripts::inline_scripts(&normalize_shell(&exec.command), own.file)
 }
 
 /// Converts a lifecycle hook.

@@ -7,14 +7,12 @@ use itertools::Itertools;
 use squall_container::WithOrigin;
 use squall_container::images::{LocalImage, PullPolicy, WantedImage};
 use squall_container::notes::PlanningNotes;
-use squall_container::resolve::{
-    self, ContainerSpec, ProbeSpec, Resolution, ResolveError, ResolvedContainer,
-};
+use squall_container::resolve::{self, ContainerSpec, Resolution, ResolveError, ResolvedContainer};
 use squall_yaml::YamlNode;
 
 use super::template::{self, PodContext};
 use super::volumes::PodVolumes;
-use super::{ConversionContext, container, env, loading, workloads};
+use super::{ConversionContext, env, loading, workloads};
 use crate::api;
 use crate::documents::ManifestObject;
 use crate::field_path::FieldPath;
@@ -39,20 +37,7 @@ pub(super) fn resolve_containers(context: &ConversionContext<'_>) -> Resolutions
         keys.push(key(source.object, source.container, source.image));
         specs.push(spec(source));
     });
-    let resolutions = resolve::resolve_system(&specs, context.surroundings, |preferred| {
-        let mut errors = Vec::new();
-        for_each_container(context, |source| {
-            let ContainerSource { container, image, place, volumes, pod, .. } = *source;
-            let resolution = preferred.get(errors.len()).filter(|resolution| {
-                resolution.as_ref().is_ok_and(|resolved| resolved.implementation.is_emulator())
-            });
-            let plan = resolution.and_then(|resolution| {
-                container::container(container, image, Some(resolution), place, volumes, pod)
-            });
-            errors.push(plan.and_then(|plan| plan.start(source.identity).err()));
-        });
-        errors
-    });
+    let resolutions = resolve::resolve_system(&specs, context.surroundings);
     keys.into_iter().zip(resolutions).collect()
 }
 
@@ -141,24 +126,13 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         EnvValue::Field(_) => (name, String::new()),
     });
     let (mounted, _) = volumes.mounts(container, place);
-    let scripts: BTreeMap<_, _> = (mounted.keys())
-        .filter_map(|path| Some((path.clone(), volumes.file(container, &mounted, path)?)))
-        .collect();
     let files: BTreeMap<_, _> = (mounted.into_iter())
         .filter_map(|(path, value)| match value {
             FileValue::Text(file) => Some((path, file)),
             FileValue::Field(_) => None,
         })
         .collect();
-    let probes = [
-        ("startupProbe", &container.startupProbe),
-        ("readinessProbe", &container.readinessProbe),
-        ("livenessProbe", &container.livenessProbe),
-    ];
-    let probes = probes.into_iter().filter_map(|(key, probe)| {
-        let command = probe.as_ref()?.exec.as_ref()?.command.clone();
-        Some(ProbeSpec { command, origin: place.key(key).origin(), has_effect: true })
-    });
+    let scripts = files.clone();
     let lifecycle = &container.lifecycle;
     let hooks = [("postStart", &lifecycle.postStart), ("preStop", &lifecycle.preStop)];
     let hooks = hooks.into_iter().filter_map(|(key, hook)| {
@@ -178,25 +152,22 @@ fn spec(source: &ContainerSource<'_>) -> ContainerSpec<'static> {
         host_names: host_names.chain(services.map(|service| service.name.clone())).collect(),
         origin: place.origin(),
         chosen: chosen.cloned(),
+        declared: None,
         image: Some(image.to_owned()),
         wanted: WantedImage { reference: image.to_owned(), build: None, pull, manifest },
         base: image.to_owned(),
-        has_unseen_files: false,
-        run_instructions: String::new(),
         command: command.map(|word| word.replace(OWN_NAMESPACE, pod.namespace)).collect(),
         command_origin: command_field(container, place).origin(),
         uses_image_entrypoint: container.command.is_empty(),
         env: env.collect(),
-        user: security("runAsUser").map(str::to_owned),
-        requires_non_root: security("runAsNonRoot") == Some("true"),
         has_read_only_root: security("readOnlyRootFilesystem") == Some("true"),
         mount_points: container.volumeMounts.iter().map(|mount| mount.mountPath.clone()).collect(),
         copy_targets: Vec::new(),
-        file: Box::new(move |path| scripts.get(path).cloned()),
+        file: Box::new(move |path| Some(scripts.get(path)?.content.to_string())),
         files: Box::new(move || files.clone()),
-        probes: probes.collect(),
         hooks: hooks.collect(),
         is_job: runs_to_completion(container, pod),
+        is_dependency: false,
         is_interactive: ["stdin", "tty"].iter().any(is_set),
     }
 }

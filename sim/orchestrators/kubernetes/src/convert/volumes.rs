@@ -2,11 +2,9 @@
 //! pod-local or shared (`nfs`, and `ReadWriteMany` claims).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use itertools::Itertools;
 use squall_container::machine::SharedDirectory;
-use squall_container::scripts::ScriptFile;
 use squall_host::launch::MountedFile;
 use squall_yaml::{YamlNode, YamlValue};
 
@@ -80,22 +78,6 @@ impl<'a> PodVolumes<'a> {
         volumes.extend(templates.iter().map(|name| (name.as_str(), Volume::Disk)));
         writable.extend(templates.iter().filter(|_| has_fs_group).map(String::as_str));
         Self { volumes, executable, writable, claims }
-    }
-
-    /// Looks up a manifest-provided file by its path in the container.
-    pub(super) fn file(
-        &self,
-        container: &api::Container,
-        mounted: &VolumeFiles,
-        path: &str,
-    ) -> Option<ScriptFile> {
-        let FileValue::Text(file) = mounted.get(path)? else {
-            return None;
-        };
-        let mounts = container.volumeMounts.iter();
-        let mount = mounts.rev().find(|mount| Path::new(path).starts_with(&mount.mountPath));
-        let is_executable = mount.is_some_and(|mount| self.executable.contains(&*mount.name));
-        Some(ScriptFile { text: file.content.to_string(), is_executable })
     }
 
     /// Returns the mount points of manifest-provided files, which are read-only.

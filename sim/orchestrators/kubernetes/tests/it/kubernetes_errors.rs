@@ -195,7 +195,7 @@ fn invalid_containers_are_rejected() {
         &[
             (
                 10,
-                "containers[0].image: cannot determine which program to run for the image mine/app\n    help: select its implementation in the scenario file: `programs: {a: PROGRAM}`",
+                "containers[0].image: cannot determine which program to run for the image mine/app\n    help: select its implementation in the scenario file: `use: {a: PROGRAM}`",
             ),
             (11, "containers[1]: an image is required"),
         ],
@@ -327,7 +327,9 @@ fn config_error_reports_its_line_inside_the_config_map() {
         )
     );
     let diagnostic = plan_text(&text, &[]).unwrap_err().to_string();
-    assert_eq!(diagnostic, "demo/all.yaml (ConfigMap m, nginx.conf):2: unknown `bad`");
+    let expected = "demo/all.yaml (ConfigMap m, nginx.conf):2: unknown `bad`\n    help: this message \
+        is from the nginx emulator; set `use: {a: real}` under `system` to run the real program";
+    assert_eq!(diagnostic, expected);
     let text = text.replace("bad thing", "server apy");
     let diagnostic = plan_text(&text, &[]).unwrap_err().to_string();
     assert!(

@@ -39,7 +39,6 @@ fn plan_with_noop_programs(text: &str) -> KubePlan {
         check_command: &|_| Ok(()),
         images: None,
         stubs: Default::default(),
-        unsupported_step: None,
         is_real_platform: false,
     };
     let manifests = read_text("demo/all.yaml", text).unwrap();

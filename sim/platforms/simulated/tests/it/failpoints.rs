@@ -38,7 +38,7 @@ volumes: {{data: {{}}}}
     );
     let scenario = format!(
         "scenario: test
-system: {{compose: compose.yml, programs: {{test/web: web}}, real: [db]}}
+system: {{compose: compose.yml, use: {{test/web: web, db: real}}}}
 phases: [{{phase: one, for: 4500ms, steps: [{steps}]}}]
 "
     );

@@ -86,7 +86,7 @@ fn plan(test: &str, mode: &str, scenario: &str) -> Result<ScenarioPlan, Diagnost
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("compose.yaml"), COMPOSE).unwrap();
     std::fs::write(directory.join(".env"), format!("PASSWORD='{PASSWORD}'\nMODE={mode}")).unwrap();
-    let head = "scenario: x\nsystem: {compose: compose.yaml, programs: {test/shop: shop}}";
+    let head = "scenario: x\nsystem: {compose: compose.yaml, use: {test/shop: shop}}";
     let scenario = Scenario::read("x.yaml".into(), &format!("{head}\n{scenario}"))?;
     // Run the serialized form, which `shrink` and `init` write.
     let written = squall_scenario::file::write::write(&scenario, "");

@@ -72,7 +72,7 @@ fn run_scenario(test: &str, scenario: &str) -> RunRecord {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("system.yaml"), SYSTEM).unwrap();
-    let head = "scenario: test\nsystem: {kubernetes: [system.yaml], programs: {test/web: web}}\n";
+    let head = "scenario: test\nsystem: {kubernetes: [system.yaml], use: {test/web: web}}\n";
     let path = directory.join("scenario.yaml");
     std::fs::write(&path, format!("{head}{scenario}")).unwrap();
     let programs = ProgramRegistry::new([("web", load)], |_| Ok(()));

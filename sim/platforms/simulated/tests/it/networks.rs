@@ -54,7 +54,7 @@ fn output(test: &str, compose: &str) -> BTreeMap<String, Vec<String>> {
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("note.txt"), "from the host\n").unwrap();
     std::fs::write(directory.join("compose.yml"), compose).unwrap();
-    let scenario = "scenario: test\nsystem: {compose: compose.yml, programs: {x: x}}\n\
+    let scenario = "scenario: test\nsystem: {compose: compose.yml, use: {x: x}}\n\
         clients: [{name: load, get: 'http://localhost:7000/', think_time: 5s}]\nphases: [{phase: all, for: 9s}]\n";
     let path = directory.join("scenario.yaml");
     std::fs::write(&path, scenario).unwrap();

@@ -35,7 +35,7 @@ fn run(mode: &str) -> (Verdict, String) {
         let scenario = Scenario::read("x.yaml".into(), &written).unwrap();
         ScenarioPlan::new(scenario, directory.path(), &programs).unwrap()
     };
-    let system = plan("scenario: x\nsystem: {compose: compose.yaml, programs: {test/api: api}}");
+    let system = plan("scenario: x\nsystem: {compose: compose.yaml, use: {test/api: api}}");
     let outcome = discover(&system, system.client_variables(directory.path()), exec).unwrap();
     let discovery = match outcome {
         DiscoveryOutcome::Found(discovery) => discovery,

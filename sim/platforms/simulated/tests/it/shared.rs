@@ -111,7 +111,7 @@ fn run_scenario(test: &str, manifest: &str, system: &str, port: &str, dying: &st
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("system.yaml"), manifest).unwrap();
     let scenario = SCENARIO.replace("PORT", port).replace("DYING", dying);
-    let head = format!("scenario: test\nsystem: {{{system}, programs: {{test/file: file}}}}\n");
+    let head = format!("scenario: test\nsystem: {{{system}, use: {{test/file: file}}}}\n");
     let path = directory.join("scenario.yaml");
     std::fs::write(&path, format!("{head}{scenario}")).unwrap();
     let programs = ProgramRegistry::new([("file", load)], |_| Ok(()));

@@ -59,7 +59,7 @@ fn files(test: &str, scenario: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
-    let head = "scenario: test\nsystem: {compose: docker-compose.yml, programs: {test/web: web}}\n";
+    let head = "scenario: test\nsystem: {compose: docker-compose.yml, use: {test/web: web}}\n";
     let path = directory.join("scenario.yaml");
     std::fs::write(&path, format!("{head}{scenario}")).unwrap();
     path

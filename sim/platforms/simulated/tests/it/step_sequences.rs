@@ -114,7 +114,7 @@ fn steps(
 fn run(orchestrator: &str, manifest: &str, steps: &[String], seed: u64) -> TestCaseResult {
     let scenario = format!(
         "scenario: test
-system: {{{orchestrator}: [system.yaml], programs: {{test/web: web}}, real: [db]}}
+system: {{{orchestrator}: [system.yaml], use: {{test/web: web, db: real}}}}
 phases: [{{phase: one, for: 7s, steps: [{}]}}]",
         steps.join(", ")
     );

@@ -20,10 +20,10 @@ fn run(test: &str, seed: u64, system: &str, scenario: &str) -> RunRecord {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test);
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
-    let system = if system.contains("programs") {
+    let system = if system.contains("use:") {
         system.to_owned()
     } else {
-        format!("programs: {{test/web: web}}, {system}")
+        format!("use: {{test/web: web}}, {system}")
     };
     let head = format!("scenario: test\nsystem: {{compose: docker-compose.yml, {system}}}\n");
     let path = directory.join("scenario.yaml");
@@ -112,7 +112,7 @@ fn startup_setting_replaces_the_estimate_of_a_guest() {
     let startup = |setting: &str| {
         let server = "import socket, time; server = socket.create_server(('', 80)); time.sleep(9)";
         let programs = format!("{{db: web, web: {{run: [/usr/bin/python3, -c, \"{server}\"]}}}}");
-        let system = format!("programs: {programs}, {setting}");
+        let system = format!("use: {programs}, {setting}");
         let record = run("guest-startup", 1, &system, "phases: [{phase: start, for: 3s}]");
         record.summary.startups.get("web").copied()
     };

@@ -132,7 +132,7 @@ fn run_scenario(test: &str, client: &str, steps: &str) -> (ScenarioPlan, RunReco
     std::fs::write(directory.join("docker-compose.yml"), COMPOSE).unwrap();
     let scenario = format!(
         "scenario: {test}
-system: {{compose: docker-compose.yml, programs: {{test/proxy: proxy, test/server: server, test/batch: batch, test/patient: patient}}}}
+system: {{compose: docker-compose.yml, use: {{test/proxy: proxy, test/server: server, test/batch: batch, test/patient: patient}}}}
 clients: [{{name: load, timeout: 2s, {client}}}]
 phases: [{{phase: all, for: 3s, steps: [{steps}]}}]
 "

@@ -41,8 +41,8 @@ impl TargetLookup<'_> {
         if self.is_known(name) && !is_guest {
             let message = format!("{feature} is not supported in an emulated container");
             let help = format!(
-                "`{}` is not a real container in this run: provide its image, or list it in `system.real`",
-                name.value
+                "`{name}` is not a real container in this run: set `use: {{{name}: real}}` under `system`",
+                name = name.value
             );
             self.problems.add_with_help(name.line, message, help);
         }

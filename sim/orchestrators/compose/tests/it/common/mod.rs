@@ -15,7 +15,7 @@ use squall_host::Diagnostics;
 pub(crate) use programs::check_command;
 use programs::find;
 
-/// Plans the Compose file in `text`. `programs` corresponds to the scenario key of that name.
+/// Plans the Compose file in `text`. `programs` corresponds to the scenario key `use`.
 pub(crate) fn plan_text(text: &str, programs: &[(&str, &str)]) -> Result<ComposePlan, Diagnostics> {
     let project = compose::read_text(
         "demo/docker-compose.yml",
@@ -38,7 +38,6 @@ pub(crate) fn plan_project(
         check_command: &check_command,
         images: None,
         stubs: Default::default(),
-        unsupported_step: None,
         is_real_platform: false,
     };
     plan::plan(project, &around)

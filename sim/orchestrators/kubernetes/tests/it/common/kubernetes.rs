@@ -8,7 +8,7 @@ use squall_host::Diagnostics;
 use squall_kubernetes::plan::{self, KubePlan, PodIdentity};
 use squall_kubernetes::{ParsedManifests, read_text};
 
-/// Plans the manifests in `text`. `programs` corresponds to the scenario key of that name.
+/// Plans the manifests in `text`. `programs` corresponds to the scenario key `use`.
 pub(crate) fn plan_text(text: &str, programs: &[(&str, &str)]) -> Result<KubePlan, Diagnostics> {
     plan_manifests(&read_text("demo/all.yaml", text)?, programs, &[])
 }
@@ -32,7 +32,6 @@ pub(crate) fn plan_manifests(
         check_command: &super::check_command,
         images: None,
         stubs: Default::default(),
-        unsupported_step: None,
         is_real_platform: false,
     };
     plan::plan(manifests, &around, &owned(images))

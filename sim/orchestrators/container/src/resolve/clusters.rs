@@ -1,50 +1,39 @@
-//! Finds the emulators that are incompatible with the real programs in their system.
+//! Reports clusters that have both emulated and real members. The emulators have their own
+//! replication protocols, so such a run is inconclusive.
 //!
 //! Manifests do not declare connections, so a container is assumed to connect to each host that its
 //! environment, command or files mention.
 
-use super::ContainerImplementation::Emulator;
+use squall_host::Diagnostic;
+
 use super::{ContainerSpec, Resolution};
 use crate::images;
-
-const POSTGRES: &str = "postgres";
 
 /// Suffixes of the variables whose value is not a host, even if it equals a host's name.
 const NON_HOST_SUFFIXES: [&str; 6] = ["_DATABASE", "_DB", "PASSWORD", "PGDATA", "USER", "USERNAME"];
 
-/// Returns the indexes of the PostgreSQL emulators that may receive queries from a real program.
-/// Planning cannot check such queries. Emulators that the scenario selects are omitted.
-pub(super) fn databases_with_real_clients(
-    specs: &[ContainerSpec<'_>],
-    resolutions: &[Resolution],
-) -> Vec<usize> {
-    let clients: Vec<_> =
-        specs.iter().zip(resolutions).filter(|(_, resolution)| is_real(resolution)).collect();
-    let has_real_client = |database: &ContainerSpec<'_>| {
-        clients.iter().any(|(client, _)| {
-            // The user's own program may connect to any service.
-            images::known(&client.wanted.reference).is_none() || mentions(client, &[], database)
-        })
-    };
-    let is_emulated = |resolution: &Resolution| {
-        resolution
-            .as_ref()
-            .is_ok_and(|it| it.implementation == Emulator(POSTGRES) && !it.is_selected)
-    };
-    let indexes = 0..specs.len();
-    indexes
-        .filter(|index| is_emulated(&resolutions[*index]) && has_real_client(&specs[*index]))
-        .collect()
+/// Marks each emulated member of a cluster that has a real member as unsupported.
+pub(super) fn report_mixed(specs: &[ContainerSpec<'_>], resolutions: &mut [Resolution]) {
+    for (index, real_member) in emulated_members_of_real_clusters(specs, resolutions) {
+        let (spec, Ok(emulated)) = (&specs[index], &mut resolutions[index]) else { continue };
+        let message = format!(
+            "{name} forms a cluster with {member}, and an emulator cannot replicate with a real program",
+            name = spec.name,
+            member = specs[real_member].name
+        );
+        let help = "set `use` to `real` for all members, or to `emulator` for all";
+        emulated.unsupported.push(Diagnostic::at(spec.origin.clone(), message).help(help));
+    }
 }
 
 /// Returns the index of each emulated member of a PostgreSQL, etcd or Patroni cluster that has a
-/// real member, with the index of that member. The emulators have their own replication protocols.
-pub(super) fn emulated_members_of_real_clusters(
+/// real member, with the index of that member.
+fn emulated_members_of_real_clusters(
     specs: &[ContainerSpec<'_>],
     resolutions: &[Resolution],
 ) -> Vec<(usize, usize)> {
     let mut found = Vec::new();
-    for software in [POSTGRES, "etcd", "patroni"] {
+    for software in ["postgres", "etcd", "patroni"] {
         let is_member = |index: &usize| {
             resolutions[*index].as_ref().is_ok_and(|resolved| {
                 let implementation = &resolved.implementation;
@@ -55,10 +44,7 @@ pub(super) fn emulated_members_of_real_clusters(
         };
         let (real, mut emulated): (Vec<usize>, Vec<usize>) =
             (0..specs.len()).filter(is_member).partition(|index| is_real(&resolutions[*index]));
-        let refers_to = |from: usize, to: usize| {
-            let files = Vec::from_iter((specs[from].files)().into_values());
-            mentions(&specs[from], &Vec::from_iter(files.iter().map(|it| &*it.content)), &specs[to])
-        };
+        let refers_to = |from: usize, to: usize| mentions(&specs[from], &specs[to]);
         // Patroni's members find each other through the DCS.
         let are_peers = |a, b| software == "patroni" || refers_to(a, b) || refers_to(b, a);
         let mut pending: Vec<(usize, usize)> = real.iter().map(|index| (*index, *index)).collect();
@@ -86,17 +72,12 @@ fn is_client(spec: &ContainerSpec<'_>, server: &str) -> bool {
     !starts_server && (spec.is_job || tools.into_iter().any(has))
 }
 
-/// Returns true if the environment or the command of `spec`, or one of `files`, contains a host
-/// name of `other`.
-pub(super) fn mentions(
-    spec: &ContainerSpec<'_>,
-    files: &[&str],
-    other: &ContainerSpec<'_>,
-) -> bool {
+/// Returns true if the environment, the command or a file of `spec` contains a host name of `other`.
+fn mentions(spec: &ContainerSpec<'_>, other: &ContainerSpec<'_>) -> bool {
     let has_word = |text: &str, name: &str| {
         text.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)).any(|word| word == name)
     };
-    let line = spec.line().join(" ");
+    let (line, files) = (spec.line().join(" "), (spec.files)());
     other.host_names.iter().any(|name| {
         let mut env = spec.env.iter();
         let in_env = env.any(|(key, value)| {
@@ -107,7 +88,7 @@ pub(super) fn mentions(
         let prefixes = ["-h ", "host ", "host=", "//", "@"];
         let is_address =
             |text: &str| prefixes.iter().any(|it| text.contains(&format!("{it}{name}")));
-        let mut texts = files.iter().copied().chain([line.as_str()]);
+        let mut texts = files.values().map(|file| &*file.content).chain([line.as_str()]);
         in_env || texts.any(|text| has_word(text, name) && (!is_ambiguous || is_address(text)))
     })
 }
