@@ -474,6 +474,7 @@ const SLOW_TEST_PROGRAMS: &[Need] = &[
     JDK,
     Debian("/usr/share/nodejs/express", "node-express"),
     Debian("objdump", "binutils"),
+    Debian("php-fpm8.2", "php-fpm"),
     Python("fastapi", "python3-fastapi"),
     Python("uvicorn", "python3-uvicorn"),
     Conda("helm", "kubernetes-helm"),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use squall_testing::{has_program, skip};
 
-use crate::common::{directory, err, had_real_programs, out, squall, unwrapped};
+use crate::common::{command, directory, err, had_real_programs, out, squall, unwrapped};
 
 fn project(name: &str, files: &[(&str, &str)]) -> PathBuf {
     let directory = directory(name);
@@ -355,4 +355,80 @@ fn nginx_logs_to_stdout_and_stderr() {
         return;
     };
     assert!(text.contains("\"GET / HTTP/1.1\" 200"), "{text}");
+}
+
+const FPM_CONF: &str = "[global]
+daemonize = no
+error_log = /proc/self/fd/2
+[www]
+user = www-data
+listen = 9000
+pm = static
+pm.max_children = 1
+";
+
+#[test]
+#[ignore = "needs PHP-FPM"]
+fn nginx_has_its_own_fastcgi_params_and_php_fpm_stops_gracefully() {
+    let programs = fs::read_dir("/usr/sbin").unwrap().map(|entry| entry.unwrap().file_name());
+    let mut programs = programs.filter_map(|name| name.into_string().ok());
+    let Some(fpm) = programs.find(|name| name.starts_with("php-fpm")) else {
+        return skip("PHP-FPM is not installed");
+    };
+    if !has_program("nginx") {
+        return;
+    }
+    let compose = format!(
+        "services:
+  web: {{image: 'nginx:1.22', ports: ['8080:80'], volumes: ['./site.conf:/etc/nginx/conf.d/default.conf'], depends_on: [php]}}
+  php: {{image: 'php:8.2-fpm', command: [{fpm}, -y, /site/fpm.conf], volumes: ['.:/site']}}"
+    );
+    let site = "server { listen 80; location / { fastcgi_pass php:9000; include fastcgi_params; \
+        fastcgi_param SCRIPT_FILENAME /site/index.php; } }";
+    let scenario = "scenario: fastcgi
+system: {compose: docker-compose.yml, use: {'*': real}}
+clients: [{name: u, get: 'http://localhost:8080/', rate: 2/s}]
+phases:
+  - {phase: warm-up, for: 1s}
+  - {phase: serve, for: 1s, expect: {success: 100%}}
+  - {phase: stop, for: 1s, steps: [stop: php]}
+";
+    let files = [
+        ("docker-compose.yml", &*compose),
+        ("scenario.yaml", scenario),
+        ("site.conf", site),
+        ("fpm.conf", FPM_CONF),
+        ("index.php", "<?php http_response_code(500);"),
+    ];
+    let Some(text) = run(&project("installed-fastcgi", &files), 1) else { return };
+    assert!(text.contains("expected 100%: 0.0%") && text.contains("HTTP/1.1\" 500"), "{text}");
+    assert!(text.contains("Finishing") && !text.contains("Terminating"), "{text}");
+}
+
+#[test]
+fn active_virtual_environment_precedes_the_system_python() {
+    if !has_program("python3") {
+        return;
+    }
+    let compose = "services:
+  app: {image: 'python:3.11', command: [python3, -c, 'import sys, time; assert sys.prefix != sys.base_prefix; time.sleep(99)']}
+  tests: {image: 'python:3.11', command: [sleep, infinity]}";
+    let scenario = "scenario: venv
+system: {compose: docker-compose.yml}
+workload: {service: tests, command: [python3, -c, 'import sys; assert sys.prefix != sys.base_prefix']}";
+    let directory =
+        project("installed-venv", &[("docker-compose.yml", compose), ("scenario.yaml", scenario)]);
+    let mut venv = std::process::Command::new("python3");
+    venv.args(["-m", "venv", "--without-pip"]).arg(directory.join(".venv"));
+    if !venv.status().unwrap().success() {
+        return skip("python3 has no venv module");
+    }
+    let path = format!("{}/.venv/bin:{}", directory.display(), std::env::var("PATH").unwrap());
+    let output = command(&directory, &["run", "scenario.yaml"]).env("PATH", path).output().unwrap();
+    assert!(
+        !had_real_programs(&output) || output.status.success(),
+        "{}{}",
+        out(&output),
+        err(&output)
+    );
 }
