@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of stubs, and of skipped containers, that are named next to a verdict.
+/// Maximum number of containers that are named next to a verdict, for each kind of substitute.
 const NAMES_MAX: usize = 8;
 
 /// A container, or a group of identical replicas, and the implementation that ran it.
@@ -42,9 +42,13 @@ pub enum Implementation {
     Skipped,
 }
 
-/// The containers whose code did not run, so that a verdict does not cover it.
+/// The containers in which a substitute ran, so that a verdict does not cover their images.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplacedContainers {
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub emulators: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub installed: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub stubs: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -57,11 +61,18 @@ impl ReplacedContainers {
             let matching = containers.iter().filter(|one| one.implementation == implementation);
             matching.map(|one| one.name.clone()).collect()
         };
-        Self { stubs: names(Implementation::Stub), skipped: names(Implementation::Skipped) }
+        Self {
+            emulators: names(Implementation::Emulator),
+            installed: names(Implementation::RealProgram),
+            stubs: names(Implementation::Stub),
+            skipped: names(Implementation::Skipped),
+        }
     }
 
     /// Adds the containers of another run.
     pub fn extend(&mut self, other: &Self) {
+        self.emulators.extend(other.emulators.iter().cloned());
+        self.installed.extend(other.installed.iter().cloned());
         self.stubs.extend(other.stubs.iter().cloned());
         self.skipped.extend(other.skipped.iter().cloned());
     }
@@ -78,9 +89,13 @@ impl ReplacedContainers {
                 count => Some(format!("{listed} and {} more {plural}", count - NAMES_MAX)),
             }
         };
-        let stubs = describe(&self.stubs, "ran as a stub", "ran as stubs");
-        let skipped = describe(&self.skipped, "was skipped", "were skipped");
-        let text = Vec::from_iter(stubs.into_iter().chain(skipped)).join("; ");
+        let parts = [
+            describe(&self.emulators, "was emulated", "were emulated"),
+            describe(&self.installed, "ran as an installed program", "ran as installed programs"),
+            describe(&self.stubs, "ran as a stub", "ran as stubs"),
+            describe(&self.skipped, "was skipped", "were skipped"),
+        ];
+        let text = Vec::from_iter(parts.into_iter().flatten()).join("; ");
         if text.is_empty() { text } else { format!(" ({text})") }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) fn detail(record: &RunRecord) -> Option<String> {
     }
 }
 
-/// Returns ` (web ran as a stub)` if the verdict does not cover the code of some containers.
+/// Returns ` (web ran as a stub)` if the verdict does not cover the images of some containers.
 pub(crate) fn replaced_containers(record: &RunRecord) -> String {
     ReplacedContainers::new(&record.origin.containers).verdict_suffix()
 }

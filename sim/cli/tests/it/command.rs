@@ -192,9 +192,19 @@ fn web(name: &str, expect: &str) -> PathBuf {
 #[test]
 fn run_exit_status_matches_verdict() {
     for (name, expect, code, headline) in [
-        ("passed", "success: 100%", 0, "passed: web\n"),
-        ("failed", "success: 0%", 1, "failed: web: success in \"all\" was 100.0%"),
-        ("unknown", "backends: {a: 100%}", 2, "inconclusive: web: cannot evaluate backend a"),
+        ("passed", "success: 100%", 0, "passed: web (web was emulated)\n"),
+        (
+            "failed",
+            "success: 0%",
+            1,
+            "failed: web (web was emulated): success in \"all\" was 100.0%",
+        ),
+        (
+            "unknown",
+            "backends: {a: 100%}",
+            2,
+            "inconclusive: web (web was emulated): cannot evaluate backend a",
+        ),
     ] {
         let output = squall(&web(name, expect), &["run", "scenario.yaml"]);
         let text = out(&output);

@@ -54,7 +54,10 @@ fn text_markdown_and_html_headlines_name_the_failed_check() {
     let file = format!("{ROOT}/{LOSES_MONEY}");
     let args = ["run", &file, "--quiet", "--markdown", "run.md", "--html", "run.html"];
     let reason = "bank/balances-sum-to-zero is violated";
-    assert_eq!(out(&squall(&directory, &args)), format!("failed: shrunk-kvstore: {reason}\n"));
+    assert_eq!(
+        out(&squall(&directory, &args)),
+        format!("failed: shrunk-kvstore (nginx was emulated): {reason}\n")
+    );
     for (file, start) in [("run.md", "### "), ("run.html", "<p class=\"headline\">")] {
         let text = fs::read_to_string(directory.join(file)).unwrap();
         let headline = text.lines().find(|line| line.starts_with(start)).unwrap();

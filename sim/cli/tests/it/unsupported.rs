@@ -48,7 +48,7 @@ fn failed_check_is_inconclusive_after_unsupported_behaviour() {
     let reason = "unsupported-web-1: the nginx emulator does not support the response header X-Accel-Redirect; \
         set `use: {nginx: real}` under `system`";
     let text = run(&project, "run x.yaml --quiet --junit run.xml", 2);
-    assert_eq!(text, format!("inconclusive: x: {reason}"));
+    assert_eq!(text, format!("inconclusive: x (web was emulated): {reason}"));
     assert!(run(&project, "sweep x.yaml --seeds 1 --junit sweep.xml", 2).contains(reason));
     assert!(run(&project, "shrink x.yaml", 2).contains("nothing to shrink"));
     for file in ["run.xml", "sweep.xml"] {
@@ -118,10 +118,10 @@ fn each_emulator_reports_unsupported_requests() {
 }
 
 #[test]
-fn every_verdict_names_stubs_and_skipped_containers() {
+fn every_verdict_names_the_substitutes() {
     let services = "  api: {image: example/api, expose: [80]}\n  admin: {image: adminer}";
     let project = project("verdict-stubs", NGINX, services, "", CLIENT);
-    let replaced = " (api ran as a stub; admin was skipped)";
+    let replaced = " (web was emulated; api ran as a stub; admin was skipped)";
     let text =
         run(&project, "run x.yaml --quiet --html run.html --junit run.xml --markdown run.md", 0);
     assert!(text.starts_with(&format!("passed: x{replaced}")), "{text}");

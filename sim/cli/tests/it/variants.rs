@@ -58,7 +58,7 @@ fn run_uses_the_scenario_variant_named_on_the_command_line() {
         (
             vec!["run", "web.yaml", "--variant", "broken"],
             1,
-            "failed: web (broken): no-failed-request is violated; 1 more failed check",
+            "failed: web (broken) (web was emulated): no-failed-request is violated; 1 more failed check",
         ),
         (
             vec!["run", "web.yaml", "--variant", "killed"],
