@@ -64,7 +64,7 @@ pub fn under_faults(record: &RunRecord, result: InvariantResult) -> InvariantRes
 /// Returns the start time of each fault, in order.
 pub fn faults_us(record: &RunRecord) -> impl Iterator<Item = u64> {
     let faults = record.events.iter();
-    let faults = faults.filter(|event| event.is_fault());
+    let faults = faults.filter(|event| event.is_fault() && event.is_disruptive());
     faults.map(|fault| fault.at_us)
 }
 

@@ -206,6 +206,9 @@ fn step(budget: &Budget, draft: &Draft) -> ScenarioStep {
             StepAction::on_links(Fault::Link(faults.collect()), links())
         }
         Fault::Reset => StepAction::on_links(Fault::Reset, links()),
+        fault @ (Fault::Stall(_) | Fault::Pod(_) | Fault::Command(_)) => {
+            panic!("`{fault}` cannot be generated: it is not a step of its own")
+        }
         fault => StepAction::on_hosts(fault.clone(), target),
     };
     ScenarioStep {

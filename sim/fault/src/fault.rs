@@ -83,6 +83,11 @@ impl Fault {
         self.class() == FaultClass::Termination || matches!(self, Self::Scale(_))
     }
 
+    /// Returns true if this can make a process or a request fail. A cordon affects only scheduling.
+    pub fn is_disruptive(&self) -> bool {
+        self.ends_processes() || (self.is_fault() && *self != Self::Kubectl(KubectlVerb::Cordon))
+    }
+
     /// Returns true if the targets are started, possibly after their termination.
     pub fn starts_processes(&self) -> bool {
         match self {
@@ -127,7 +132,20 @@ impl Fault {
             Self::Machine(MachineFault::Dns(rules)) => {
                 rules.iter_mut().flat_map(|rule| &mut rule.patterns).collect()
             }
-            _ => Vec::new(),
+            // The strings of HTTP rules are not serialized.
+            Self::Machine(
+                MachineFault::Stress(_) | MachineFault::Clock(_) | MachineFault::Http(_),
+            )
+            | Self::Process(_)
+            | Self::PowerOff
+            | Self::PowerOn
+            | Self::Stall(_)
+            | Self::Scale(_)
+            | Self::Kubectl(_)
+            | Self::Pod(_)
+            | Self::Link(_)
+            | Self::Reset
+            | Self::Damage(FileDamage::Wipe) => Vec::new(),
         }
     }
 }

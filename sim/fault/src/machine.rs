@@ -45,13 +45,13 @@ impl MachineFault {
 
     /// Returns the reason why the fault was ineffective, if none of its rules matched anything.
     pub fn ineffective_reason(&self) -> Option<&'static str> {
-        let has_met = match self {
+        let has_matched = match self {
             Self::Stress(_) | Self::Clock(_) => true,
             Self::Disk(rules) => rules.iter().any(|rule| rule.hit.is_set()),
             Self::Http(rules) => rules.iter().any(|rule| rule.hit.is_set()),
             Self::Dns(rules) => rules.iter().any(|rule| rule.hit.is_set()),
         };
-        (!has_met).then_some(match self {
+        (!has_matched).then_some(match self {
             Self::Http(_) => "received no HTTP request that matches the fault",
             Self::Dns(_) => "made no DNS lookup that matches the fault",
             _ => "made no disk operation that matches the fault",

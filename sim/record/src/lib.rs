@@ -60,7 +60,7 @@ pub use origin::{BuildInfo, Origin, Replay};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
-pub use squall_fault::{Fault, FaultClass, KubectlVerb, ProcessAction, ProcessSignal};
+pub use squall_fault::{Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal};
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,
     PlatformKind, Startup, Summary, Verdict,

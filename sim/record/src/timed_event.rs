@@ -48,6 +48,11 @@ impl TimedEvent {
         self.event.cause() == Cause::Fault
     }
 
+    /// Returns true if the event is a step that can make a process or a request fail.
+    pub fn is_disruptive(&self) -> bool {
+        self.event.fault().is_some_and(crate::Fault::is_disruptive)
+    }
+
     /// Returns true if the event heals a fault or reconfigures the system. A restart is both a fault
     /// and a repair.
     pub fn is_repair(&self) -> bool {

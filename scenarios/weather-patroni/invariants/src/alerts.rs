@@ -182,7 +182,9 @@ fn fault_us(record: &RunRecord, phase: &Phase) -> Option<(u64, u64)> {
     let faults = faults.filter(|one| one.is_fault() && phase_us.contains(&one.at_us));
     let faults: Vec<&TimedEvent> = faults.collect();
     let healed_us = faults.iter().map(|one| healed_at_us(record, one)).max()?;
-    Some((faults[0].at_us, healed_us))
+    // A phase may begin with a restart that repairs the fault of the previous one.
+    let first = faults.iter().find(|one| !one.is_repair()).unwrap_or(&faults[0]);
+    Some((first.at_us, healed_us))
 }
 
 /// Returns when a fault was healed: at its end event, or at the first repair of one of its targets.

@@ -10,7 +10,7 @@
 
 use squall_check::prelude::*;
 use squall_check::targets::{ended_us, is_among, is_step, matches, names};
-use squall_record::Name;
+use squall_record::{KubectlVerb, Name};
 
 /// The leader changes only after a step that targets the previous leader or `store`, or after a
 /// switchover, failover or restart command.
@@ -92,7 +92,10 @@ impl PostgresNoFailback {
     fn has_cause(&self, record: &RunRecord, before: &Line, now: &Line) -> bool {
         let since_us = now.at_us.saturating_sub(us(self.within)).max(before.at_us);
         let leader = names(record, before.host.as_str());
-        let steps = record.events.iter().filter(|one| is_step(one));
+        let is_scheduling = |one: &TimedEvent| {
+            one.event.is(KubectlVerb::Cordon) || one.event.is(KubectlVerb::Uncordon)
+        };
+        let steps = record.events.iter().filter(|one| is_step(one) && !is_scheduling(one));
         let mut lately =
             steps.filter(|one| one.at_us <= now.at_us && ended_us(record, one) >= since_us);
         lately.any(|one| match &one.event {
@@ -121,7 +124,7 @@ impl PostgresNoFailback {
 #[cfg(test)]
 mod tests {
     use squall_check::fixtures::{evaluate, event_at, pod_of, record};
-    use squall_record::{Fault, Pod, ProcessAction, State};
+    use squall_record::{Fault, LinkFault, Pod, ProcessAction, State};
 
     use super::*;
 
@@ -172,22 +175,23 @@ mod tests {
             step(100, ProcessAction::Kill.into(), &["pg0"], &[]),
             step(70, ProcessAction::Kill.into(), &["pg0"], &[]),
             step(70, ProcessAction::Kill.into(), &["db-pg0-1"], &[]),
-            step(70, Fault::Reset.into(), &["pg1"], &["pg0"]),
-            step(70, Fault::Reset.into(), &["etcd0"], &[]),
-            step(70, Fault::Reset.into(), &["etcd0"], &["pg0", "etcd1"]),
+            step(70, LinkFault::Cut.into(), &["pg1"], &["pg0"]),
+            step(70, LinkFault::Cut.into(), &["etcd0"], &[]),
+            step(70, LinkFault::Cut.into(), &["etcd0"], &["pg0", "etcd1"]),
             step(70, Fault::PowerOff.into(), &["etcd2"], &[]),
             step(95, Event::Ran("patronictl switchover --force".to_owned()), &["pg1"], &[]),
-            step(95, Fault::Reset.into(), &[], &[]),
+            step(95, LinkFault::Cut.into(), &[], &[]),
         ] {
             assert_eq!(holds(vec![cause.clone()]), Some(true), "{cause:?}");
         }
-        let lasts = TimedEvent { begins: Some(1), ..step(10, Fault::Reset.into(), &["pg0"], &[]) };
-        assert_eq!(holds(vec![lasts.clone()]), Some(true));
+        let active =
+            TimedEvent { begins: Some(1), ..step(10, LinkFault::Cut.into(), &["pg0"], &[]) };
+        assert_eq!(holds(vec![active.clone()]), Some(true));
         let over = TimedEvent {
             ends: vec![1],
             ..step(30, Event::Healed("loss over".to_owned()), &[], &[])
         };
-        assert_eq!(holds(vec![lasts, over]), Some(false), "the fault ended too long ago");
+        assert_eq!(holds(vec![active, over]), Some(false), "the fault ended too long ago");
     }
 
     #[test]
@@ -196,7 +200,8 @@ mod tests {
             step(70, ProcessAction::Kill.into(), &["pg1"], &[]),
             step(95, ProcessAction::Start.into(), &["pg1"], &[]),
             step(20, ProcessAction::Kill.into(), &["pg0"], &[]),
-            step(70, Fault::Reset.into(), &["pg1"], &["etcd0", "etcd1"]),
+            step(70, LinkFault::Cut.into(), &["pg1"], &["etcd0", "etcd1"]),
+            step(95, KubectlVerb::Cordon.into(), &["pg0"], &[]),
             step(95, Event::Ran("patronictl list".to_owned()), &["pg0"], &[]),
             step(70, Event::Note("container is unhealthy".to_owned()), &["pg0"], &[]),
         ] {

@@ -43,13 +43,14 @@ pub fn healthy_link() -> Link {
 /// unsynced writes on power-off.
 fn ignored_settings(scenario: &Scenario) -> Vec<IgnoredSetting> {
     let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
-    let dark = steps.filter(|step| step.action.fault() == Some(&Fault::PowerOff));
-    dark.map(|step| IgnoredSetting {
-        file: scenario.file.to_string(),
-        line: step.line,
-        what: "power_off: unsynced writes are not lost".to_owned(),
-    })
-    .collect()
+    let power_losses = steps.filter(|step| step.action.fault() == Some(&Fault::PowerOff));
+    power_losses
+        .map(|step| IgnoredSetting {
+            file: scenario.file.to_string(),
+            line: step.line,
+            what: "power_off: unsynced writes are not lost".to_owned(),
+        })
+        .collect()
 }
 
 /// Runs a plan on the platform that `begin` creates. `kind` is stored in the record.

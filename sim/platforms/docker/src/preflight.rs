@@ -137,17 +137,17 @@ fn step_requirements(step: &ScenarioStep) -> Vec<StepRequirement> {
 }
 
 fn fault_requirements(fault: &Fault) -> Vec<StepRequirement> {
-    let wish = |what: &str, needs| vec![(what.to_owned(), needs)];
-    let network = |what, need| wish(what, Requirement::Network(need));
+    let requirement = |what: &str, needs| vec![(what.to_owned(), needs)];
+    let network = |what, need| requirement(what, Requirement::Network(need));
     match fault {
-        Fault::Damage(_) => wish("changes a container's files", Requirement::Simulation),
+        Fault::Damage(_) => requirement("changes a container's files", Requirement::Simulation),
         Fault::Link(faults) => faults.iter().map(link_requirement).collect(),
         Fault::Machine(fault) => vec![machine_requirement(fault)],
         Fault::Reset => network("resets connections", NetworkRequirement::Reset),
         Fault::PowerOff | Fault::PowerOn => {
             network("powers a host off or on", NetworkRequirement::Packets)
         }
-        Fault::Kubectl(_) => wish("runs kubectl", Requirement::Kubernetes),
+        Fault::Kubectl(_) => requirement("runs kubectl", Requirement::Kubernetes),
         Fault::Pod(PodFault::Failure) => {
             network("stops a container's processes but not its network", NetworkRequirement::Reset)
         }

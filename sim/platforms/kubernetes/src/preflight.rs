@@ -154,32 +154,33 @@ impl<'a> PlannedSteps<'a> {
 
     /// Returns the requirements of a Chaos Mesh experiment.
     fn chaos_requirements(&self, chaos: &ChaosExperiment) -> Vec<StepRequirement> {
-        let wish = |need| vec![(format!("applies a {}", chaos.kind), need)];
+        let requirement = |need| vec![(format!("applies a {}", chaos.kind), need)];
         let ports = self.system.services.iter().flat_map(|service| &service.ports);
         let has_node_port = || ports.clone().any(|port| port.node_port.is_some());
         let ChaosTarget::Selected(PodSelection { mode, .. }) = &chaos.target else {
-            return wish(Err(HELP_OTHER_PLATFORM.to_owned()));
+            return requirement(Err(HELP_OTHER_PLATFORM.to_owned()));
         };
         match &chaos.fault {
             Fault::Pod(PodFault::Kill { .. }) => vec![],
-            Fault::Pod(PodFault::KillContainer) => wish(Ok(NodeRequirement::Processes)),
+            Fault::Pod(PodFault::KillContainer) => requirement(Ok(NodeRequirement::Processes)),
             Fault::Link(_)
                 if self.chaos_reaches_clients(chaos)
                     && *mode != SelectionMode::All
                     && has_node_port() =>
             {
-                wish(Err(HELP_NODE_PORT.to_owned()))
+                requirement(Err(HELP_NODE_PORT.to_owned()))
             }
             Fault::Link(faults) => faults
                 .iter()
                 .flat_map(|fault| {
-                    wish(Ok(NodeRequirement::Network(NetworkRequirement::for_fault(fault))))
+                    requirement(Ok(NodeRequirement::Network(NetworkRequirement::for_fault(fault))))
                 })
                 .collect(),
-            Fault::Machine(fault) => {
-                machine_requirement(fault).into_iter().flat_map(|(_, need)| wish(need)).collect()
-            }
-            _ => wish(Err(HELP_OTHER_PLATFORM.to_owned())),
+            Fault::Machine(fault) => machine_requirement(fault)
+                .into_iter()
+                .flat_map(|(_, need)| requirement(need))
+                .collect(),
+            _ => requirement(Err(HELP_OTHER_PLATFORM.to_owned())),
         }
     }
 
@@ -231,7 +232,7 @@ impl<'a> PlannedSteps<'a> {
                 Vec::from_iter(on_links("resets connections".to_owned(), NetworkRequirement::Reset))
             }
             Fault::PowerOff | Fault::PowerOn => {
-                let wish = |node: &Located<String>| {
+                let requirement = |node: &Located<String>| {
                     self.unknown_node(&node.value).unwrap_or_else(|| {
                         let need = match power::missing(&node.value) {
                             Some(why) => Err(why),
@@ -240,7 +241,7 @@ impl<'a> PlannedSteps<'a> {
                         ("powers a node off or on".to_owned(), need)
                     })
                 };
-                targets.names().iter().map(wish).collect()
+                targets.names().iter().map(requirement).collect()
             }
             Fault::Process(_)
             | Fault::Stall(_)

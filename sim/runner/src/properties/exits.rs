@@ -89,7 +89,7 @@ fn violation(record: &RunRecord, index: usize, end_us: u64) -> Option<(&'static 
         let detail = format!("{host} exited with status {status} after it received {signal}");
         return Some((NO_UNEXPECTED_EXIT, detail));
     }
-    let fault = before.iter().rev().find(|event| event.is_fault() || event.event.ends_processes());
+    let fault = before.iter().rev().find(|event| event.is_disruptive());
     let after = fault.map(|fault| format!(" after `{}: {}`", fault.host, fault.event));
     let up_us = record.summary.phases.first().map_or(0, |phase| phase.from_ms * 1000);
     let detail = format!("{host} exited with status {status}{}", after.unwrap_or_default());
@@ -145,7 +145,13 @@ fn doubtful_exit(record: &RunRecord, index: usize) -> Option<String> {
     if exit.event != Event::ContainerExited(0) {
         return None;
     }
-    let fault = before.iter().rev().find(|event| event.is_fault())?;
+    let fault = before.iter().rev().find(|event| event.is_fault() && event.is_disruptive())?;
+    // A step that restarts a one-shot service does not end its next run.
+    if fault.event.starts_processes()
+        && is_among(&names(record, exit.host.as_str()), &fault.targets)
+    {
+        return None;
+    }
     // Kubernetes restarts all containers except those of jobs.
     let is_job = states(record, exit).any(|(_, pod)| pod.node.is_some());
     let is_doubtful = exit.at_us <= fault.at_us + REACTION_US
@@ -174,8 +180,7 @@ fn is_during_fault(record: &RunRecord, index: usize) -> bool {
         before[position..].iter().find(is_start).map_or(u64::MAX, |start| start.at_us)
     };
     before.iter().enumerate().rev().any(|(position, event)| {
-        (event.is_fault() || event.event.ends_processes())
-            && end_us(position, event).saturating_add(AFTER_FAULT_US) >= at_us
+        event.is_disruptive() && end_us(position, event).saturating_add(AFTER_FAULT_US) >= at_us
     })
 }
 
@@ -366,6 +371,19 @@ mod tests {
         };
         assert_eq!(failures(exit(6)), [NO_UNEXPECTED_EXIT]);
         assert!(failures(exit(9)).is_empty());
+        let restart = at(5, "w", ProcessAction::Restart.into());
+        let run = [at(5, "w", Event::ContainerStarted), at(6, "w", Event::ContainerExited(0))];
+        assert!(failures([&[restart], &run[..]].concat()).is_empty(), "a one-shot service");
+    }
+
+    #[test]
+    fn cordon_excuses_no_exit() {
+        let events = vec![
+            at(50, "node", squall_record::KubectlVerb::Cordon.into()),
+            at(51, "w", Event::ContainerExited(1)),
+            at(52, "w", Event::ContainerStarted),
+        ];
+        assert_eq!(failures(events), [NO_UNEXPECTED_EXIT]);
     }
 
     #[test]

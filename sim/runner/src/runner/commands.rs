@@ -344,8 +344,7 @@ impl<'a> CommandRunner<'a> {
     }
 
     fn has_faults(&self) -> bool {
-        let is_fault = |one: &TimedEvent| one.is_fault() || one.event.ends_processes();
-        self.runner.journal.with(|events, _| events.iter().any(is_fault))
+        self.runner.journal.with(|events, _| events.iter().any(TimedEvent::is_disruptive))
     }
 
     async fn drain_timeout(&self) {
