@@ -229,10 +229,12 @@ fn was_stopped(record: &RunRecord, before: &[TimedEvent], exit: &TimedEvent) -> 
 /// Returns true if a step or the deletion of its pod ended the container's process.
 fn was_stopped_by_step(record: &RunRecord, before: &[TimedEvent], exit: &TimedEvent) -> bool {
     let names = names(record, exit.host.as_str());
+    // A StatefulSet's pod has the same name as the one that it replaces.
+    let earlier = states(record, exit).filter(|(at_us, _)| *at_us < exit.at_us).last();
+    let simultaneous = states(record, exit).filter(|(at_us, _)| *at_us == exit.at_us);
     since_start(before, exit)
         .any(|step| step.event.ends_processes() && is_among(&names, &step.targets))
-        || states(record, exit)
-            .any(|(at_us, pod)| at_us <= exit.at_us && pod.status.as_str() == "Terminating")
+        || simultaneous.chain(earlier).any(|(_, pod)| pod.status.as_str() == "Terminating")
 }
 
 /// Returns the events since the last start of the container that exits, latest first.
@@ -374,6 +376,21 @@ mod tests {
         let restart = at(5, "w", ProcessAction::Restart.into());
         let run = [at(5, "w", Event::ContainerStarted), at(6, "w", Event::ContainerExited(0))];
         assert!(failures([&[restart], &run[..]].concat()).is_empty(), "a one-shot service");
+    }
+
+    #[test]
+    fn deletion_excuses_no_exit_of_a_later_pod_with_the_same_name() {
+        let changes = [(1, "Terminating"), (3, "Running")].map(|(at_s, status)| {
+            let mut change = squall_check::fixtures::pod_of("db-0", "db");
+            change.at_us = at_s * 1_000_000;
+            let State::Pod(pod) = &mut change.state else { unreachable!() };
+            pod.status = status.into();
+            change
+        });
+        let record = RunRecord { changes: changes.into(), ..record(vec![]) };
+        let is_excused =
+            |at_s| was_stopped_by_step(&record, &[], &at(at_s, "db-0", Event::ContainerExited(1)));
+        assert_eq!([1, 2, 4].map(is_excused), [true, true, false]);
     }
 
     #[test]
