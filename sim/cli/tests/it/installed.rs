@@ -253,10 +253,12 @@ fn nginx_reloads_by_signal_and_by_command_without_a_failed_request() {
 }
 
 #[test]
-fn emulator_reports_a_reload_or_a_changed_configuration_as_unsupported() {
-    for step in
-        ["signal: {proxy: SIGHUP}", "exec: {target: proxy, command: rm /etc/nginx/nginx.conf}"]
-    {
+fn emulator_reports_a_reload_a_fast_shutdown_or_a_changed_configuration_as_unsupported() {
+    for step in [
+        "signal: {proxy: SIGHUP}",
+        "signal: {proxy: SIGTERM}",
+        "exec: {target: proxy, command: rm /etc/nginx/nginx.conf}",
+    ] {
         let phases = format!(" [{{phase: reload, for: 1s, steps: [{step}]}}]");
         let directory = nginx_project("installed-emulated", "use: {proxy: emulator}", &phases);
         let output = squall(&directory, &["run", "scenario.yaml", "--format", "json"]);

@@ -20,7 +20,8 @@
 //! # Simplified
 //!
 //! - Images are pulled before the run. In the simulation, pulls never fail and take no time.
-//! - A substitute does not reproduce the startup failures of an image, such as a missing `curl`.
+//! - A substitute does not reproduce the startup failures of an image, such as a missing `curl`, the wrong user, a read-only root, or a
+//!   script that is not executable or has CRLF line endings.
 //! - Memory limits apply only to real programs.
 
 mod boundary;

@@ -828,7 +828,7 @@ impl SimulatedPlatform {
             Box::pin(async move {
                 if guest.is_attached() {
                     guest.signal(signal.number()).await;
-                } else if !signal.is_termination() {
+                } else if !is_graceful_shutdown(signal, &spec) {
                     run_command::report_unobserved(&own, &spec, &signal.to_string());
                 }
                 !guest.is_attached() && signal.is_termination() // true: request a shutdown
@@ -915,5 +915,15 @@ fn client_address(published: SocketAddr) -> SocketAddr {
         SocketAddr::new(Ipv4Addr::LOCALHOST.into(), published.port())
     } else {
         published
+    }
+}
+
+/// Returns true if `signal` requests the shutdown that an emulator or a service implements. nginx
+/// and HAProxy close their connections on SIGTERM, whereas their emulators always drain them.
+fn is_graceful_shutdown(signal: ProcessSignal, spec: &ProcessSpec) -> bool {
+    match squall_container::images::known(&spec.topology.base).and_then(|image| image.emulator()) {
+        Some("nginx") => ProcessSignal::parse("SIGQUIT") == Some(signal),
+        Some("haproxy") => false,
+        _ => signal.is_termination(),
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct Selection<'a> {
     /// The implementation that `use` selects. `real` yields the installed program here.
     pub(super) selected: Option<ContainerImplementation>,
     pub(super) settings: Option<SourceFile>,
-    /// Whether `use` names a program for this very container. It then replaces the command.
+    /// Whether `use` names a program for this container, not its image. It then replaces the command.
     pub(super) names_program: bool,
     /// The substitute that the image or the command suggests, if either is well known.
     known: Option<ContainerImplementation>,

@@ -115,4 +115,7 @@ fn run_as_non_root_is_checked_against_the_image() {
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec: {containers: [{name: p, image: nginx, securityContext: {runAsNonRoot: true}}]}";
     let error = Setup::default().with_images().kubernetes(pod).unwrap_err().to_string();
     assert!(error.contains("runAsNonRoot"), "{error}");
+    let root = pod.replace("true", "true, runAsUser: 0");
+    let error = Setup::default().kubernetes(&root).unwrap_err().to_string();
+    assert!(error.contains("runAsNonRoot"), "{error}");
 }

@@ -76,7 +76,9 @@ pub(super) fn container(
         role.implementation.local_image().is_some() || seen.around.surroundings.is_real_platform;
     if is_replica && container.command.is_empty() && !has_image {
         let message = "the image's entrypoint configures replication, which is not simulated";
-        place.key("env").report_unmodeled(message, "provide the image");
+        place
+            .key("env")
+            .report_unmodeled(message, "provide the image, and select no substitute in `use`");
     }
     if memory_limit_bytes.is_some() && !role.implementation.is_real() {
         let place = place.at("resources.limits.memory");

@@ -53,9 +53,7 @@ pub(super) fn report<'r>(
         Ok(resolved) => {
             resolved.report(place.notes());
             resolved.notes.iter().for_each(|note| command.note_ignored(note));
-            if let Some(image) = resolved.implementation.local_image() {
-                check_non_root(image, place, pod);
-            }
+            check_non_root(resolved.implementation.local_image(), place, pod);
             return Some(resolved);
         }
         Err(ResolveError::Container(message, help)) => place.report_error_with(message, help),
@@ -187,14 +185,18 @@ fn runs_to_completion(container: &api::Container, pod: &PodContext<'_>) -> bool 
     container.restartPolicy.is_none() && (is_init || is_finite)
 }
 
-/// Applies `runAsNonRoot` to the user in an image's configuration (kubelet, `verifyRunAsNonRoot`).
-fn check_non_root(image: &LocalImage, place: &FieldPath<'_>, pod: &PodContext<'_>) {
+/// Applies `runAsNonRoot` to `runAsUser`, or else to the image's user (kubelet, `verifyRunAsNonRoot`).
+fn check_non_root(image: Option<&LocalImage>, place: &FieldPath<'_>, pod: &PodContext<'_>) {
     let security = |name| pod.security(place, name).and_then(YamlNode::text);
     if security("runAsNonRoot") != Some("true") || pod.around.surroundings.is_real_platform {
         return;
     }
-    let Ok(image) = image.read(&place.origin()) else { return };
-    let user = security("runAsUser").or(image.user.as_ref().map(|user| user.value.as_str()));
+    let image = image.and_then(|image| image.read(&place.origin()).ok());
+    let user = match (security("runAsUser"), &image) {
+        (None, None) => return, // the user is unknown
+        (None, Some(image)) => image.user.as_ref().map(|user| user.value.as_str()),
+        (user, _) => user,
+    };
     let uid = user.and_then(|user| user.split(':').next()?.parse::<u32>().ok());
     if uid.is_none_or(|uid| uid == 0) {
         let message =
