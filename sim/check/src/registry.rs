@@ -107,9 +107,11 @@ impl InvariantRegistry {
         let known = self.0.iter().map(|known| known.name);
         let help = match names.first().and_then(|name| nearest(name, known)) {
             Some(name) => format!("did you mean `{name}`?"),
-            None => "write one such as `recovers` or `linearizable`; see \"Invariants\" in \
-                     docs/src/scenarios.md for all"
-                .to_owned(),
+            None => {
+                "for example `set` or `counter` for lost writes, `linearizable` or `recovers`; \
+                     \"Invariants\" in docs/src/scenarios.md lists all"
+                    .to_owned()
+            }
         };
         problems.add_with_help(entry.line, message, help);
         None

@@ -53,7 +53,7 @@ pub fn check(history: &History<'_>, initial: &Value, limits: Limits) -> Finding 
             }
         };
         operation_count += entries.iter().filter(|one| is_relevant(one)).count();
-        let checked = if entries.iter().any(is_increment) {
+        let checked = if entries.iter().any(|one| is_increment(one) && is_relevant(one)) {
             has_observation |= entries.iter().any(|one| is_increment(one) && one.is_ok());
             increments::check(entries, initial).map(|violation| {
                 violation.iter().for_each(|violation| add_violation(&|| violation.clone()));

@@ -2,7 +2,7 @@
 //!
 //! [`run`] and [`run_async`] return the output of a command that must succeed. [`Subprocess`] is the
 //! general form, and [`kubectl`] builds on it. Input and output use memfds instead of pipes: they
-//! need no concurrent reader, and a process that the command leaves behind cannot block the caller.
+//! need no concurrent reader, and an orphaned child process cannot block the caller.
 //!
 //! Out of scope: guests (`squall-guest`), and forked simulations (`squall-explore`).
 
@@ -28,7 +28,7 @@ pub fn run(words: &[&str], input: &str) -> Result<String, SubprocessError> {
     Subprocess::spawn(&mut command(words), input)?.wait(None)?.into_text()
 }
 
-/// Like [`run`], but other tasks continue.
+/// Like [`run`], without blocking the async runtime.
 pub async fn run_async(words: &[&str], input: &str) -> Result<String, SubprocessError> {
     Subprocess::spawn(&mut command(words), input)?.wait_async().await?.into_text()
 }
@@ -102,7 +102,7 @@ impl Subprocess {
         self.output()
     }
 
-    /// Waits for the command to exit, while other tasks continue.
+    /// Waits for the command to exit, without blocking the async runtime.
     pub async fn wait_async(mut self) -> Result<SubprocessOutput, SubprocessError> {
         let exit = async { sys::readable(self.pidfd()?).await };
         exit.await.map_err(|error| failure(&self.command, error))?;

@@ -2,7 +2,8 @@
 //!
 //! No search is needed, because the returned values define the order. It is a linearization if and
 //! only if no two increments return the same value, the order respects real time, and each value
-//! that no increment returned has its own indeterminate increment that was invoked early enough.
+//! that no increment returned has its own indeterminate increment that was invoked before any
+//! operation that observed that value or a higher one completed.
 
 use std::collections::BTreeMap;
 
