@@ -90,7 +90,7 @@ use squall_host::launch::ProgramLoader;
 use squall_scenario::{ImageLookup, ProgramRegistry, file};
 use squall_testbed::images;
 use squall_view::ProjectView;
-use squall_view::output::mark_as_output;
+use squall_view::output::{mark_as_complete_output, mark_as_output};
 
 use crate::args::{CliCommand, RunArgs};
 use crate::exit::{CommandExit, CommandResult, check_stdout};
@@ -164,7 +164,8 @@ impl Cli {
         let (permissions, pulls) = (self.programs.permissions.clone(), args.command.pull_mode());
         self.programs.images =
             Some(ImageLookup::new(images::lookup(permissions, pulls, terminal::frontend())));
-        if args.command.has_containers() {
+        let is_simulation = args.command.has_containers();
+        if is_simulation {
             squall_platform_simulated::become_root();
             mark_as_output(std::io::stdout());
             mark_as_output(std::io::stderr());
@@ -174,7 +175,7 @@ impl Cli {
         }
         self.programs.view = Some(ProjectView::default());
         let programs = &self.programs;
-        match args.command {
+        let result = match args.command {
             CliCommand::Run(args) => run::run(&args, programs),
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),
             CliCommand::Sweep(args) if args.merge => sweep::merge(&args),
@@ -199,6 +200,11 @@ impl Cli {
                 check_stdout(writeln!(std::io::stdout().lock(), "{schema:#}"))?;
                 Ok(CommandExit::Passed)
             }
+        };
+        if is_simulation {
+            mark_as_complete_output(std::io::stdout());
+            mark_as_complete_output(std::io::stderr());
         }
+        result
     }
 }

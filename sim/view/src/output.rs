@@ -3,8 +3,9 @@
 
 use std::fs::DirEntry;
 use std::os::fd::AsFd;
+use std::path::Path;
 
-use rustix::fs::{XattrFlags, fsetxattr, lgetxattr};
+use rustix::fs::{XattrFlags, fsetxattr, fstat, lgetxattr};
 
 use crate::read_start;
 
@@ -58,11 +59,19 @@ impl OutputFormat {
     }
 }
 
-/// Marks an open file as output, such as the one that a shell creates for `squall run > FILE`. Has no
-/// effect on a pipe, a terminal, or a file system without extended attributes.
+/// Marks an open file as output for as long as this process runs. A shell creates such a file for
+/// `squall run > FILE`. Has no effect on a pipe, a terminal, or a file system without extended
+/// attributes; a run and its replay then both see the file.
 pub fn mark_as_output(file: impl AsFd) {
-    // Without the attribute, a run and its replay both see the file.
-    let _ = fsetxattr(file, ATTRIBUTE, b"", XattrFlags::empty());
+    set_attribute(file, &format!("pid {}", std::process::id()));
+}
+
+/// Marks a complete file as output for as long as it has its current size. The attribute alone
+/// would also hide a later file of the user, because `>` reuses the inode.
+pub fn mark_as_complete_output(file: impl AsFd) {
+    if let Ok(stat) = fstat(&file) {
+        set_attribute(file, &format!("size {}", stat.st_size));
+    }
 }
 
 /// Returns true if a directory entry is the result of a run.
@@ -87,5 +96,22 @@ pub(crate) fn is_output(entry: &DirEntry) -> bool {
     ];
     name.as_encoded_bytes().starts_with(TEMPORARY_PREFIX.as_bytes())
         || formats.iter().any(|format| format.matches(&head))
-        || lgetxattr(&path, ATTRIBUTE, &mut [0_u8; 0][..]).is_ok()
+        || is_marked(&path)
+}
+
+fn is_marked(path: &Path) -> bool {
+    let mut value = [0; 32];
+    let length = lgetxattr(path, ATTRIBUTE, &mut value).unwrap_or(0);
+    match String::from_utf8_lossy(&value[..length]).split_once(' ') {
+        Some(("pid", pid)) => {
+            pid.parse().is_ok_and(|pid: u32| Path::new(&format!("/proc/{pid}")).exists())
+        }
+        Some(("size", size)) => path.metadata().is_ok_and(|file| size.parse() == Ok(file.len())),
+        _ => false,
+    }
+}
+
+fn set_attribute(file: impl AsFd, value: &str) {
+    // Most failures mean that the file is not a regular file.
+    let _ = fsetxattr(file, ATTRIBUTE, value.as_bytes(), XattrFlags::empty());
 }

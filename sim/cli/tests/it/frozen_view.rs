@@ -96,6 +96,8 @@ fn outputs_are_hidden_next_to_dependencies_and_in_shared_mounts() {
         assert_eq!(command(&project, &args).stdout(log).status().unwrap().code(), Some(1));
         let replay = run(&project, "replay run.json --logs", 1);
         assert!(replay.contains("\nreproduced: ") && replay.contains("left-pad"), "{replay}");
+        fs::write(project.join("src/log"), "the user's data").unwrap();
+        assert!(run(&project, "replay run.json", 3).contains("file src/log is new"));
     }
 }
 
