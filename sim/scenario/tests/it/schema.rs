@@ -323,7 +323,9 @@ fn invalid_scenarios_are_reported_with_a_line_number_and_a_hint() {
         ),
         (
             with("phases:\n  - {phase: p, for: 1s}\ninvariants: [no-lost-write]\n"),
-            &["8: invariants[0]: unknown invariant `no-lost-write` / for example `set` or `counter`"],
+            &[
+                "8: invariants[0]: unknown invariant `no-lost-write` / for example `set` or `counter`",
+            ],
         ),
         (
             with("phases:\n  - {phase: p, for: 1s}\ninvariants: [monotonic-reads]\n"),
