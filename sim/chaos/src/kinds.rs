@@ -3,10 +3,10 @@
 //! Sources: `api/v1alpha1/*_types.go` and `*_webhook.go` in chaos-mesh/chaos-mesh, the "Simulate …
 //! Faults" pages of its website, and Istio's `virtual_service.proto`.
 
+mod host;
 mod http;
 mod io;
 mod istio;
-mod machine;
 mod network;
 mod pod;
 
@@ -67,11 +67,11 @@ macro_rules! kinds {
 kinds! {
     PodChaos "podChaos" Of<pod::PodChaos>;
     NetworkChaos "networkChaos" Of<network::NetworkChaos>;
-    StressChaos "stressChaos" Of<machine::StressChaos>;
+    StressChaos "stressChaos" Of<host::StressChaos>;
     IOChaos "ioChaos" Of<io::IoChaos>;
-    TimeChaos "timeChaos" Of<machine::TimeChaos>;
+    TimeChaos "timeChaos" Of<host::TimeChaos>;
     HTTPChaos "httpChaos" Of<http::HttpChaos>;
-    DNSChaos "dnsChaos" Of<machine::DnsChaos>;
+    DNSChaos "dnsChaos" Of<host::DnsChaos>;
     Schedule "schedule" schedule::ScheduleSpec;
     Workflow "workflow" workflow::WorkflowSpec;
     #[serde(skip_deserializing)]

@@ -62,7 +62,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     let run = testbed.plan(args.seed).map_err(reject_input)?;
     let (plan, seed) = (&run.plan, run.seed);
     if let Some(host) = &args.shell {
-        plan.check_machine(host).map_err(reject_input)?;
+        plan.check_host(host).map_err(reject_input)?;
     }
     let of_system = match args.on {
         RunPlatform::Simulation => plan.outline.warnings.as_slice(),

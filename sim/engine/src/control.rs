@@ -25,9 +25,7 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::{CpuLoad, CpuModel};
 use squall_fault::disk::{DiskRule, DiskSpeed};
 
-/// Identifies a simulated host. Host 0 runs the root task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct HostId(pub u32);
+pub use squall_fault::HostId;
 
 #[derive(Clone, Debug, Default)]
 pub struct HostSpec {
@@ -186,9 +184,9 @@ impl Control {
     ) -> BoxFuture<'static, Option<T>> {
         let (mut sender, receiver) = oneshot::channel();
         self.enqueue(host, "exec", move |engine| {
-            let machine = &engine.hosts[host];
-            if let Some(process) = &machine.process {
-                let handle = machine.handle.clone();
+            let own = &engine.hosts[host];
+            if let Some(process) = &own.process {
+                let handle = own.handle.clone();
                 process.spawn(async move {
                     let done = tokio::select! {
                         biased;

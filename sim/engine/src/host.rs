@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::net::IpAddr;
-use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
@@ -58,20 +57,6 @@ pub(crate) struct SimulatedHost {
     /// Wakers of the tasks that the kernel has made ready since the process last ran.
     pub(crate) wakers: Vec<Waker>,
     pub(crate) uses: Arc<UseTimes>,
-}
-
-impl Index<HostId> for Vec<SimulatedHost> {
-    type Output = SimulatedHost;
-
-    fn index(&self, id: HostId) -> &SimulatedHost {
-        &self[id.0 as usize]
-    }
-}
-
-impl IndexMut<HostId> for Vec<SimulatedHost> {
-    fn index_mut(&mut self, id: HostId) -> &mut SimulatedHost {
-        &mut self[id.0 as usize]
-    }
 }
 
 pub(crate) struct SimulatedProcess {

@@ -23,7 +23,7 @@ pub struct SystemLayout {
     /// The clients and the containers that they send requests to.
     pub clients: Vec<ClientLayout>,
     /// Whether containers share hosts, in which case a single container cannot be powered off.
-    pub shares_machines: bool,
+    pub shares_nodes: bool,
     /// Whether the system has guests, whose threads can be preempted.
     pub has_threads: bool,
     /// The services that generated faults target only if `explore.services` matches them: those
@@ -112,7 +112,7 @@ impl SystemLayout {
                 .filter(|service| !container_info(plan, service).is_some_and(is_real))
                 .flat_map(|service| service.pods.iter().cloned())
                 .collect(),
-            shares_machines: !plan.outline.nodes.is_empty(),
+            shares_nodes: !plan.outline.nodes.is_empty(),
             has_threads: plan.outline.containers.iter().any(is_real),
             ..Self::default()
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::FileDamage;
-use crate::{KubectlVerb, LinkFault, MachineFault, PodFault, ProcessAction};
+use crate::{HostFault, KubectlVerb, LinkFault, PodFault, ProcessAction};
 
 /// An operation that injects a fault, reconfigures the system or repairs it. It does not include its
 /// targets or its trigger.
@@ -26,7 +26,7 @@ pub enum Fault {
     Link(Vec<LinkFault>),
     /// Resets the open TCP connections on links.
     Reset,
-    Machine(MachineFault),
+    Host(HostFault),
     Damage(FileDamage),
     /// The user-defined command with this name.
     Command(String),
@@ -67,7 +67,7 @@ impl Fault {
             Self::Stall(_)
             | Self::Link(_)
             | Self::Reset
-            | Self::Machine(_)
+            | Self::Host(_)
             | Self::Damage(_)
             | Self::Command(_) => FaultClass::Degradation,
         }
@@ -103,7 +103,7 @@ impl Fault {
             Self::Process(action) => action.undo().map(|undo| Undo::Apply(undo.into())),
             Self::Kubectl(verb) => verb.undo().map(|undo| Undo::Apply(undo.into())),
             Self::PowerOff => Some(Undo::Apply(Self::PowerOn)),
-            Self::Link(_) | Self::Machine(_) | Self::Pod(PodFault::Failure) => Some(Undo::Remove),
+            Self::Link(_) | Self::Host(_) | Self::Pod(PodFault::Failure) => Some(Undo::Remove),
             Self::PowerOn
             | Self::Stall(_)
             | Self::Scale(_)
@@ -126,16 +126,14 @@ impl Fault {
             Self::Damage(FileDamage::BitFlip { path, .. } | FileDamage::Truncate { path, .. }) => {
                 path.iter_mut().collect()
             }
-            Self::Machine(MachineFault::Disk(rules)) => {
+            Self::Host(HostFault::Disk(rules)) => {
                 rules.iter_mut().flat_map(|rule| &mut rule.path).collect()
             }
-            Self::Machine(MachineFault::Dns(rules)) => {
+            Self::Host(HostFault::Dns(rules)) => {
                 rules.iter_mut().flat_map(|rule| &mut rule.patterns).collect()
             }
             // The strings of HTTP rules are not serialized.
-            Self::Machine(
-                MachineFault::Stress(_) | MachineFault::Clock(_) | MachineFault::Http(_),
-            )
+            Self::Host(HostFault::Stress(_) | HostFault::Clock(_) | HostFault::Http(_))
             | Self::Process(_)
             | Self::PowerOff
             | Self::PowerOn
@@ -165,7 +163,7 @@ impl fmt::Display for Fault {
                 f.write_str(&Vec::from_iter(faults.iter().map(ToString::to_string)).join(", "))
             }
             Self::Reset => f.write_str("connections reset"),
-            Self::Machine(fault) => fault.fmt(f),
+            Self::Host(fault) => fault.fmt(f),
             Self::Damage(damage) => f.write_str(damage.name()),
             Self::Command(name) => write!(f, "command `{name}`"),
         }
@@ -190,8 +188,8 @@ impl From<LinkFault> for Fault {
     }
 }
 
-impl From<MachineFault> for Fault {
-    fn from(fault: MachineFault) -> Self {
-        Self::Machine(fault)
+impl From<HostFault> for Fault {
+    fn from(fault: HostFault) -> Self {
+        Self::Host(fault)
     }
 }

@@ -10,7 +10,7 @@
 //! | `deployment` | `kubectl` commands and PodChaos |
 //! | [`network`] | faults on a link, and how concurrent ones combine |
 //! | [`link`] | one direction of a link: latency, loss, bandwidth, reordering |
-//! | [`machine`] | faults on a host, and how concurrent ones combine |
+//! | [`host`] | faults on a host, and how concurrent ones combine |
 //! | [`cpu`] | the CPU model and CPU stress |
 //! | [`disk`] | disk performance, disk faults and file damage |
 //! | [`clock`] | clock skew |
@@ -30,10 +30,10 @@ pub mod dns;
 pub mod failpoint;
 mod fault;
 pub mod hit;
+pub mod host;
 pub mod http;
 mod kind;
 pub mod link;
-pub mod machine;
 pub mod network;
 mod process;
 pub mod random;
@@ -44,9 +44,9 @@ use std::fmt;
 pub use deployment::{KubectlVerb, PodFault};
 pub use fault::{Fault, FaultClass, Undo};
 pub use hit::RuleHit;
+pub use host::{HostFault, HostId};
 pub use kind::Kind;
 pub use link::Link;
-pub use machine::MachineFault;
 pub use network::{LinkDelay, LinkFault};
 pub use process::ProcessAction;
 pub use random::SeededRandom;

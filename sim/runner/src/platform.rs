@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_chaos::{SelectablePod, ServiceRef};
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::disk::FileDamage;
-use squall_fault::{Link, MachineFault, http};
+use squall_fault::{HostFault, Link, http};
 use squall_host::Program;
 use squall_host::command::CommandOutput;
 use squall_yaml::Located;
@@ -27,23 +27,23 @@ pub trait Platform: Send + Sync + 'static {
 
     /// Adds a host for a client, outside the system. It can resolve the system's names and reach
     /// its published ports, including through `localhost`.
-    fn add_client(&self, name: &str) -> NodeId;
+    fn add_client(&self, name: &str) -> HostId;
 
     /// Starts a client's program, which must not already be running.
-    fn start_client(&self, client: NodeId, program: &Program);
+    fn start_client(&self, client: HostId, program: &Program);
 
     /// Sends SIGTERM to a client's program, if it is running.
-    fn stop_client(&self, client: NodeId);
+    fn stop_client(&self, client: HostId);
 
     /// Waits for a client's program to exit. Returns immediately if it has already exited.
-    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit>;
+    fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit>;
 
-    /// Runs a command in the container on `node`, like `docker exec`, with no time limit. A
+    /// Runs a command in the container on `host`, like `docker exec`, with no time limit. A
     /// non-zero exit status is not an error. Dropping the future kills the command and its children.
     ///
     /// Each line of output goes to [`Journal::record_output`](crate::journal::Journal::record_output)
     /// when it is written. The result holds at most the last MiB each of stdout and stderr.
-    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture;
+    fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture;
 
     /// Returns true if the platform collects SDK messages from the main processes of containers, and
     /// not only from commands.
@@ -53,11 +53,11 @@ pub trait Platform: Send + Sync + 'static {
 
     /// Returns a future that completes when a host is added, or immediately if one was added since
     /// the previous such future completed.
-    fn machines_changed(&self) -> BoxFuture<'static, ()>;
+    fn hosts_changed(&self) -> BoxFuture<'static, ()>;
 
-    /// Returns the host that owns the network stack used by `node`, which is usually `node` itself.
-    fn network_of(&self, node: NodeId) -> NodeId {
-        node
+    /// Returns the host that owns the network stack used by `host`, which is usually `host` itself.
+    fn network_of(&self, host: HostId) -> HostId {
+        host
     }
 
     /// Returns true if the platform counts the packets, requests, lookups and file operations that
@@ -67,35 +67,35 @@ pub trait Platform: Send + Sync + 'static {
     }
 
     /// Returns the number of packets sent from one host to another while their link had a fault.
-    fn faulted_packets(&self, _from: NodeId, _to: NodeId) -> u64 {
+    fn faulted_packets(&self, _from: HostId, _to: HostId) -> u64 {
         0
     }
 
     /// Returns when a host last received traffic. Meaningful only if the platform tracks fault
     /// coverage.
-    fn last_use(&self, _node: NodeId) -> HostUsage {
+    fn last_use(&self, _host: HostId) -> HostUsage {
         HostUsage::default()
     }
 
-    /// Returns the hosts that have connected to `node`, or none if the platform does not track that.
-    fn clients_of(&self, _node: NodeId) -> Vec<NodeId> {
+    /// Returns the hosts that have connected to `host`, or none if the platform does not track that.
+    fn clients_of(&self, _host: HostId) -> Vec<HostId> {
         Vec::new()
     }
 
     /// Configures the one-way link from `from` to `to`. Packets in flight and loopback traffic are
     /// not affected.
-    fn set_link(&self, from: NodeId, to: NodeId, link: Link);
+    fn set_link(&self, from: HostId, to: HostId, link: Link);
 
     /// Resets every open TCP connection between two hosts. Both ends get `ECONNRESET`.
-    fn reset(&self, a: NodeId, b: NodeId);
+    fn reset(&self, a: HostId, b: HostId);
 
     /// Powers a host off or on. Powering off kills its processes, silently drops its packets and
     /// loses unsynced data. After power-on it has no process until one is started.
-    fn set_power(&self, node: NodeId, on: bool);
+    fn set_power(&self, host: HostId, on: bool);
 
     /// Replaces a host's faults of one kind. An empty fault clears them. Open connections are not
     /// affected.
-    fn set_fault(&self, node: NodeId, fault: MachineFault);
+    fn set_fault(&self, host: HostId, fault: HostFault);
 
     /// Starts to count the events of a failpoint. The error is a user-facing message.
     fn arm_failpoint(&self, _request: FailpointRequest) -> Result<ArmedFailpoint, String> {
@@ -106,7 +106,7 @@ pub trait Platform: Send + Sync + 'static {
     /// selects files and offsets.
     fn damage_files(
         &self,
-        _nodes: Vec<NodeId>,
+        _hosts: Vec<HostId>,
         _damage: FileDamage,
         _seed: u64,
     ) -> SystemFuture<Vec<String>> {
@@ -118,9 +118,9 @@ pub trait Platform: Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub struct FailpointRequest {
     /// The hosts whose events count.
-    pub nodes: Vec<NodeId>,
+    pub hosts: Vec<HostId>,
     /// The hosts of the event's `peer`, if it has one.
-    pub peers: Option<Vec<NodeId>>,
+    pub peers: Option<Vec<HostId>>,
     pub event: FailpointEvent,
     pub nth: u32,
     /// Whether the container's other threads continue while the failpoint blocks a thread.
@@ -139,7 +139,7 @@ pub struct ArmedFailpoint {
 /// then until the task that dropped it has no more work at the current time.
 #[derive(Debug)]
 pub struct FailpointHit {
-    pub node: NodeId,
+    pub host: HostId,
     /// The event that occurred: `after sync of /data/wal/0.wal`.
     pub description: String,
     pub release: oneshot::Sender<()>,
@@ -188,30 +188,30 @@ pub struct PodHosts {
     /// The name used in steps and in the record.
     pub name: String,
     /// The pod's host. With several containers, the one that owns the network stack.
-    pub node: NodeId,
+    pub host: HostId,
     /// The name and host of each container that has been started.
-    pub containers: Vec<(String, NodeId)>,
+    pub containers: Vec<(String, HostId)>,
 }
 
 impl PodHosts {
     /// Returns the hosts of the named containers, or of the first container if `names` is empty.
-    pub fn container_hosts(&self, names: &[Located<String>]) -> Vec<NodeId> {
+    pub fn container_hosts(&self, names: &[Located<String>]) -> Vec<HostId> {
         let is_named = |name: &String| names.iter().any(|wanted| wanted.value == *name);
         let containers = self.containers.iter();
         let meant = containers.filter(|(name, _)| names.is_empty() || is_named(name));
-        let mut nodes: Vec<NodeId> = meant.map(|(_, node)| *node).collect();
+        let mut hosts: Vec<HostId> = meant.map(|(_, host)| *host).collect();
         if names.is_empty() {
-            nodes.truncate(1);
+            hosts.truncate(1);
         }
-        nodes.dedup(); // a container may have two names
-        nodes
+        hosts.dedup(); // a container may have two names
+        hosts
     }
 }
 
 /// A host that is a backend of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceBackend {
-    pub node: NodeId,
+    pub host: HostId,
     /// Pairs of service port and target port, or `None` if they are identical.
     pub ports: Option<Vec<(u16, u16)>>,
 }
@@ -243,7 +243,7 @@ pub trait SystemUnderTest: Send + Sync + 'static {
 
     /// Returns the hosts of a target: a service (all its containers), a container name, or
     /// `service-number`. Empty if there is no such target.
-    fn nodes(&self, target: &str) -> Vec<NodeId>;
+    fn hosts(&self, target: &str) -> Vec<HostId>;
 
     /// Returns true if the target is a CronJob. Its pods are short-lived, so a fault on it also
     /// applies to those that start later.
@@ -263,8 +263,8 @@ pub trait SystemUnderTest: Send + Sync + 'static {
 
     /// Returns all current backends of a service, whether or not they are ready.
     fn backends(&self, service: &ServiceRef) -> Vec<ServiceBackend> {
-        let nodes = self.nodes(&service.name).into_iter();
-        nodes.map(|node| ServiceBackend { node, ports: None }).collect()
+        let hosts = self.hosts(&service.name).into_iter();
+        hosts.map(|host| ServiceBackend { host, ports: None }).collect()
     }
 
     /// Deletes a pod with this grace period, as Chaos Mesh does. Its controller creates a

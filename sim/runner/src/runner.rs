@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::Mutex;
 use squall_record::{
     Event, IneffectiveFault, Invariant, Name, Origin, PhaseView, PlatformKind as Where, RunRecord,
@@ -160,7 +160,7 @@ impl Runner {
         declared::register(&self.scenario, &mut self.journal.reports());
         let timeline = Timeline::new(&self.scenario);
         let clients = self.clients().map(|name| self.platform.add_client(name));
-        let clients: Vec<NodeId> = clients.collect();
+        let clients: Vec<HostId> = clients.collect();
         // Apply the baseline link settings before anything starts.
         let trials = Mutex::new(FaultCoverage::new(self.may_miss));
         let mut faults = FaultInjector::new(&self, &clients, &trials);
@@ -183,9 +183,9 @@ impl Runner {
         let (of_scenario, workloads) = clients.split_at(self.scenario.clients.len());
         let calls: Vec<ResponseTally> =
             workloads.iter().map(|_| ResponseTally::default()).collect();
-        for ((workload, node), calls) in self.workloads.iter().zip(workloads).zip(&calls) {
+        for ((workload, host), calls) in self.workloads.iter().zip(workloads).zip(&calls) {
             let program = calls.instrument(&workload.program);
-            self.platform.start_client(*node, &program);
+            self.platform.start_client(*host, &program);
         }
         let (known, bounds) = unbounded_channel();
         let commands = CommandRunner::new(&self, &trials);
@@ -227,13 +227,13 @@ impl Runner {
     fn connections(&self) -> BTreeSet<(String, String)> {
         let mut hosts = Vec::new();
         for service in self.system.services() {
-            let nodes = self.system.nodes(&service).into_iter();
-            hosts.extend(nodes.map(|node| (self.platform.network_of(node), service.clone())));
+            let own = self.system.hosts(&service).into_iter();
+            hosts.extend(own.map(|host| (self.platform.network_of(host), service.clone())));
         }
         let mut connections = BTreeSet::new();
-        for (node, server) in &hosts {
-            let clients = self.platform.clients_of(*node);
-            let clients = hosts.iter().filter(|(node, _)| clients.contains(node));
+        for (host, server) in &hosts {
+            let clients = self.platform.clients_of(*host);
+            let clients = hosts.iter().filter(|(host, _)| clients.contains(host));
             connections.extend(clients.map(|(_, client)| (client.clone(), server.clone())));
         }
         connections
@@ -265,7 +265,7 @@ impl Runner {
                     Err(_) => Err(format!("the system has not started within {within:?}")),
                 },
                 why = &mut abort => return Err(why),
-                () = self.platform.machines_changed() => faults.machines_changed(),
+                () = self.platform.hosts_changed() => faults.hosts_changed(),
             }
         }
     }
@@ -287,21 +287,21 @@ impl Runner {
     }
 
     /// Waits for every workload to exit, and returns a check result for each.
-    async fn await_workloads(&self, nodes: &[NodeId], calls: &[ResponseTally]) -> Vec<Invariant> {
+    async fn await_workloads(&self, hosts: &[HostId], calls: &[ResponseTally]) -> Vec<Invariant> {
         let end = Instant::now() + WORKLOAD_TIMEOUT;
         let mut results = Vec::new();
-        for ((workload, node), calls) in self.workloads.iter().zip(nodes).zip(calls) {
+        for ((workload, host), calls) in self.workloads.iter().zip(hosts).zip(calls) {
             let name = &workload.name.value;
-            let ended = timeout_at(end, self.platform.client_exit(*node)).await;
+            let ended = timeout_at(end, self.platform.client_exit(*host)).await;
             let detail = match ended {
-                Ok(MachineExit::Status(0)) => "done",
-                Ok(MachineExit::Status(_)) => "it returned an error",
-                Ok(MachineExit::Killed) => "it was killed",
+                Ok(ContainerExit::Status(0)) => "done",
+                Ok(ContainerExit::Status(_)) => "it returned an error",
+                Ok(ContainerExit::Killed) => "it was killed",
                 Err(_) => {
                     &format!("it is still running {WORKLOAD_TIMEOUT:?} after the scenario ended")
                 }
             };
-            let holds = matches!(ended, Ok(MachineExit::Status(0)));
+            let holds = matches!(ended, Ok(ContainerExit::Status(0)));
             let detail = format!("{detail}{calls}");
             results.push(run_check(&format!("{name} ends"), Some(holds), detail));
         }

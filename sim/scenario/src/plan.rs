@@ -402,7 +402,7 @@ impl ScenarioPlan {
     }
 
     /// Returns an error unless `name` is a host of the system or a client.
-    pub fn check_machine(&self, name: &str) -> Result<(), Diagnostics> {
+    pub fn check_host(&self, name: &str) -> Result<(), Diagnostics> {
         let clients = self.scenario.clients.iter().map(|client| &client.name);
         let clients = clients.chain(self.workloads.iter().map(|workload| &workload.name));
         let clients: Vec<&str> = clients.map(|name| name.value.as_str()).collect();

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use squall_fault::http::{HttpEffect, HttpMatch, HttpRule, MessageParts, MessageSide};
-use squall_fault::{Fault, MachineFault};
+use squall_fault::{Fault, HostFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::ChaosKind;
@@ -142,7 +142,7 @@ impl ChaosKind for HttpChaos {
             let help = "write `abort: true`, `delay: 1s`, `replace: …` or `patch: …`";
             context.error(line, "the HTTP fault has no effect", help);
         }
-        Some(Fault::Machine(MachineFault::Http(vec![rule])))
+        Some(Fault::Host(HostFault::Http(vec![rule])))
     }
 }
 

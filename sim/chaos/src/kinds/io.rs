@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use squall_fault::disk::{ByteFilling, DiskEffect, DiskOperation, DiskRule};
-use squall_fault::{Fault, MachineFault};
+use squall_fault::{Fault, HostFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, scalar, suggestion, unsupported};
 
 use super::ChaosKind;
@@ -105,7 +105,7 @@ impl ChaosKind for IoChaos {
                 operations.push(operation);
             }
         }
-        Some(Fault::Machine(MachineFault::Disk(vec![DiskRule {
+        Some(Fault::Host(HostFault::Disk(vec![DiskRule {
             path: Some(path),
             operations,
             probability: f64::from(self.percent.map_or(100, |percent| percent.0)) / 100.0,

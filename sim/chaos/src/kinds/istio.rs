@@ -13,7 +13,7 @@ use serde::Deserialize;
 use squall_fault::http::{
     HttpEffect, HttpMatch, HttpRule, MessageSide, RequestPart, TextMatch, TextRegex,
 };
-use squall_fault::{Fault, MachineFault};
+use squall_fault::{Fault, HostFault};
 use squall_yaml::{BoundedInteger, InvalidValue, Located, OrderedMap, scalar, unsupported};
 
 use super::DocumentSpec;
@@ -251,7 +251,7 @@ impl DocumentSpec for VirtualService {
         Some(DocumentBody::Chaos(Arc::new(ChaosExperiment {
             kind,
             target: ChaosTarget::Route(hosts.collect()),
-            fault: Fault::Machine(MachineFault::Http(rules)),
+            fault: Fault::Host(HostFault::Http(rules)),
             direction: Default::default(),
             peers: Vec::new(),
             duration: None,

@@ -8,7 +8,7 @@ use squall_chaos::{
 };
 use squall_fault::http::MessageSide;
 use squall_fault::link::{PacketLoss, PacketProbability};
-use squall_fault::{Fault, LinkFault, MachineFault};
+use squall_fault::{Fault, HostFault, LinkFault};
 
 fn document(kind: &str, spec: &str) -> String {
     let spec: String = spec.lines().map(|line| format!("  {line}\n")).collect();
@@ -78,7 +78,7 @@ fn http_chaos_decodes_base64_bodies() {
             "{ALL}target: Response\nport: 80\ncode: 200\nreplace: {{code: 404, body: eyJhIjogMX0=}}\n"
         ),
     );
-    let Fault::Machine(MachineFault::Http(rules)) = read.fault else { panic!("{read:?}") };
+    let Fault::Host(HostFault::Http(rules)) = read.fault else { panic!("{read:?}") };
     assert_eq!((rules[0].side, rules[0].matches.status), (MessageSide::Response, Some(200)));
     assert_eq!(rules[0].effect.replace.body.as_deref(), Some(&b"{\"a\": 1}"[..]));
 }
@@ -91,7 +91,7 @@ fn istio_fault_without_port_targets_every_port() {
         - route: [{destination: {host: kvstore}}]\n";
     let documents = good(text);
     let DocumentBody::Chaos(chaos) = &documents[0].body else { panic!() };
-    let Fault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
+    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
     let ports: Vec<_> = rules.iter().map(|rule| rule.port).collect();
     assert_eq!(ports, [None]);
 }
@@ -107,7 +107,7 @@ fn istio_fault_targets_the_destination_port() {
     let ChaosTarget::Route(services) = &chaos.target else { panic!() };
     let service = &services[0].value;
     assert_eq!((&*service.name, service.namespace.as_deref()), ("web", Some("default")));
-    let Fault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
+    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
     let shown: Vec<_> = rules
         .iter()
         .map(|r| (r.port, r.matches.parts.len() + r.unless.len(), r.probability, r.effect.respond))
@@ -137,7 +137,7 @@ fn redundant_fields_in_published_examples_are_accepted() {
         route: [{destination: {host: ratings, subset: v1}}]\n";
     let document = good(text).remove(0);
     let DocumentBody::Chaos(chaos) = &document.body else { panic!() };
-    let Fault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
+    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
     assert_eq!(rules[0].probability, 0.1);
     let warning = document.warnings[0].to_string();
     assert!(
@@ -510,7 +510,7 @@ fn istio_regex_is_compiled_at_parse_time() {
     };
     let document = good(&route("/api/v[0-9]|/x")).remove(0);
     let DocumentBody::Chaos(chaos) = &document.body else { panic!() };
-    let Fault::Machine(MachineFault::Http(rules)) = &chaos.fault else { panic!() };
+    let Fault::Host(HostFault::Http(rules)) = &chaos.fault else { panic!() };
     let (_, wanted) = &rules[0].matches.parts[0];
     let fitting = ["/api/v1", "/x", "/api/v10", "/xy"].map(|path| wanted.matches(path));
     assert_eq!(fitting, [true, true, false, false]);

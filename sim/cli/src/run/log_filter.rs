@@ -25,7 +25,7 @@ impl LogFilter {
         for name in names {
             let (mut group, prefix) = (outline.unit_names(), format!("{name}-"));
             group.retain(|unit| unit.starts_with(&prefix));
-            match plan.check_machine(name) {
+            match plan.check_host(name) {
                 Ok(()) => selected.push(name.clone()),
                 Err(error) if group.is_empty() => return Err(error),
                 Err(_) => selected.extend(group.into_iter().map(str::to_owned)),

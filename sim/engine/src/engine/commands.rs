@@ -71,8 +71,8 @@ impl Engine {
         self.progress.names.lock().push(spec.name.clone());
         let random = self.random_for(&spec.name);
         let of = &mut self.hosts[host];
-        let machine = SimulatedHost::join(id, spec, host, of, random, self.lines.clone());
-        self.push(machine);
+        let joined = SimulatedHost::join(id, spec, host, of, random, self.lines.clone());
+        self.push(joined);
     }
 
     /// Returns the random generator for a new host. It depends only on the seed and the host's

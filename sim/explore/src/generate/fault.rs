@@ -6,7 +6,7 @@ use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_fault::link::PacketLoss;
-use squall_fault::{Fault, LinkDelay, LinkFault, MachineFault, SeededRandom};
+use squall_fault::{Fault, HostFault, LinkDelay, LinkFault, SeededRandom};
 use squall_scenario::file::explore::{CommandFault, ExploreFault};
 use squall_scenario::file::{ExecStep, Links, ProcessAction, ScenarioStep, StepAction};
 
@@ -111,7 +111,7 @@ impl<'a> FaultBuilder<'a> {
     }
 
     pub(super) fn add_disk_rule(&mut self, rule: DiskRule, targets: Targets) {
-        self.add_machine(MachineFault::Disk(vec![rule]), targets);
+        self.add_host_fault(HostFault::Disk(vec![rule]), targets);
     }
 
     pub(super) fn add_impact(
@@ -124,7 +124,7 @@ impl<'a> FaultBuilder<'a> {
         self.fault.impacts.push(Impact { from, to, aspect, targets });
     }
 
-    fn add_machine(&mut self, fault: MachineFault, targets: Targets) {
+    fn add_host_fault(&mut self, fault: HostFault, targets: Targets) {
         let aspect = Aspect::Fault(fault.kind());
         self.add(StepAction::on_hosts(fault, targets.names.clone()), aspect, targets);
     }
@@ -182,8 +182,8 @@ impl<'a> FaultBuilder<'a> {
             }
             ExploreFault::Stress(low, high) => {
                 let workers = self.random.between(low.into(), high.into()) as u32;
-                self.add_machine(
-                    MachineFault::Stress(vec![CpuLoad { workers, load: 1.0 }]),
+                self.add_host_fault(
+                    HostFault::Stress(vec![CpuLoad { workers, load: 1.0 }]),
                     targets,
                 );
             }
@@ -196,7 +196,7 @@ impl<'a> FaultBuilder<'a> {
                 let offset_ns = sample::uniform((low, high), self.random).as_nanos() as i64;
                 let offset_ns = if self.random.coin() { offset_ns } else { -offset_ns };
                 let skew = ClockSkew { offset_ns, drift_ppm: 0.0 };
-                self.add_machine(MachineFault::Clock(skew), targets);
+                self.add_host_fault(HostFault::Clock(skew), targets);
             }
             _ => unreachable!("`add_kind` handles `{}`", kind.name()),
         }

@@ -99,7 +99,7 @@ impl FaultBuilder<'_> {
         }
         self.add_disk_rule(rule, targets.clone());
         // The kubelet restarts containers by itself.
-        if !self.space.layout.shares_machines {
+        if !self.space.layout.shares_nodes {
             self.at += self.length + PROCESS_GAP;
             // The role may have moved by then.
             let all = Targets::new(&Vec::from_iter(targets.possible().cloned()));

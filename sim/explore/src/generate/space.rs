@@ -112,7 +112,7 @@ impl<'a> FaultSpace<'a> {
 
     /// Returns the reason if the kind is impossible on any target.
     fn unsupported(&self, kind: &ExploreFault) -> Option<&'static str> {
-        let is_kubernetes = self.layout.shares_machines;
+        let is_kubernetes = self.layout.shares_nodes;
         match kind {
             ExploreFault::PowerOff if is_kubernetes => {
                 Some("pods share nodes, so they cannot lose power individually")

@@ -7,7 +7,7 @@ use squall_explore::generate::{impossible_faults, steps};
 use squall_explore::layout::{ClientLayout, RoleLayout, SystemLayout};
 use squall_fault::disk::DiskEffect;
 use squall_fault::failpoint::SyscallClass;
-use squall_fault::{LinkFault, MachineFault};
+use squall_fault::{HostFault, LinkFault};
 use squall_runner::event_counts::{EventClass, EventCount, ServiceEvents};
 use squall_scenario::file::{
     Fault, FaultTargets, LinkEnd, Located, ProcessAction, ScenarioStep, StepAction,
@@ -91,7 +91,7 @@ fn all_lose_power(steps: &[ScenarioStep]) -> bool {
 }
 
 fn disk_effect(step: &ScenarioStep) -> Option<DiskEffect> {
-    let Fault::Machine(MachineFault::Disk(rules)) = step.action.fault()? else { return None };
+    let Fault::Host(HostFault::Disk(rules)) = step.action.fault()? else { return None };
     Some(rules[0].effect)
 }
 
@@ -251,7 +251,7 @@ fn failpoints_use_the_events_of_the_run_without_faults() {
 #[test]
 fn impossible_kinds_are_reported_and_not_replaced() {
     let alone = SystemLayout { services: cluster(1).services[..1].to_vec(), ..cluster(1) };
-    let kubernetes = SystemLayout { shares_machines: true, ..cluster(3) };
+    let kubernetes = SystemLayout { shares_nodes: true, ..cluster(3) };
     let stateless = SystemLayout {
         services: cluster(3).services[..3].to_vec(),
         connections: Some(BTreeSet::new()),

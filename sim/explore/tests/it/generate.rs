@@ -226,7 +226,7 @@ fn seeds_vary_the_fault_kinds() {
         let words = drawn.phases[1].steps.iter().map(|step| match step.action.fault().unwrap() {
             Fault::Process(process) => format!("{process:?}"),
             Fault::Link(faults) => faults[0].kind().name().to_owned(),
-            Fault::Machine(fault) => fault.kind().name().to_owned(),
+            Fault::Host(fault) => fault.kind().name().to_owned(),
             other => format!("{other:?}").split('(').next().unwrap().to_owned(),
         });
         let words: BTreeSet<String> = words.filter(|word| word != "Scale").collect();
@@ -253,8 +253,8 @@ fn generated_faults_target_a_job_only_if_named_explicitly() {
 
 #[test]
 fn power_off_is_not_generated_for_shared_hosts() {
-    let powerless = |shares_machines| {
-        let facts = SystemLayout { shares_machines, ..facts() };
+    let powerless = |shares_nodes| {
+        let facts = SystemLayout { shares_nodes, ..facts() };
         (0..50).all(|seed| {
             let scenario = Scenario::read("x.yaml".into(), FILE).unwrap();
             let drawn = generate(&scenario, &facts, seed);

@@ -22,9 +22,9 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use itertools::Itertools;
-use squall_container::Machine;
-use squall_container::machine::{
-    NetworkAttachment, NodeId, NodeSpec, ResolverOptions, SharedDirectory,
+use squall_container::HostManager;
+use squall_container::hosts::{
+    HostConfig, HostId, NetworkAttachment, ResolverOptions, SharedDirectory,
 };
 use squall_host::Mutex;
 use squall_record::{Event, Pod};
@@ -47,7 +47,7 @@ pub struct Compose {
 }
 
 struct ComposeSupervisor {
-    machine: Arc<dyn Machine>,
+    manager: Arc<dyn HostManager>,
     daemon: DaemonTiming,
     state: Mutex<ComposeState>,
     /// Incremented whenever a container's state changes.
@@ -57,7 +57,7 @@ struct ComposeSupervisor {
 struct ComposeState {
     plan: ComposePlan,
     /// The host whose network is shared by `network_mode: host` containers. Created on first use.
-    docker_host: Option<NodeId>,
+    docker_host: Option<HostId>,
     /// Containers in start order, followed by those added by scaling.
     members: Vec<SupervisedContainer>,
     /// The last recorded state of each container, keyed by name.
@@ -129,21 +129,21 @@ pub struct ContainerStatus {
 
 impl Compose {
     /// Creates the hosts. No container starts until [`Compose::up`] is called.
-    pub fn new(plan: ComposePlan, machine: Arc<dyn Machine>, daemon: DaemonTiming) -> Self {
+    pub fn new(plan: ComposePlan, manager: Arc<dyn HostManager>, daemon: DaemonTiming) -> Self {
         for (name, address) in &plan.hosts {
-            machine.set_name(name, vec![*address]);
+            manager.set_name(name, vec![*address]);
         }
         let mut docker_host = None;
         let mut members = Vec::new();
         for container in &plan.containers {
-            let node = add_node(&*machine, container, &members, &mut docker_host);
-            members.push(SupervisedContainer::new(container.clone(), node, &daemon));
+            let host = add_host(&*manager, container, &members, &mut docker_host);
+            members.push(SupervisedContainer::new(container.clone(), host, &daemon));
         }
         let events = plan.uses_docker_api().then(|| EventLog::new(daemon.seed));
         let (changed, _) = watch::channel(0);
         Self {
             inner: Arc::new(ComposeSupervisor {
-                machine,
+                manager,
                 daemon,
                 state: Mutex::new(ComposeState {
                     plan,
@@ -164,34 +164,34 @@ impl Compose {
     }
 
     /// Returns every container with its host, phase and project name, in start order.
-    pub fn containers(&self) -> Vec<(ContainerPlan, NodeId, ContainerPhase, String)> {
+    pub fn containers(&self) -> Vec<(ContainerPlan, HostId, ContainerPhase, String)> {
         let state = self.inner.lock();
         let members = state.members.iter();
         members
             .map(|member| {
                 let project = state.plan.project.clone();
-                (member.container.clone(), member.node, member.phase, project)
+                (member.container.clone(), member.host, member.phase, project)
             })
             .collect()
     }
 
     /// Returns the hosts of a service or container.
-    pub fn nodes(&self, target: &str) -> Result<Vec<NodeId>, String> {
+    pub fn hosts(&self, target: &str) -> Result<Vec<HostId>, String> {
         self.inner.lock().targets(target)
     }
 }
 
 /// Adds a container's host, disconnected until it starts. A container on the host network shares
 /// the Docker host's link, and one with a `network_owner` that of the owner in `members`.
-fn add_node(
-    machine: &dyn Machine,
+fn add_host(
+    manager: &dyn HostManager,
     container: &ContainerPlan,
     members: &[SupervisedContainer],
-    docker_host: &mut Option<NodeId>,
-) -> NodeId {
+    docker_host: &mut Option<HostId>,
+) -> HostId {
     let service = &container.service;
     let add = |name: &str, cpu_limit, place| {
-        machine.add_node(NodeSpec {
+        manager.add_host(HostConfig {
             name: name.to_owned(),
             address: container.address,
             cpu_limit,
@@ -200,27 +200,27 @@ fn add_node(
             place,
         })
     };
-    let node = if let Some(owner) = namespace::owner(members, container) {
-        machine.join_node(owner.node, &container.hostname, service.cpu_limit)
+    let host = if let Some(owner) = namespace::owner(members, container) {
+        manager.join_host(owner.host, &container.hostname, service.cpu_limit)
     } else if service.host_network {
-        let host = *docker_host.get_or_insert_with(|| {
-            let host = add(DOCKER_HOST, None, NetworkAttachment::Host);
-            machine.plug(host, true);
-            host
+        let docker = *docker_host.get_or_insert_with(|| {
+            let added = add(DOCKER_HOST, None, NetworkAttachment::Host);
+            manager.plug(added, true);
+            added
         });
-        machine.join_node(host, &container.hostname, service.cpu_limit)
+        manager.join_host(docker, &container.hostname, service.cpu_limit)
     } else {
         let place = NetworkAttachment::On(service.networks.clone());
-        let node = add(&container.hostname, service.cpu_limit, place);
-        machine.plug(node, false);
-        node
+        let host = add(&container.hostname, service.cpu_limit, place);
+        manager.plug(host, false);
+        host
     };
     for (directory, volume) in &service.volumes {
         // Docker's name for a local volume's files. `squall-guest` applies power loss only to these.
         let shared = SharedDirectory { volume: volume.clone(), inside: "/_data".to_owned() };
-        machine.mount(node, directory, &shared);
+        manager.mount(host, directory, &shared);
     }
-    node
+    host
 }
 
 impl ComposeSupervisor {
@@ -229,9 +229,9 @@ impl ComposeSupervisor {
         self.state.lock()
     }
 
-    fn note(&self, node: NodeId, name: &str, event: Event) {
+    fn note(&self, host: HostId, name: &str, event: Event) {
         tracing::info!(container = name, "{event}");
-        self.machine.note(node, event);
+        self.manager.note(host, event);
     }
 
     fn notify_changed(&self) {
@@ -282,26 +282,26 @@ impl ComposeSupervisor {
             {
                 addresses.push(*fixed);
             }
-            self.machine.set_name(&name, addresses);
+            self.manager.set_name(&name, addresses);
         }
     }
 
     /// Connects or disconnects a container's network and its published ports.
-    fn plug(&self, state: &ComposeState, node: NodeId, container: &ContainerPlan, open: bool) {
+    fn plug(&self, state: &ComposeState, host: HostId, container: &ContainerPlan, open: bool) {
         let service = &container.service;
         if service.network_owner.is_some() {
             return;
         }
         if open && !service.host_network {
-            self.machine.plug(node, true);
+            self.manager.plug(host, true);
         }
         self.refresh_names(state, container);
         for port in container.published.iter().filter(|port| !port.udp) {
             let to = SocketAddr::new(container.address.into(), port.port);
             if open {
-                self.machine.publish(port.host, vec![to])
+                self.manager.publish(port.host, vec![to])
             } else {
-                self.machine.unpublish(port.host)
+                self.manager.unpublish(port.host)
             }
             // Other containers reach the published port through the host's gateway address.
             if let Some(host) = state.plan.host_address()
@@ -309,22 +309,22 @@ impl ComposeSupervisor {
                 && !service.host_network
             {
                 let from = SocketAddr::new(host.into(), port.host.port());
-                self.machine.balance(from, open.then(|| vec![to]));
+                self.manager.balance(from, open.then(|| vec![to]));
             }
         }
         if !open && !service.host_network {
-            self.machine.plug(node, false);
+            self.manager.plug(host, false);
         }
     }
 }
 
 impl ComposeState {
-    fn member(&self, node: NodeId) -> Option<&SupervisedContainer> {
-        self.members.iter().find(|member| member.node == node)
+    fn member(&self, host: HostId) -> Option<&SupervisedContainer> {
+        self.members.iter().find(|member| member.host == host)
     }
 
-    fn member_mut(&mut self, node: NodeId) -> Option<&mut SupervisedContainer> {
-        self.members.iter_mut().find(|member| member.node == node)
+    fn member_mut(&mut self, host: HostId) -> Option<&mut SupervisedContainer> {
+        self.members.iter_mut().find(|member| member.host == host)
     }
 
     fn service_members<'a>(
@@ -336,13 +336,13 @@ impl ComposeState {
 
     /// Resolves a target to hosts. A target is a container name, a service name, or `SERVICE-N` for
     /// the Nth replica.
-    fn targets(&self, target: &str) -> Result<Vec<NodeId>, String> {
+    fn targets(&self, target: &str) -> Result<Vec<HostId>, String> {
         let mut members = self.members.iter();
         let one = members.find(|member| member.container.matches_target(target));
-        let all: Vec<NodeId> = self.service_members(target).map(|member| member.node).collect();
+        let all: Vec<HostId> = self.service_members(target).map(|member| member.host).collect();
         match (all.is_empty(), one) {
             (false, _) => Ok(all),
-            (true, Some(member)) => Ok(vec![member.node]),
+            (true, Some(member)) => Ok(vec![member.host]),
             (true, None) => Err(self.unknown(target)),
         }
     }

@@ -1,4 +1,4 @@
-//! An emulated Docker Compose control plane that runs on any [`squall_container::Machine`].
+//! An emulated Docker Compose control plane that runs on any [`squall_container::HostManager`].
 //!
 //! Files are parsed into a typed project, validated into a plan, and run as containers:
 //!

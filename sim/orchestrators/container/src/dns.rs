@@ -26,7 +26,7 @@ use tokio::time::Instant;
 pub use faults::RandomSource;
 use faults::{QueryFault, QueryFaults};
 
-use crate::machine::NetworkAttachment;
+use crate::hosts::NetworkAttachment;
 
 /// The TTL of DNS responses, and whether the server caches them itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

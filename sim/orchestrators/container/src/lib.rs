@@ -1,5 +1,5 @@
 //! What the Compose and Kubernetes control planes share: images, Dockerfiles, DNS, and the abstract
-//! [`Machine`] that containers run on.
+//! [`HostManager`] that containers run on.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -12,10 +12,10 @@
 //! | [`commands`] | the programs that a command runs, and the files that it changes |
 //! | [`dns`] | the containers' DNS server, using real UDP messages |
 //! | [`limits`] | limits on the size of a system and of its expanded files |
-//! | [`machine`] | the host interface that a control plane requires and a platform implements |
+//! | [`hosts`] | the host interface that a control plane requires and a platform implements |
 //!
 //! Out of scope: the control planes (`squall-compose`, `squall-kubernetes`), services, the network
-//! and the engine. The caller provides the programs ([`PlanningContext`]) and a [`Machine`].
+//! and the engine. The caller provides the programs ([`PlanningContext`]) and a [`HostManager`].
 //!
 //! # Simplified
 //!
@@ -31,10 +31,10 @@ pub mod dns;
 pub mod dockerfile;
 pub mod endpoints;
 mod files;
+pub mod hosts;
 pub mod images;
 mod interpolate;
 pub mod limits;
-pub mod machine;
 mod model;
 pub mod notes;
 pub mod program_names;
@@ -45,11 +45,11 @@ pub mod values;
 pub use boundary::{ProjectBoundary, expand_home};
 pub use context::{ChosenProgram, PlanningContext, StubPolicy};
 pub use files::{BaseDirectory, FileSource};
+pub use hosts::HostManager;
 pub use images::{
     ComposeBuild, EMULATOR, ImageSource, ImageUnavailable, LocalImage, PullPolicy, REAL, RUN,
     SKIPPED, STUB, WantedImage,
 };
 pub use interpolate::{InterpolationError, Replaced, interpolate};
-pub use machine::Machine;
 pub use model::{HEALTHCHECK_DEFAULT, Healthcheck, ImageBuild, WithOrigin};
 pub use resolve::ContainerImplementation;

@@ -42,8 +42,8 @@ use std::pin::pin;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use squall_container::Machine;
-use squall_container::machine::NodeId;
+use squall_container::HostManager;
+use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_record::Event;
 use tokio::sync::Notify;
@@ -63,7 +63,7 @@ pub struct Kube {
 }
 
 struct ControlPlane {
-    machine: Arc<dyn Machine>,
+    manager: Arc<dyn HostManager>,
     parameters: ClusterParameters,
     state: Mutex<KubeState>,
     delays: Mutex<RandomStreams>,
@@ -84,7 +84,7 @@ pub struct PodStatus {
     pub namespace: String,
     pub node: Option<String>,
     /// The pod's host, once its network is set up.
-    pub machine: Option<NodeId>,
+    pub host: Option<HostId>,
     pub address: Option<Ipv4Addr>,
     pub phase: PodPhase,
     /// The STATUS column, such as `Pending`, `Init:0/1`, `Running`, `Terminating` or
@@ -97,7 +97,7 @@ pub struct PodStatus {
     /// The pod's labels, including those added by its controller.
     pub labels: BTreeMap<String, String>,
     /// The pod's containers other than init containers, each with its host once it has started.
-    pub containers: Vec<(String, Option<NodeId>)>,
+    pub containers: Vec<(String, Option<HostId>)>,
 }
 
 impl Kube {
@@ -105,14 +105,14 @@ impl Kube {
     /// names and all other random choices.
     pub fn new(
         plan: KubePlan,
-        machine: Arc<dyn Machine>,
+        manager: Arc<dyn HostManager>,
         parameters: ClusterParameters,
         seed: u64,
     ) -> Self {
         let state = KubeState::new(plan, &parameters, seed);
         Self {
             inner: Arc::new(ControlPlane {
-                machine,
+                manager,
                 parameters,
                 state: Mutex::new(state),
                 delays: Mutex::new(RandomStreams::new(seed, "delays")),
@@ -130,10 +130,10 @@ impl Kube {
 
     /// Returns the hosts of a target's pods. For a pod with several containers, the first host owns
     /// the network.
-    pub fn nodes(&self, target: &str) -> Result<Vec<NodeId>, String> {
+    pub fn hosts(&self, target: &str) -> Result<Vec<HostId>, String> {
         let state = self.inner.lock();
         let pods = state.targets(target)?;
-        Ok(pods.into_iter().flat_map(|id| state.machines(id)).collect())
+        Ok(pods.into_iter().flat_map(|id| state.hosts(id)).collect())
     }
 
     /// Returns all workload names in manifest order, as `namespace/name` where a name is ambiguous.
@@ -177,7 +177,7 @@ impl ControlPlane {
     /// Appends pending changes to the run record and wakes all waiters.
     fn publish_changes(&self, state: &mut KubeState) {
         for seen in state.take_pod_changes() {
-            self.machine.record_state(seen);
+            self.manager.record_state(seen);
         }
         self.changed.notify_waiters();
     }
@@ -224,11 +224,11 @@ impl ControlPlane {
         let at = {
             let state = self.lock();
             let pod = state.pod(id);
-            pod.and_then(|pod| Some((pod.machine?, pod.name.clone())))
+            pod.and_then(|pod| Some((pod.host?, pod.name.clone())))
         };
-        if let Some((machine, name)) = at {
+        if let Some((host, name)) = at {
             tracing::info!(pod = name, "{event}");
-            self.machine.note(machine, event);
+            self.manager.note(host, event);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! An emulated Kubernetes control plane that runs on any [`squall_container::Machine`].
+//! An emulated Kubernetes control plane that runs on any [`squall_container::HostManager`].
 //!
 //! Manifests are validated and converted to a [`KubePlan`] before anything runs. The plan then runs
 //! as pods:

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_container::ContainerImplementation;
-use squall_container::machine::SharedDirectory;
+use squall_container::hosts::SharedDirectory;
 use squall_host::launch::{ImageFiles, MountedFile, ProgramLoader, ServiceTopology, SourceFile};
 use squall_host::{Diagnostic, Origin};
 use squall_record::ContainerInfo;

@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use squall_container::machine::MachineExit;
+use squall_container::hosts::ContainerExit;
 use squall_host::net::{ListenError, Net, NetDriver, TcpListener, TcpStream, UdpSocket};
 use squall_host::shutdown::Trigger;
 use squall_host::{Host, Program, Shutdown};
@@ -37,7 +37,7 @@ pub struct ClientView {
 
 pub struct RunningClient {
     stop: Trigger,
-    ended: watch::Receiver<Option<MachineExit>>,
+    ended: watch::Receiver<Option<ContainerExit>>,
 }
 
 impl RunningClient {
@@ -51,7 +51,7 @@ impl RunningClient {
         tokio::spawn(async move {
             let status = i32::from(run.await.is_err());
             // There may be no receiver left.
-            let _ = exit_sender.send(Some(MachineExit::Status(status)));
+            let _ = exit_sender.send(Some(ContainerExit::Status(status)));
         });
         Self { stop, ended }
     }
@@ -60,12 +60,12 @@ impl RunningClient {
         self.stop.request();
     }
 
-    pub fn exit(&self) -> BoxFuture<'static, MachineExit> {
+    pub fn exit(&self) -> BoxFuture<'static, ContainerExit> {
         let mut ended = self.ended.clone();
         Box::pin(async move {
             let exit = ended.wait_for(Option::is_some).await;
             // A task that was dropped with its runtime counts as killed.
-            exit.ok().and_then(|exit| *exit).unwrap_or(MachineExit::Killed)
+            exit.ok().and_then(|exit| *exit).unwrap_or(ContainerExit::Killed)
         })
     }
 }

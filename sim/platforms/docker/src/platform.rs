@@ -21,9 +21,9 @@ use futures::StreamExt;
 use futures::future::{BoxFuture, join_all};
 use squall_compose::daemon::ContainerPhase;
 use squall_compose::plan::ServicePlan;
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::clock::ClockSkew;
-use squall_fault::{Link, MachineFault};
+use squall_fault::{HostFault, Link};
 use squall_host::launch::BoxError;
 use squall_host::{Mutex, Program};
 use squall_platform_common::commands::CommandTasks;
@@ -75,7 +75,7 @@ struct Inner {
     commands: CommandTasks,
     added: Arc<Notify>,
     /// Queue of containers to reconcile.
-    reconcile_queue: UnboundedSender<(NodeId, TaskTrackerToken)>,
+    reconcile_queue: UnboundedSender<(HostId, TaskTrackerToken)>,
     /// Pending operations on containers.
     pending: TaskTracker,
     seed: u64,
@@ -84,31 +84,31 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    numbers: BTreeMap<String, NodeId>,
-    containers: BTreeMap<NodeId, DockerContainer>,
-    clients: BTreeMap<NodeId, Client>,
+    numbers: BTreeMap<String, HostId>,
+    containers: BTreeMap<HostId, DockerContainer>,
+    clients: BTreeMap<HostId, Client>,
     /// The networks on which each client has its own address.
     client_networks: BTreeSet<String>,
     /// Links with a non-default configuration.
-    links: BTreeMap<(NodeId, NodeId), Link>,
+    links: BTreeMap<(HostId, HostId), Link>,
     /// The desired faults of each container, excluding link faults.
-    faults: BTreeMap<NodeId, ContainerFaults>,
+    faults: BTreeMap<HostId, ContainerFaults>,
     /// Containers that are paused and refuse connections, to emulate that their processes have
     /// exited.
-    processless: BTreeSet<NodeId>,
+    processless: BTreeSet<HostId>,
     /// A lock per container id, so that a start waits for a preceding stop, as it would in a shell.
     lifecycle_locks: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
     failed: Vec<String>,
 }
 
 impl State {
-    fn node_id(&mut self, name: &str) -> NodeId {
-        let next = NodeId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
+    fn host_id(&mut self, name: &str) -> HostId {
+        let next = HostId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
         *self.numbers.entry(name.to_owned()).or_insert(next)
     }
 
     /// Returns the source addresses with which traffic from `other` reaches `container`.
-    fn source_addresses(&self, container: &DockerContainer, other: NodeId) -> Vec<IpAddr> {
+    fn source_addresses(&self, container: &DockerContainer, other: HostId) -> Vec<IpAddr> {
         if let Some(other) = self.containers.get(&other) {
             return other.addresses().collect();
         }
@@ -123,16 +123,16 @@ impl State {
         ends.filter_map(|end| own(end).or(end.gateway)).collect()
     }
 
-    fn running(&self, client: NodeId) -> Option<&RunningClient> {
+    fn running(&self, client: HostId) -> Option<&RunningClient> {
         self.clients.get(&client)?.running.as_ref()
     }
 
-    fn wanted(&self, node: NodeId, container: &DockerContainer) -> ContainerFaults {
-        let mut wrong = self.faults.get(&node).cloned().unwrap_or_default();
+    fn wanted(&self, host: HostId, container: &DockerContainer) -> ContainerFaults {
+        let mut wrong = self.faults.get(&host).cloned().unwrap_or_default();
         for ((from, to), link) in &self.links {
-            let (ends, other) = if *to == node {
+            let (ends, other) = if *to == host {
                 (&mut wrong.network.links.from, from)
-            } else if *from == node && self.clients.contains_key(to) {
+            } else if *from == host && self.clients.contains_key(to) {
                 (&mut wrong.network.links.to, to)
             } else {
                 continue;
@@ -243,42 +243,42 @@ impl DockerPlatform {
         };
         let at = self.now();
         let mut state = self.lock();
-        let mut gone: Vec<NodeId> = state.containers.keys().copied().collect();
+        let mut gone: Vec<HostId> = state.containers.keys().copied().collect();
         let mut has_changed = false;
         for container in now {
-            let node = state.node_id(&container.name);
-            gone.retain(|other| *other != node);
-            let before = state.containers.get(&node);
+            let host = state.host_id(&container.name);
+            gone.retain(|other| *other != host);
+            let before = state.containers.get(&host);
             if before == Some(&container) {
                 continue;
             }
             has_changed = true;
             if before.is_none_or(|before| before.id != container.id) {
-                tokio::spawn(self.clone().read_logs(node, container.clone()));
+                tokio::spawn(self.clone().read_logs(host, container.clone()));
                 self.0.added.notify_one();
             }
             if before.map(DockerContainer::pod) != Some(container.pod()) {
                 self.0.journal.record_state(at, Seen::Pod(container.pod()));
             }
-            state.containers.insert(node, container);
+            state.containers.insert(host, container);
         }
-        for node in gone {
+        for host in gone {
             has_changed = true;
-            if let Some(container) = state.containers.remove(&node) {
+            if let Some(container) = state.containers.remove(&host) {
                 let name = container.name.as_str().into();
                 self.0.journal.record_state(at, Seen::PodGone { name });
             }
-            self.queue_reconcile(node);
+            self.queue_reconcile(host);
         }
         if has_changed {
             // Addresses and pids may have changed.
-            for node in state.containers.keys() {
-                self.queue_reconcile(*node);
+            for host in state.containers.keys() {
+                self.queue_reconcile(*host);
             }
         }
     }
 
-    async fn read_logs(self, node: NodeId, container: DockerContainer) {
+    async fn read_logs(self, host: HostId, container: DockerContainer) {
         let mut last = Duration::ZERO;
         loop {
             let names = (container.id.as_str(), container.name.as_str());
@@ -286,7 +286,7 @@ impl DockerPlatform {
             last = logs::follow(&inner.docker, &inner.journal, names, inner.began.1, last).await;
             loop {
                 sleep(POLL_INTERVAL).await;
-                match self.lock().containers.get(&node) {
+                match self.lock().containers.get(&host) {
                     Some(now) if now.id == container.id && now.phase == ContainerPhase::Running => {
                         break;
                     }
@@ -298,49 +298,49 @@ impl DockerPlatform {
     }
 
     /// Queues a container for reconciliation.
-    fn queue_reconcile(&self, node: NodeId) {
+    fn queue_reconcile(&self, host: HostId) {
         // The receiver lives as long as `self`.
-        let _ = self.0.reconcile_queue.send((node, self.0.pending.token()));
+        let _ = self.0.reconcile_queue.send((host, self.0.pending.token()));
     }
 
     /// Reconciles the queued containers, one at a time.
-    async fn reconcile_loop(self, mut unsettled: UnboundedReceiver<(NodeId, TaskTrackerToken)>) {
-        let mut settled: BTreeMap<NodeId, AppliedFaults> = BTreeMap::new();
+    async fn reconcile_loop(self, mut unsettled: UnboundedReceiver<(HostId, TaskTrackerToken)>) {
+        let mut settled: BTreeMap<HostId, AppliedFaults> = BTreeMap::new();
         let real = self.clone();
         let on_problem: ProblemListener = Arc::new(move |why| real.fail(why));
-        while let Some((node, _doing)) = unsettled.recv().await {
+        while let Some((host, _doing)) = unsettled.recv().await {
             let (container, wanted) = {
                 let state = self.lock();
-                let Some(container) = state.containers.get(&node) else {
-                    settled.remove(&node);
+                let Some(container) = state.containers.get(&host) else {
+                    settled.remove(&host);
                     continue;
                 };
-                (container.clone(), state.wanted(node, container))
+                (container.clone(), state.wanted(host, container))
             };
             let Inner { docker, stack, .. } = &*self.0;
             let volumes = container.volumes.iter();
             let disks = volumes.filter(|(name, _)| stack.is_disk(name));
             let disks: Vec<&str> = disks.map(|(_, mounted)| mounted.as_str()).collect();
-            let is = settled.entry(node).or_default();
+            let is = settled.entry(host).or_default();
             is.reconcile(docker, &container, wanted, &disks, self.0.seed, &on_problem).await;
         }
     }
 
     /// Modifies a container's desired faults.
-    fn change_faults(&self, node: NodeId, change: impl FnOnce(&mut ContainerFaults)) {
-        change(self.lock().faults.entry(node).or_default());
-        self.queue_reconcile(node);
+    fn change_faults(&self, host: HostId, change: impl FnOnce(&mut ContainerFaults)) {
+        change(self.lock().faults.entry(host).or_default());
+        self.queue_reconcile(host);
     }
 
     /// Spawns an operation on a container, if it is running.
     fn spawn_operation<F>(
         &self,
-        node: NodeId,
+        host: HostId,
         treat: impl FnOnce(Docker, DockerContainer, i32) -> F,
     ) where
         F: Future<Output = Result<(), BoxError>> + Send + 'static,
     {
-        let container = self.lock().containers.get(&node).cloned();
+        let container = self.lock().containers.get(&host).cloned();
         let Some((container, pid)) = container.and_then(|one| Some((one.clone(), one.pid?))) else {
             return;
         };
@@ -411,8 +411,8 @@ impl DockerPlatform {
     /// Clears the mark that a container has no processes. Returns true if it was set.
     fn clear_processless(&self, container: &DockerContainer) -> bool {
         let mut state = self.lock();
-        let node = state.node_id(&container.name);
-        state.processless.remove(&node)
+        let host = state.host_id(&container.name);
+        state.processless.remove(&host)
     }
 
     async fn act_on_target(self, target: String, process: ProcessAction) -> Result<(), BoxError> {
@@ -464,7 +464,7 @@ impl DockerPlatform {
 
     /// Returns a client's route to an address; see
     /// [`ClientRoute`](squall_platform_common::clients::ClientRoute).
-    fn client_route(&self, client: NodeId, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
+    fn client_route(&self, client: HostId, to: SocketAddr) -> Option<(Ipv4Addr, SocketAddr)> {
         let state = self.lock();
         let number = state.clients.get(&client)?.number;
         let seat = |end: &NetworkAttachment| {
@@ -502,18 +502,18 @@ impl Platform for DockerPlatform {
         self.0.began.0.elapsed()
     }
 
-    fn add_client(&self, name: &str) -> NodeId {
+    fn add_client(&self, name: &str) -> HostId {
         let mut state = self.lock();
-        let node = state.node_id(name);
+        let host = state.host_id(name);
         let client = Client {
             number: u32::try_from(state.clients.len()).unwrap_or(u32::MAX),
             running: None,
         };
-        state.clients.insert(node, client);
-        node
+        state.clients.insert(host, client);
+        host
     }
 
-    fn start_client(&self, client: NodeId, program: &Program) {
+    fn start_client(&self, client: HostId, program: &Program) {
         let names = self.clone();
         let lookup = Arc::new(move |name: &str| {
             let found = names.matching(name);
@@ -528,46 +528,46 @@ impl Platform for DockerPlatform {
         }
     }
 
-    fn stop_client(&self, client: NodeId) {
+    fn stop_client(&self, client: HostId) {
         let state = self.lock();
         if let Some(running) = state.running(client) {
             running.stop();
         }
     }
 
-    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+    fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit> {
         match self.lock().running(client) {
             Some(running) => running.exit(),
-            None => Box::pin(std::future::ready(MachineExit::Killed)),
+            None => Box::pin(std::future::ready(ContainerExit::Killed)),
         }
     }
 
-    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
-        self.0.commands.spawn(|dropped| self.clone().execute(node, command, dropped))
+    fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
+        self.0.commands.spawn(|dropped| self.clone().execute(host, command, dropped))
     }
 
-    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+    fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         let added = self.0.added.clone();
         Box::pin(async move { added.notified().await })
     }
 
-    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+    fn set_link(&self, from: HostId, to: HostId, link: Link) {
         self.lock().links.insert((from, to), link);
         self.queue_reconcile(from);
         self.queue_reconcile(to);
     }
 
-    fn network_of(&self, node: NodeId) -> NodeId {
+    fn network_of(&self, host: HostId) -> HostId {
         let state = self.lock();
-        let guest = state.containers.get(&node);
+        let guest = state.containers.get(&host);
         let Some(of) = guest.and_then(|one| one.network_container.as_ref()) else {
-            return node;
+            return host;
         };
         let mut all = state.containers.iter();
-        all.find(|(_, one)| one.id == *of).map_or(node, |(host, _)| *host)
+        all.find(|(_, one)| one.id == *of).map_or(host, |(owner, _)| *owner)
     }
 
-    fn reset(&self, a: NodeId, b: NodeId) {
+    fn reset(&self, a: HostId, b: HostId) {
         let (near, others) = {
             let state = self.lock();
             let (near, far) = if state.containers.contains_key(&a) { (a, b) } else { (b, a) };
@@ -582,11 +582,11 @@ impl Platform for DockerPlatform {
 
     /// Powers a container off or on. Unsynced writes are not lost, because the local machine keeps
     /// running.
-    fn set_power(&self, node: NodeId, on: bool) {
+    fn set_power(&self, host: HostId, on: bool) {
         if on {
             return; // The container is started separately.
         }
-        self.spawn_operation(node, |docker, container, pid| async move {
+        self.spawn_operation(host, |docker, container, pid| async move {
             // Drop all packets first, so that peers receive no FIN or RST.
             packets::block_traffic(&ContainerNetwork::Local(pid), TrafficBlock::DropAll).await?;
             Ok(docker.kill_container(&container.id, None).await?)
@@ -595,25 +595,19 @@ impl Platform for DockerPlatform {
 
     /// Applies a host fault. Clock faults, and disk faults other than `full`, never reach this
     /// point because the preflight check rejects them.
-    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+    fn set_fault(&self, host: HostId, fault: HostFault) {
         match fault {
-            MachineFault::Stress(stressors) => {
-                self.change_faults(node, |wrong| wrong.stress = stressors)
+            HostFault::Stress(stressors) => {
+                self.change_faults(host, |wrong| wrong.stress = stressors)
             }
-            MachineFault::Disk(rules) => {
-                self.change_faults(node, |wrong| wrong.is_full = !rules.is_empty())
+            HostFault::Disk(rules) => {
+                self.change_faults(host, |wrong| wrong.is_full = !rules.is_empty())
             }
-            MachineFault::Http(rules) => {
-                self.change_faults(node, |wrong| wrong.network.http = rules)
-            }
-            MachineFault::Dns(rules) => {
-                self.change_faults(node, |wrong| wrong.network.names = rules)
-            }
+            HostFault::Http(rules) => self.change_faults(host, |wrong| wrong.network.http = rules),
+            HostFault::Dns(rules) => self.change_faults(host, |wrong| wrong.network.names = rules),
             // Healing resets the clock even if it had no fault.
-            MachineFault::Clock(skew) if skew == ClockSkew::default() => {}
-            MachineFault::Clock(_) => {
-                self.fail("clock faults are not supported on Docker".to_owned())
-            }
+            HostFault::Clock(skew) if skew == ClockSkew::default() => {}
+            HostFault::Clock(_) => self.fail("clock faults are not supported on Docker".to_owned()),
         }
     }
 }
@@ -635,11 +629,11 @@ impl SystemUnderTest for DockerPlatform {
         services.map(|service| service.name.clone()).collect()
     }
 
-    fn nodes(&self, target: &str) -> Vec<NodeId> {
+    fn hosts(&self, target: &str) -> Vec<HostId> {
         let state = self.lock();
         let all = state.containers.iter();
         let called = all.filter(|(_, container)| container.matches_name(target));
-        called.map(|(node, _)| *node).collect()
+        called.map(|(host, _)| *host).collect()
     }
 
     fn service_at(&self, address: IpAddr) -> Option<String> {
@@ -656,7 +650,7 @@ impl SystemUnderTest for DockerPlatform {
     fn members(&self) -> Vec<PodHosts> {
         let state = self.lock();
         let project = &self.0.stack.project;
-        let pod = |(node, one): (&NodeId, &DockerContainer)| {
+        let pod = |(host, one): (&HostId, &DockerContainer)| {
             let member = members::member(
                 &one.name,
                 one.number,
@@ -668,8 +662,8 @@ impl SystemUnderTest for DockerPlatform {
             let containers = member.containers.iter();
             PodHosts {
                 name: member.name.clone(),
-                node: *node,
-                containers: containers.map(|name| (name.clone(), *node)).collect(),
+                host: *host,
+                containers: containers.map(|name| (name.clone(), *host)).collect(),
                 member,
             }
         };
@@ -701,8 +695,8 @@ impl SystemUnderTest for DockerPlatform {
                 real.0.docker.pause_container(&container.id).await?;
                 packets::reset_all(&network).await?;
                 let mut state = real.lock();
-                let node = state.node_id(&container.name);
-                state.processless.insert(node);
+                let host = state.host_id(&container.name);
+                state.processless.insert(host);
             }
             Ok(())
         })

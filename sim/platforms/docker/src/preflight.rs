@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_compose::plan as compose;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
-use squall_fault::{Fault, LinkFault, MachineFault, PodFault};
+use squall_fault::{Fault, HostFault, LinkFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_platform_common::needs::{self, NetworkRequirement};
 use squall_scenario::file::{ScenarioStep, StepAction};
@@ -48,7 +48,7 @@ pub(crate) fn services_with_full_disk<'a>(
 ) -> BTreeSet<&'a str> {
     let steps = scenario.phases.iter().flat_map(|phase| &phase.steps);
     let full = steps.filter_map(|step| match &step.action {
-        StepAction::Fault(Fault::Machine(MachineFault::Disk(_)), of) => Some(of.names()),
+        StepAction::Fault(Fault::Host(HostFault::Disk(_)), of) => Some(of.names()),
         _ => None,
     });
     let services = full.flatten().flat_map(|name| {
@@ -142,7 +142,7 @@ fn fault_requirements(fault: &Fault) -> Vec<StepRequirement> {
     match fault {
         Fault::Damage(_) => requirement("changes a container's files", Requirement::Simulation),
         Fault::Link(faults) => faults.iter().map(link_requirement).collect(),
-        Fault::Machine(fault) => vec![machine_requirement(fault)],
+        Fault::Host(fault) => vec![host_requirement(fault)],
         Fault::Reset => network("resets connections", NetworkRequirement::Reset),
         Fault::PowerOff | Fault::PowerOn => {
             network("powers a host off or on", NetworkRequirement::Packets)
@@ -166,18 +166,14 @@ fn link_requirement(fault: &LinkFault) -> StepRequirement {
     )
 }
 
-fn machine_requirement(fault: &MachineFault) -> StepRequirement {
+fn host_requirement(fault: &HostFault) -> StepRequirement {
     let needs = match fault {
-        MachineFault::Stress(_) => Requirement::Nothing,
-        MachineFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => {
-            Requirement::Port
-        }
-        MachineFault::Http(_) | MachineFault::Dns(_) => {
-            Requirement::Network(NetworkRequirement::Packets)
-        }
-        MachineFault::Clock(_) => Requirement::Clock,
-        MachineFault::Disk(rules) if rules.iter().all(is_full) => Requirement::Volume,
-        MachineFault::Disk(_) => Requirement::Disk,
+        HostFault::Stress(_) => Requirement::Nothing,
+        HostFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => Requirement::Port,
+        HostFault::Http(_) | HostFault::Dns(_) => Requirement::Network(NetworkRequirement::Packets),
+        HostFault::Clock(_) => Requirement::Clock,
+        HostFault::Disk(rules) if rules.iter().all(is_full) => Requirement::Volume,
+        HostFault::Disk(_) => Requirement::Disk,
     };
     (format!("injects `{}`", fault.kind().name()), needs)
 }
@@ -199,12 +195,12 @@ mod tests {
         };
         let of_a_file = DiskRule { path: Some("/data/log".to_owned()), ..full.clone() };
         for (fault, needs) in [
-            (MachineFault::Disk(vec![full]), Requirement::Volume),
-            (MachineFault::Disk(vec![of_a_file]), Requirement::Disk),
-            (MachineFault::Clock(ClockSkew::default()), Requirement::Clock),
-            (MachineFault::Stress(vec![]), Requirement::Nothing),
+            (HostFault::Disk(vec![full]), Requirement::Volume),
+            (HostFault::Disk(vec![of_a_file]), Requirement::Disk),
+            (HostFault::Clock(ClockSkew::default()), Requirement::Clock),
+            (HostFault::Stress(vec![]), Requirement::Nothing),
         ] {
-            assert_eq!(machine_requirement(&fault).1, needs, "{fault}");
+            assert_eq!(host_requirement(&fault).1, needs, "{fault}");
         }
     }
 }

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_fault::cpu::CpuLoad;
-use squall_fault::{Link, MachineFault};
+use squall_fault::{HostFault, Link};
 use squall_platform_common::interceptors::ProblemListener;
 use squall_platform_common::namespace::ContainerNetwork;
 use squall_platform_common::network::{AppliedNetworkFaults, NetworkFaults, NetworkOwner};
@@ -23,11 +23,11 @@ use crate::pods::ClusterPod;
 #[derive(Default)]
 pub(crate) struct PodFaults {
     /// Link faults by sender and receiver.
-    links: BTreeMap<(NodeId, NodeId), Link>,
+    links: BTreeMap<(HostId, HostId), Link>,
     /// All other faults, by pod.
-    others: BTreeMap<NodeId, WantedPod>,
+    others: BTreeMap<HostId, WantedPod>,
     /// The number of connection resets between each client and pod.
-    resets: BTreeMap<(NodeId, NodeId), u64>,
+    resets: BTreeMap<(HostId, HostId), u64>,
 }
 
 /// All faults that a pod should have.
@@ -38,18 +38,18 @@ pub(crate) struct WantedPod {
 }
 
 impl PodFaults {
-    pub(crate) fn set_link(&mut self, from: NodeId, to: NodeId, link: Link) {
+    pub(crate) fn set_link(&mut self, from: HostId, to: HostId, link: Link) {
         self.links.insert((from, to), link);
     }
 
     /// Sets a fault on a pod. Returns false if its kind is unsupported.
-    pub(crate) fn set(&mut self, node: NodeId, fault: MachineFault) -> bool {
-        let others = self.others.entry(node);
+    pub(crate) fn set(&mut self, host: HostId, fault: HostFault) -> bool {
+        let others = self.others.entry(host);
         match fault {
-            MachineFault::Http(rules) => others.or_default().network.http = rules,
-            MachineFault::Dns(rules) => others.or_default().network.names = rules,
-            MachineFault::Stress(loads) => others.or_default().stress = loads,
-            MachineFault::Disk(_) | MachineFault::Clock(_) => return false,
+            HostFault::Http(rules) => others.or_default().network.http = rules,
+            HostFault::Dns(rules) => others.or_default().network.names = rules,
+            HostFault::Stress(loads) => others.or_default().stress = loads,
+            HostFault::Disk(_) | HostFault::Clock(_) => return false,
         }
         true
     }
@@ -61,24 +61,24 @@ impl PodFaults {
     /// Returns a running pod and its desired faults. Link faults are applied at the receiver.
     pub(crate) fn wanted(
         &self,
-        node: NodeId,
-        pods: &BTreeMap<NodeId, ClusterPod>,
+        host: HostId,
+        pods: &BTreeMap<HostId, ClusterPod>,
     ) -> Option<(ClusterPod, WantedPod)> {
-        let pod = pods.get(&node).filter(|pod| pod.is_running())?;
-        let links = self.links.iter().filter(|((_, to), _)| *to == node);
+        let pod = pods.get(&host).filter(|pod| pod.is_running())?;
+        let links = self.links.iter().filter(|((_, to), _)| *to == host);
         let from = links.filter_map(|((from, _), link)| Some((pods.get(from)?.address?, *link)));
-        let mut wanted = self.others.get(&node).cloned().unwrap_or_default();
+        let mut wanted = self.others.get(&host).cloned().unwrap_or_default();
         wanted.network.links.from = from.collect();
         Some((pod.clone(), wanted))
     }
 
-    pub(crate) fn reset(&mut self, client: NodeId, pod: NodeId) {
+    pub(crate) fn reset(&mut self, client: HostId, pod: HostId) {
         *self.resets.entry((client, pod)).or_default() += 1;
     }
 
     /// Returns the path between a client and the pods behind one port. All of those pods have the
     /// same link faults.
-    pub(crate) fn path(&self, client: NodeId, pods: &[NodeId]) -> PathState {
+    pub(crate) fn path(&self, client: HostId, pods: &[HostId]) -> PathState {
         let link = |from, to| {
             let known = self.links.get(&(from, to)).copied();
             known.unwrap_or_else(|| Link { latency: Duration::ZERO, ..Link::default() })

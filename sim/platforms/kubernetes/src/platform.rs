@@ -15,8 +15,8 @@ use futures::future::{BoxFuture, ready, try_join_all};
 use itertools::Itertools;
 use rustix::process::Signal;
 use serde_json::Value;
-use squall_container::machine::{MachineExit, NodeId};
-use squall_fault::{Link, MachineFault, SeededRandom};
+use squall_container::hosts::{ContainerExit, HostId};
+use squall_fault::{HostFault, Link, SeededRandom};
 use squall_host::{Mutex, Program};
 use squall_kubernetes::KubePlan;
 use squall_kubernetes::plan::{KubeService, WorkloadKind, WorkloadPlan};
@@ -94,13 +94,13 @@ struct Inner {
 
 #[derive(Default)]
 struct State {
-    numbers: BTreeMap<String, NodeId>,
-    pods: BTreeMap<NodeId, ClusterPod>,
+    numbers: BTreeMap<String, HostId>,
+    pods: BTreeMap<HostId, ClusterPod>,
     /// The pod that most recently had each IP address.
     addresses: BTreeMap<IpAddr, String>,
-    clients: BTreeMap<NodeId, RunningClient>,
+    clients: BTreeMap<HostId, RunningClient>,
     /// The pod behind each forwarded port.
-    forwarded: BTreeMap<u16, NodeId>,
+    forwarded: BTreeMap<u16, HostId>,
     faults: PodFaults,
     /// Ids of the containers whose logs are being followed.
     followed_logs: BTreeSet<String>,
@@ -126,8 +126,8 @@ impl Failures {
 }
 
 impl State {
-    fn node_id(&mut self, name: &str) -> NodeId {
-        let next = NodeId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
+    fn host_id(&mut self, name: &str) -> HostId {
+        let next = HostId(u32::try_from(self.numbers.len()).unwrap_or(u32::MAX));
         *self.numbers.entry(name.to_owned()).or_insert(next)
     }
 }
@@ -187,13 +187,13 @@ impl ClusterPlatform {
     }
 
     /// Spawns a task that reconciles a pod's faults.
-    fn reconcile(&self, node: NodeId) {
+    fn reconcile(&self, host: HostId) {
         let real = self.clone();
         self.0.pending.spawn(async move {
             let mut settled = real.0.applied.lock().await;
             let wanted = {
                 let state = real.lock();
-                state.faults.wanted(node, &state.pods)
+                state.faults.wanted(host, &state.pods)
             };
             let Some((pod, wanted)) = wanted else { return };
             let (failures, name) = (real.0.failures.clone(), pod.name.clone());
@@ -414,8 +414,8 @@ impl ClusterPlatform {
     /// Records the pod to which a port is now forwarded.
     pub(crate) fn record_forward(&self, port: u16, pod: &ClusterPod) {
         let mut state = self.lock();
-        let node = state.node_id(&pod.name);
-        let is_new = state.forwarded.insert(port, node) != Some(node);
+        let host = state.host_id(&pod.name);
+        let is_new = state.forwarded.insert(port, host) != Some(host);
         drop(state);
         if is_new {
             let note =
@@ -426,7 +426,7 @@ impl ClusterPlatform {
     }
 
     /// Returns the pods behind a `localhost` port.
-    fn pods_behind_port(&self, port: u16) -> Vec<NodeId> {
+    fn pods_behind_port(&self, port: u16) -> Vec<HostId> {
         if let Some(pod) = self.lock().forwarded.get(&port) {
             return vec![*pod];
         }
@@ -434,12 +434,12 @@ impl ClusterPlatform {
         let leads = |one: &KubeService| one.ports.iter().any(|one| one.node_port == Some(port));
         let pods = services.find(|one| leads(one)).map(|one| self.behind_service(one));
         let mut state = self.lock();
-        pods.iter().flatten().map(|pod| state.node_id(&pod.name)).collect()
+        pods.iter().flatten().map(|pod| state.host_id(&pod.name)).collect()
     }
 
     /// Returns the fault-injecting path from a client to an address, if any step affects client
     /// links.
-    fn path(&self, client: NodeId, to: SocketAddr) -> Option<ClientPath> {
+    fn path(&self, client: HostId, to: SocketAddr) -> Option<ClientPath> {
         let real = self.clone();
         let state = move || {
             let pods = real.pods_behind_port(to.port());
@@ -488,11 +488,11 @@ impl Platform for ClusterPlatform {
         self.0.began.0.elapsed()
     }
 
-    fn add_client(&self, name: &str) -> NodeId {
-        self.lock().node_id(name)
+    fn add_client(&self, name: &str) -> HostId {
+        self.lock().host_id(name)
     }
 
-    fn start_client(&self, client: NodeId, program: &Program) {
+    fn start_client(&self, client: HostId, program: &Program) {
         let (ways, paths) = (self.clone(), self.clone());
         let view = ClientView {
             // Cluster DNS names do not resolve outside the cluster.
@@ -504,16 +504,16 @@ impl Platform for ClusterPlatform {
         self.lock().clients.insert(client, running);
     }
 
-    fn stop_client(&self, client: NodeId) {
+    fn stop_client(&self, client: HostId) {
         if let Some(running) = self.lock().clients.get(&client) {
             running.stop();
         }
     }
 
-    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+    fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit> {
         match self.lock().clients.get(&client) {
             Some(running) => running.exit(),
-            None => Box::pin(ready(MachineExit::Killed)),
+            None => Box::pin(ready(ContainerExit::Killed)),
         }
     }
 
@@ -521,22 +521,22 @@ impl Platform for ClusterPlatform {
         false
     }
 
-    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
-        self.0.commands.spawn(|dropped| self.clone().execute(node, command, dropped))
+    fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
+        self.0.commands.spawn(|dropped| self.clone().execute(host, command, dropped))
     }
 
-    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+    fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         let added = self.0.added.clone();
         Box::pin(async move { added.notified().await })
     }
 
-    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+    fn set_link(&self, from: HostId, to: HostId, link: Link) {
         self.lock().faults.set_link(from, to, link);
         self.0.paths_changed.send_replace(());
         self.reconcile(to);
     }
 
-    fn reset(&self, a: NodeId, b: NodeId) {
+    fn reset(&self, a: HostId, b: HostId) {
         let mut state = self.lock();
         if let Some((client, pod)) =
             [(a, b), (b, a)].into_iter().find(|(one, _)| state.clients.contains_key(one))
@@ -546,7 +546,7 @@ impl Platform for ClusterPlatform {
             self.0.paths_changed.send_replace(());
             return;
         }
-        let [near, far] = [a, b].map(|node| state.pods.get(&node).cloned());
+        let [near, far] = [a, b].map(|host| state.pods.get(&host).cloned());
         let Some((near, far)) = near.zip(far.and_then(|far| far.address)) else {
             return; // one of the pods no longer exists, so there are no connections
         };
@@ -563,11 +563,11 @@ impl Platform for ClusterPlatform {
     }
 
     /// Does nothing, because power is handled per node rather than per pod. See `on_power_lost`.
-    fn set_power(&self, _: NodeId, _: bool) {}
+    fn set_power(&self, _: HostId, _: bool) {}
 
-    fn set_fault(&self, node: NodeId, fault: MachineFault) {
-        if self.lock().faults.set(node, fault) {
-            self.reconcile(node);
+    fn set_fault(&self, host: HostId, fault: HostFault) {
+        if self.lock().faults.set(host, fault) {
+            self.reconcile(host);
         } else {
             self.fail(UNSUPPORTED.to_owned());
         }
@@ -583,10 +583,10 @@ impl SystemUnderTest for ClusterPlatform {
         self.system().plan.workloads.iter().map(|one| one.name.clone()).collect()
     }
 
-    fn nodes(&self, target: &str) -> Vec<NodeId> {
+    fn hosts(&self, target: &str) -> Vec<HostId> {
         let pods = self.targets(target);
         let mut state = self.lock();
-        pods.iter().map(|pod| state.node_id(&pod.name)).collect()
+        pods.iter().map(|pod| state.host_id(&pod.name)).collect()
     }
 
     fn is_recurring(&self, target: &str) -> bool {
@@ -627,10 +627,10 @@ impl SystemUnderTest for ClusterPlatform {
 
     fn members(&self) -> Vec<PodHosts> {
         let state = self.lock();
-        let pods = state.pods.iter().map(|(node, pod)| PodHosts {
+        let pods = state.pods.iter().map(|(host, pod)| PodHosts {
             name: pod.name.clone(),
-            node: *node,
-            containers: pod.containers.iter().map(|one| (one.name.clone(), *node)).collect(),
+            host: *host,
+            containers: pod.containers.iter().map(|one| (one.name.clone(), *host)).collect(),
             member: pod.selectable(),
         });
         pods.collect()

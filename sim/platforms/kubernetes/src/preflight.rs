@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use squall_chaos::{ChaosExperiment, ChaosTarget, LinkPeer, PodSelection, SelectionMode};
-use squall_fault::{Fault, MachineFault, PodFault};
+use squall_fault::{Fault, HostFault, PodFault};
 use squall_host::{Diagnostic, Origin};
 use squall_kubernetes::KubePlan;
 use squall_platform_common::needs::NetworkRequirement;
@@ -176,7 +176,7 @@ impl<'a> PlannedSteps<'a> {
                     requirement(Ok(NodeRequirement::Network(NetworkRequirement::for_fault(fault))))
                 })
                 .collect(),
-            Fault::Machine(fault) => machine_requirement(fault)
+            Fault::Host(fault) => host_requirement(fault)
                 .into_iter()
                 .flat_map(|(_, need)| requirement(need))
                 .collect(),
@@ -227,7 +227,7 @@ impl<'a> PlannedSteps<'a> {
                 });
                 requirements.collect()
             }
-            Fault::Machine(fault) => Vec::from_iter(machine_requirement(fault)),
+            Fault::Host(fault) => Vec::from_iter(host_requirement(fault)),
             Fault::Reset => {
                 Vec::from_iter(on_links("resets connections".to_owned(), NetworkRequirement::Reset))
             }
@@ -258,14 +258,14 @@ fn unsupported(what: &str) -> Vec<StepRequirement> {
 }
 
 /// Returns the requirement of a fault on the pods themselves.
-fn machine_requirement(fault: &MachineFault) -> Option<StepRequirement> {
+fn host_requirement(fault: &HostFault) -> Option<StepRequirement> {
     let need = match fault {
-        MachineFault::Stress(_) => return None,
-        MachineFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => {
+        HostFault::Stress(_) => return None,
+        HostFault::Http(rules) if rules.iter().any(|rule| rule.port.is_none()) => {
             Err("set the `port` to which the fault applies".to_owned())
         }
-        MachineFault::Http(_) | MachineFault::Dns(_) => Ok(NodeRequirement::LocalNodes),
-        MachineFault::Disk(_) | MachineFault::Clock(_) => Err(HELP_OTHER_PLATFORM.to_owned()),
+        HostFault::Http(_) | HostFault::Dns(_) => Ok(NodeRequirement::LocalNodes),
+        HostFault::Disk(_) | HostFault::Clock(_) => Err(HELP_OTHER_PLATFORM.to_owned()),
     };
     Some((format!("injects `{}`", fault.kind().name()), need))
 }

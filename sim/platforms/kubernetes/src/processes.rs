@@ -24,12 +24,12 @@ pub(crate) fn kubelet(node: &str) -> Option<i32> {
         let mut words = args.split(['\0', '=']);
         match words.find(|word| ["--hostname-override", "--node-name"].contains(word)) {
             Some(_) => words.next() == Some(node),
-            None => machine_name(*pid).as_deref() == Some(node),
+            None => host_name(*pid).as_deref() == Some(node),
         }
     })
 }
 
-fn machine_name(pid: i32) -> Option<String> {
+fn host_name(pid: i32) -> Option<String> {
     let words = ["nsenter", "--uts", "--target", &pid.to_string(), "uname", "--nodename"];
     Some(squall_subprocess::run(&words, "").ok()?.trim().to_owned())
 }

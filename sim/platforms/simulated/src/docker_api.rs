@@ -17,7 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use squall_compose::daemon::{Compose, DOCKER_API_VERSION, DockerApiBody};
-use squall_container::Machine;
+use squall_container::HostManager;
 use squall_guest::DOCKER_API;
 use squall_host::Host;
 use squall_host::launch::BoxError;

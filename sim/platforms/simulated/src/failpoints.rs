@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::pending;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_engine::Control;
 use squall_fault::failpoint::{SyscallClass, SyscallEdge};
 use squall_guest::{EventHold, EventObserver, GuestEvent, SyscallEvent};
@@ -30,11 +30,11 @@ pub(crate) struct FailpointTable(Arc<Mutex<TableState>>);
 struct TableState {
     armed: Vec<ArmedEntry>,
     /// The hosts that run a guest, which reports its own log lines.
-    guests: BTreeSet<NodeId>,
+    guests: BTreeSet<HostId>,
     /// The current or last owner of each address's network stack.
-    owners: BTreeMap<IpAddr, NodeId>,
+    owners: BTreeMap<IpAddr, HostId>,
     /// The counts of each guest's host, if the run counts events.
-    counts: Option<BTreeMap<NodeId, HostCounts>>,
+    counts: Option<BTreeMap<HostId, HostCounts>>,
 }
 
 struct ArmedEntry {
@@ -47,14 +47,14 @@ struct ArmedEntry {
 struct HostCounts {
     first_start: Duration,
     /// The classes, each with the host at the other end of a send.
-    classes: BTreeMap<(EventClass, Option<NodeId>), EventCount>,
+    classes: BTreeMap<(EventClass, Option<HostId>), EventCount>,
 }
 
 /// Observes the guest of one container start.
 struct HostObserver {
     table: FailpointTable,
     control: Control,
-    node: NodeId,
+    host: HostId,
     started: Duration,
 }
 
@@ -64,14 +64,14 @@ impl FailpointTable {
         Self(Arc::new(Mutex::new(TableState { counts, ..TableState::default() })))
     }
 
-    pub(crate) fn set_owner(&self, address: IpAddr, node: NodeId) {
-        self.0.lock().owners.insert(address, node);
+    pub(crate) fn set_owner(&self, address: IpAddr, host: HostId) {
+        self.0.lock().owners.insert(address, host);
     }
 
     /// Returns the observer for a program that starts now, in case it is a guest.
-    pub(crate) fn observer(&self, node: NodeId, control: &Control) -> Arc<dyn EventObserver> {
+    pub(crate) fn observer(&self, host: HostId, control: &Control) -> Arc<dyn EventObserver> {
         let (table, started) = (self.clone(), control.now());
-        Arc::new(HostObserver { table, control: control.clone(), node, started })
+        Arc::new(HostObserver { table, control: control.clone(), host, started })
     }
 
     pub(crate) fn arm(&self, request: FailpointRequest) -> ArmedFailpoint {
@@ -90,10 +90,10 @@ impl FailpointTable {
     }
 
     /// Handles a log line. An emulator has already finished the poll in which it wrote the line.
-    pub(crate) fn on_line(&self, node: NodeId, line: &str) {
+    pub(crate) fn on_line(&self, host: HostId, line: &str) {
         let mut state = self.0.lock();
-        if !state.armed.is_empty() && !state.guests.contains(&node) {
-            state.fire(node, GuestEvent::Line(line));
+        if !state.armed.is_empty() && !state.guests.contains(&host) {
+            state.fire(host, GuestEvent::Line(line));
         }
     }
 
@@ -101,16 +101,17 @@ impl FailpointTable {
     pub(crate) fn event_counts(
         &self,
         end: Duration,
-        names: &BTreeMap<NodeId, String>,
+        names: &BTreeMap<HostId, String>,
     ) -> EventCounts {
         let mut services: BTreeMap<String, (Duration, BTreeMap<_, EventCount>)> = BTreeMap::new();
-        for (node, host) in self.0.lock().counts.take().unwrap_or_default() {
-            let Some(service) = names.get(&node).cloned() else { continue };
+        for (host, counts) in self.0.lock().counts.take().unwrap_or_default() {
+            let Some(service) = names.get(&host).cloned() else { continue };
             let (steady_time, classes) = services.entry(service).or_default();
-            *steady_time = end.saturating_sub(host.first_start + STARTUP_WINDOW).max(*steady_time);
-            for ((mut class, peer_node), count) in host.classes {
+            *steady_time =
+                end.saturating_sub(counts.first_start + STARTUP_WINDOW).max(*steady_time);
+            for ((mut class, peer_host), count) in counts.classes {
                 if let EventClass::Send { peer, .. } = &mut class {
-                    *peer = peer_node.and_then(|node| names.get(&node).cloned());
+                    *peer = peer_host.and_then(|host| names.get(&host).cloned());
                 }
                 let EventCount { startup, steady } = classes.entry(class).or_default();
                 (*startup, *steady) = (count.startup.max(*startup), count.steady.max(*steady));
@@ -127,9 +128,9 @@ impl FailpointTable {
 impl EventObserver for HostObserver {
     fn is_active(&self) -> bool {
         let state = &mut *self.table.0.lock();
-        state.guests.insert(self.node);
+        state.guests.insert(self.host);
         state.armed.retain(|entry| entry.count.strong_count() > 0);
-        state.counts.is_some() || state.armed.iter().any(|it| it.request.nodes.contains(&self.node))
+        state.counts.is_some() || state.armed.iter().any(|it| it.request.hosts.contains(&self.host))
     }
 
     fn observe(&self, event: GuestEvent<'_>) -> Vec<EventHold> {
@@ -141,28 +142,28 @@ impl EventObserver for HostObserver {
         {
             let new = || HostCounts { first_start: self.started, classes: BTreeMap::new() };
             let (classes, key) =
-                (&mut counts.entry(self.node).or_insert_with(new).classes, (class, peer));
+                (&mut counts.entry(self.host).or_insert_with(new).classes, (class, peer));
             if classes.len() < CLASSES_MAX || classes.contains_key(&key) {
                 let count = classes.entry(key).or_default();
                 *(if is_startup { &mut count.startup } else { &mut count.steady }) += 1;
             }
         }
-        state.fire(self.node, event)
+        state.fire(self.host, event)
     }
 }
 
 impl TableState {
     /// Counts an event for each failpoint that it matches, and fires those that have reached `nth`.
-    fn fire(&mut self, node: NodeId, event: GuestEvent<'_>) -> Vec<EventHold> {
+    fn fire(&mut self, host: HostId, event: GuestEvent<'_>) -> Vec<EventHold> {
         let peer = self.peer(event);
         let is_due = |ArmedEntry { request, count, .. }: &mut ArmedEntry| {
-            let count = count.upgrade().filter(|_| request.nodes.contains(&node));
+            let count = count.upgrade().filter(|_| request.hosts.contains(&host));
             let count = count.filter(|_| matches(request, event, peer));
             count.is_some_and(|count| count.fetch_add(1, Ordering::Relaxed) + 1 == request.nth)
         };
         let holds = self.armed.extract_if(.., is_due).map(|entry| {
             let (sender, release) = oneshot::channel();
-            let hit = FailpointHit { node, description: describe(event), release: sender };
+            let hit = FailpointHit { host, description: describe(event), release: sender };
             let _ = entry.hit.send(hit); // an unreceived hit is dropped, which releases the guest
             EventHold { release, is_thread_only: entry.request.stalls }
         });
@@ -170,13 +171,13 @@ impl TableState {
     }
 
     /// Returns the host at the other end of a send.
-    fn peer(&self, event: GuestEvent<'_>) -> Option<NodeId> {
+    fn peer(&self, event: GuestEvent<'_>) -> Option<HostId> {
         let GuestEvent::Syscall(_, SyscallEvent::Send { peer, .. }) = event else { return None };
         self.owners.get(&IpAddr::from(*peer.ip())).copied()
     }
 }
 
-fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<NodeId>) -> bool {
+fn matches(request: &FailpointRequest, event: GuestEvent<'_>, peer: Option<HostId>) -> bool {
     let (wanted, event) = match (&request.event, event) {
         (FailpointEvent::Log(text), GuestEvent::Line(line)) => return line_matches(text, line),
         (FailpointEvent::Syscall(wanted), GuestEvent::Syscall(edge, event))

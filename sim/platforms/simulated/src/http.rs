@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use squall_container::machine::NodeId;
-use squall_engine::{Control, HostId, JoinSpec, SeededRandom};
+use squall_container::hosts::HostId;
+use squall_engine::{Control, JoinSpec, SeededRandom};
 use squall_fault::http::HttpRule;
 use squall_host::Mutex;
 use tokio::sync::watch;
@@ -22,11 +22,11 @@ use squall_runner::interceptor::Interceptor;
 pub(super) struct Interceptors {
     control: Control,
     seed: u64,
-    machines: Mutex<BTreeMap<NodeId, Machine>>,
+    hosts: Mutex<BTreeMap<HostId, InterceptedHost>>,
 }
 
 /// The network state and HTTP rules of one host.
-struct Machine {
+struct InterceptedHost {
     network: watch::Sender<Network>,
     rules: Option<watch::Sender<Arc<Vec<HttpRule>>>>,
 }
@@ -39,41 +39,41 @@ pub(super) struct Network {
 
 impl Interceptors {
     pub(super) fn new(control: Control, seed: u64) -> Self {
-        Self { control, seed, machines: Mutex::default() }
+        Self { control, seed, hosts: Mutex::default() }
     }
 
     /// Sets a host's rules. They apply to later messages on connections that are already
     /// intercepted, and determine which new connections are intercepted.
-    pub(super) fn set(&self, node: NodeId, (name, address): (&str, IpAddr), rules: Vec<HttpRule>) {
-        self.with(node, |machine| match &machine.rules {
+    pub(super) fn set(&self, host: HostId, (name, address): (&str, IpAddr), rules: Vec<HttpRule>) {
+        self.with(host, |state| match &state.rules {
             Some(sender) => drop(sender.send_replace(Arc::new(rules))),
             None if rules.is_empty() => {}
             None => {
                 let (sender, receiver) = watch::channel(Arc::new(rules));
-                machine.rules = Some(sender);
+                state.rules = Some(sender);
                 let spec = JoinSpec { name: format!("{name}-http"), ..JoinSpec::default() };
-                let sidecar = self.control.join(HostId(node.0), spec);
+                let sidecar = self.control.join(host, spec);
                 let random = SeededRandom::new(self.seed, &format!("http {address}"));
-                let (control, host) = (self.control.clone(), HostId(node.0));
+                let control = self.control.clone();
                 let interceptor = Interceptor {
                     redirect: Arc::new(move |port, to| control.redirect(host, port, to)),
                     rules: receiver,
                     random: Arc::new(Mutex::new(random)),
                 };
-                let network = machine.network.subscribe();
+                let network = state.network.subscribe();
                 let control = self.control.clone();
                 tokio::spawn(supervise(control, sidecar, interceptor, network));
             }
         });
     }
 
-    pub(super) fn change_network(&self, node: NodeId, change: impl FnOnce(&mut Network)) {
-        self.with(node, |machine| machine.network.send_modify(change));
+    pub(super) fn change_network(&self, host: HostId, change: impl FnOnce(&mut Network)) {
+        self.with(host, |state| state.network.send_modify(change));
     }
 
-    fn with(&self, node: NodeId, f: impl FnOnce(&mut Machine)) {
-        let mut machines = self.machines.lock();
-        f(machines.entry(node).or_insert_with(|| Machine {
+    fn with(&self, host: HostId, f: impl FnOnce(&mut InterceptedHost)) {
+        let mut hosts = self.hosts.lock();
+        f(hosts.entry(host).or_insert_with(|| InterceptedHost {
             network: watch::Sender::new(Network { is_powered: true, is_plugged: true }),
             rules: None,
         }));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_chaos::ServiceRef;
-use squall_container::machine::{MachineSignal, NodeId};
+use squall_container::hosts::{HostId, HostSignal};
 use squall_kubernetes::{Kube, PodPhase};
 
 use squall_runner::platform::{PodHosts, ServiceBackend, SystemFuture, SystemUnderTest};
@@ -62,8 +62,8 @@ impl SystemUnderTest for KubernetesSystem {
         self.kube.workloads()
     }
 
-    fn nodes(&self, target: &str) -> Vec<NodeId> {
-        self.kube.nodes(&self.target(target)).unwrap_or_default()
+    fn hosts(&self, target: &str) -> Vec<HostId> {
+        self.kube.hosts(&self.target(target)).unwrap_or_default()
     }
 
     fn is_recurring(&self, target: &str) -> bool {
@@ -88,10 +88,10 @@ impl SystemUnderTest for KubernetesSystem {
         let is_node = self.of.parameters.nodes.contains(&target);
         Box::pin(async move {
             match process {
-                ProcessAction::Kill => kube.signal(&target, MachineSignal::Kill),
+                ProcessAction::Kill => kube.signal(&target, HostSignal::Kill),
                 ProcessAction::Signal(signal) => kube.signal_main(&target, signal),
-                ProcessAction::Pause => kube.signal(&target, MachineSignal::Stop),
-                ProcessAction::Unpause => kube.signal(&target, MachineSignal::Continue),
+                ProcessAction::Pause => kube.signal(&target, HostSignal::Stop),
+                ProcessAction::Unpause => kube.signal(&target, HostSignal::Continue),
                 ProcessAction::Start if is_node => kube.power_back(&target),
                 // The kubelet restarts killed containers, but not those disabled by `pod-failure`.
                 ProcessAction::Start => kube.set_pod_failure(&target, false),
@@ -109,9 +109,9 @@ impl SystemUnderTest for KubernetesSystem {
             let containers = pod.containers.iter();
             Some(PodHosts {
                 name: pod.shown.clone(),
-                node: pod.machine?,
+                host: pod.host?,
                 containers: containers
-                    .filter_map(|(name, machine)| Some((name.clone(), (*machine)?)))
+                    .filter_map(|(name, host)| Some((name.clone(), (*host)?)))
                     .collect(),
                 member: members::from_pod(pod),
             })
@@ -123,7 +123,7 @@ impl SystemUnderTest for KubernetesSystem {
         let home = self.of.namespace();
         let namespace = service.namespace.as_deref().unwrap_or(home);
         let behind = self.kube.service_backends(namespace, &service.name).into_iter();
-        let behind = behind.map(|(node, ports)| ServiceBackend { node, ports: Some(ports) });
+        let behind = behind.map(|(host, ports)| ServiceBackend { host, ports: Some(ports) });
         behind.collect()
     }
 

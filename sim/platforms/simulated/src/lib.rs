@@ -53,9 +53,9 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use squall_compose::daemon::{Compose, DaemonTiming};
-use squall_container::Machine;
+use squall_container::HostManager;
 use squall_container::dns::DnsCaching;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_engine::observe::NetworkObserver;
 use squall_engine::{Config, LineStream, SeededRandom, WrongPort};
 use squall_host::Host;
@@ -181,7 +181,7 @@ fn run_plan(
                 written.record_message(Duration::from_nanos(line.at_ns), host, id, &line.text)
             }
             _ => {
-                observed.on_line(NodeId(line.host.0), &line.text);
+                observed.on_line(line.host, &line.text);
                 written.record_line(Duration::from_nanos(line.at_ns), host, &line.text)
             }
         }),
@@ -323,12 +323,12 @@ fn host_names(
     scenario: &squall_scenario::Scenario,
     system: &dyn SystemUnderTest,
     platform: &SimulatedPlatform,
-) -> BTreeMap<NodeId, String> {
+) -> BTreeMap<HostId, String> {
     let clients = scenario.clients.iter().map(|client| &client.name.value);
     let mut names: BTreeMap<_, _> =
         clients.filter_map(|name| Some((platform.client(name)?, name.clone()))).collect();
     for service in system.services() {
-        names.extend(system.nodes(&service).into_iter().map(|node| (node, service.clone())));
+        names.extend(system.hosts(&service).into_iter().map(|host| (host, service.clone())));
     }
     names
 }

@@ -7,16 +7,16 @@ use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, TryFutureExt};
-use squall_container::Machine;
+use squall_container::HostManager;
 use squall_container::dns::{self, DnsZone};
-use squall_container::machine::{
-    MachineExit, MachineSignal, NetworkAttachment, NodeId, NodeSpec, ResolverOptions,
+use squall_container::hosts::{
+    ContainerExit, HostConfig, HostId, HostSignal, NetworkAttachment, ResolverOptions,
     SharedDirectory,
 };
-use squall_engine::{Control, HostId, HostMount, HostSpec, JoinSpec, SeededRandom};
+use squall_engine::{Control, HostMount, HostSpec, JoinSpec, SeededRandom};
 use squall_fault::ProcessSignal;
 use squall_fault::cpu::CpuModel;
-use squall_fault::{Link, MachineFault, disk, dns as names, http};
+use squall_fault::{HostFault, Link, disk, dns as names, http};
 use squall_guest::{Console, GuestHandle, SandboxCache};
 use squall_host::command::CommandOutput;
 use squall_host::launch::{BoxError, chain, status};
@@ -88,7 +88,7 @@ pub(super) struct SimulatedPlatform {
 
 #[derive(Default)]
 struct State {
-    nodes: BTreeMap<NodeId, Node>,
+    hosts: BTreeMap<HostId, HostState>,
     /// The hosts that can reach published ports, with their addresses.
     clients: Vec<(HostId, IpAddr)>,
     published: BTreeMap<SocketAddr, Vec<SocketAddr>>,
@@ -97,16 +97,16 @@ struct State {
     outside: u16,
     /// The hosts that are powered off. `waiting` holds the tasks that wait for their power to
     /// return.
-    powered_off: BTreeSet<NodeId>,
-    waiting: Vec<(NodeId, oneshot::Sender<()>)>,
+    powered_off: BTreeSet<HostId>,
+    waiting: Vec<(HostId, oneshot::Sender<()>)>,
 }
 
-struct Node {
+struct HostState {
     name: Arc<str>,
     address: IpAddr,
     place: NetworkAttachment,
     /// The host whose network stack this host uses, which may be itself.
-    network: NodeId,
+    network: HostId,
     /// The spec of the most recently started program, used for `exec` commands.
     launch: ProcessSpec,
     /// The guest of the most recently started program.
@@ -123,9 +123,9 @@ struct Node {
     dns: Vec<names::DnsRule>,
 }
 
-impl Node {
+impl HostState {
     /// Creates a host that uses the network stack of `network`, which may be itself.
-    fn new(name: &str, address: IpAddr, network: NodeId) -> Self {
+    fn new(name: &str, address: IpAddr, network: HostId) -> Self {
         Self {
             name: name.into(),
             address,
@@ -238,12 +238,12 @@ impl SimulatedPlatform {
     }
 
     /// Returns a function that applies the NetworkPolicies, if any, to a process on a host.
-    fn policies_of(&self, node: NodeId) -> impl FnOnce(Host) -> Host + Send + use<> {
-        let address = self.lock().nodes.get(&node).map(|node| node.address);
+    fn policies_of(&self, host: HostId) -> impl FnOnce(Host) -> Host + Send + use<> {
+        let address = self.lock().hosts.get(&host).map(|host| host.address);
         let policies = self.policies.get().cloned().zip(address);
-        move |host| match policies {
-            Some((policies, address)) => policies.apply(host, address),
-            None => host,
+        move |handle| match policies {
+            Some((policies, address)) => policies.apply(handle, address),
+            None => handle,
         }
     }
 
@@ -260,7 +260,7 @@ impl SimulatedPlatform {
         address
     }
 
-    fn add_host(&self, spec: HostSpec, address: IpAddr) -> HostId {
+    fn add_routed_host(&self, spec: HostSpec, address: IpAddr) -> HostId {
         let name = spec.name.clone();
         let (asked, server) = self.nameserver;
         let host = self.control.add_host(HostSpec {
@@ -274,9 +274,8 @@ impl SimulatedPlatform {
         for (from, to) in &state.balanced {
             self.control.route(host, *from, Some(to.clone()));
         }
-        let own = NodeId(host.0);
-        self.failpoints.set_owner(address, own);
-        state.nodes.insert(own, Node::new(&name, address, own));
+        self.failpoints.set_owner(address, host);
+        state.hosts.insert(host, HostState::new(&name, address, host));
         self.added.notify_one();
         host
     }
@@ -287,18 +286,18 @@ impl SimulatedPlatform {
             self.route_published_ports(own, address);
         }
         let mut state = self.lock();
-        for (other, node) in &state.nodes {
-            if !node.place.reaches(&place) {
+        for (other, host) in &state.hosts {
+            if !host.place.reaches(&place) {
                 let cut = Link { is_cut: true, ..Link::default() };
-                self.control.set_link(own, host(*other), cut);
-                self.control.set_link(host(*other), own, cut);
+                self.control.set_link(own, *other, cut);
+                self.control.set_link(*other, own, cut);
             }
         }
         if place != NetworkAttachment::Anywhere {
             self.zone.set_place(address, place.clone());
         }
-        if let Some(node) = state.nodes.get_mut(&NodeId(own.0)) {
-            node.place = place;
+        if let Some(host) = state.hosts.get_mut(&own) {
+            host.place = place;
         }
     }
 
@@ -327,14 +326,14 @@ impl SimulatedPlatform {
         CpuModel { cores: self.cpu.cores, limit, poll: self.cpu.poll, spread: POLL_TIME_SPREAD }
     }
 
-    fn name(&self, node: NodeId) -> Arc<str> {
-        self.lock().nodes.get(&node).map_or_else(|| "?".into(), |node| node.name.clone())
+    fn name(&self, host: HostId) -> Arc<str> {
+        self.lock().hosts.get(&host).map_or_else(|| "?".into(), |host| host.name.clone())
     }
 
     /// Modifies a host's state, if the host exists.
-    fn change(&self, node: NodeId, change: impl FnOnce(&mut Node)) {
-        if let Some(node) = self.lock().nodes.get_mut(&node) {
-            change(node);
+    fn change(&self, host: HostId, change: impl FnOnce(&mut HostState)) {
+        if let Some(host) = self.lock().hosts.get_mut(&host) {
+            change(host);
         }
     }
 
@@ -346,32 +345,32 @@ impl SimulatedPlatform {
 impl State {
     /// Returns a receiver that completes when the host has power again, or `None` if it has power
     /// now.
-    fn wait_for_power(&mut self, node: NodeId) -> Option<oneshot::Receiver<()>> {
-        if !self.powered_off.contains(&node) {
+    fn wait_for_power(&mut self, host: HostId) -> Option<oneshot::Receiver<()>> {
+        if !self.powered_off.contains(&host) {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
-        self.waiting.push((node, sender));
+        self.waiting.push((host, sender));
         Some(receiver)
     }
 
     /// Returns the owners of the two hosts' network stacks, or `None` if there is no configurable
     /// link between them.
-    fn ends(&self, from: NodeId, to: NodeId) -> Option<(NodeId, NodeId)> {
-        let (Some(one), Some(other)) = (self.nodes.get(&from), self.nodes.get(&to)) else {
+    fn ends(&self, from: HostId, to: HostId) -> Option<(HostId, HostId)> {
+        let (Some(one), Some(other)) = (self.hosts.get(&from), self.hosts.get(&to)) else {
             return Some((from, to));
         };
         let is_shared = one.network == other.network && from != to;
         (!is_shared && one.place.reaches(&other.place)).then_some((one.network, other.network))
     }
 
-    fn set_power(&mut self, node: NodeId, on: bool) {
+    fn set_power(&mut self, host: HostId, on: bool) {
         if !on {
-            self.powered_off.insert(node);
+            self.powered_off.insert(host);
             return;
         }
-        self.powered_off.remove(&node);
-        for (_, waiting) in self.waiting.extract_if(.., |(dark, _)| *dark == node) {
+        self.powered_off.remove(&host);
+        for (_, waiting) in self.waiting.extract_if(.., |(dark, _)| *dark == host) {
             let _ = waiting.send(()); // the receiver may have been dropped
         }
     }
@@ -383,134 +382,131 @@ impl State {
     }
 }
 
-impl Machine for SimulatedPlatform {
-    fn add_node(&self, spec: NodeSpec) -> NodeId {
+impl HostManager for SimulatedPlatform {
+    fn add_host(&self, spec: HostConfig) -> HostId {
         let ResolverOptions { search, ndots } = spec.resolver;
         let address = spec.address.into();
-        let host = HostSpec {
+        let engine_spec = HostSpec {
             name: spec.name,
             search,
             ndots,
             cpu: Some(self.cpu_model(spec.cpu_limit)),
-            disk_of: spec.volumes.map(|of| (host(of.from), of.directories)),
+            disk_of: spec.volumes.map(|of| (of.from, of.directories)),
             ..HostSpec::default()
         };
-        let node = self.add_host(host, address);
-        self.attach_to_networks(node, address, spec.place);
-        let node = NodeId(node.0);
-        self.apply_dns_rules(node); // replaces the rules of the address's previous owner
-        node
+        let host = self.add_routed_host(engine_spec, address);
+        self.attach_to_networks(host, address, spec.place);
+        self.apply_dns_rules(host); // replaces the rules of the address's previous owner
+        host
     }
 
-    fn join_node(&self, node: NodeId, name: &str, cpu_limit: Option<f64>) -> NodeId {
+    fn join_host(&self, host: HostId, name: &str, cpu_limit: Option<f64>) -> HostId {
         let spec = JoinSpec {
             name: name.to_owned(),
             cpu: Some(self.cpu_model(cpu_limit)),
             disk: Some(DISK),
         };
-        let joined = NodeId(self.control.join(host(node), spec).0);
+        let joined = self.control.join(host, spec);
         let mut state = self.lock();
-        if let Some(address) = state.nodes.get(&node).map(|node| node.address) {
-            state.nodes.insert(joined, Node::new(name, address, node));
+        if let Some(address) = state.hosts.get(&host).map(|host| host.address) {
+            state.hosts.insert(joined, HostState::new(name, address, host));
             self.added.notify_one();
         }
         joined
     }
 
-    fn reset_disk(&self, node: NodeId, keep: &[String]) {
-        self.control.retain_on_disk(host(node), keep.to_vec());
+    fn reset_disk(&self, host: HostId, keep: &[String]) {
+        self.control.retain_on_disk(host, keep.to_vec());
     }
 
-    fn mount(&self, node: NodeId, directory: &str, shared: &SharedDirectory) {
+    fn mount(&self, host: HostId, directory: &str, shared: &SharedDirectory) {
         let mount = HostMount {
             directory: directory.to_owned(),
             volume: shared.volume.clone(),
             inside: shared.inside.clone(),
             speed: Some(SHARED),
         };
-        self.control.mount(host(node), mount);
-        self.change(node, |node| node.shares_files = true);
+        self.control.mount(host, mount);
+        self.change(host, |host| host.shares_files = true);
     }
 
-    fn set_address(&self, node: NodeId, address: Ipv4Addr) {
+    fn set_address(&self, host: HostId, address: Ipv4Addr) {
         let address = address.into();
-        self.control.set_address(host(node), address);
-        self.failpoints.set_owner(address, node);
-        self.change(node, |node| self.zone.set_place(address, node.place.clone()));
-        for joined in self.lock().nodes.values_mut().filter(|other| other.network == node) {
+        self.control.set_address(host, address);
+        self.failpoints.set_owner(address, host);
+        self.change(host, |host| self.zone.set_place(address, host.place.clone()));
+        for joined in self.lock().hosts.values_mut().filter(|other| other.network == host) {
             joined.address = address;
         }
-        self.apply_dns_rules(node);
+        self.apply_dns_rules(host);
     }
 
-    fn last_output(&self, node: NodeId) -> String {
-        self.journal.last_output(&self.name(node))
+    fn last_output(&self, host: HostId) -> String {
+        self.journal.last_output(&self.name(host))
     }
 
-    fn bind(&self, node: NodeId, directory: &str, of: NodeId, inside: &str) {
-        self.control.bind(host(node), directory, host(of), inside);
+    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
+        self.control.bind(host, directory, of, inside);
     }
 
-    fn start(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
-        self.start_process(node, program, spec, true);
+    fn start(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
+        self.start_process(host, program, spec, true);
     }
 
-    fn start_auxiliary(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
-        self.start_process(node, program, spec, false);
+    fn start_auxiliary(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
+        self.start_process(host, program, spec, false);
     }
 
-    fn signal(&self, node: NodeId, signal: MachineSignal) {
+    fn signal(&self, host: HostId, signal: HostSignal) {
         match signal {
-            MachineSignal::Terminate => self.control.terminate(host(node)),
-            MachineSignal::Kill | MachineSignal::Main(ProcessSignal::KILL) => {
-                self.control.kill(host(node))
-            }
-            MachineSignal::Main(signal) => self.signal_main(node, signal),
-            MachineSignal::Stop => self.control.pause(host(node)),
-            MachineSignal::Continue => self.control.resume(host(node)),
+            HostSignal::Terminate => self.control.terminate(host),
+            HostSignal::Kill | HostSignal::Main(ProcessSignal::KILL) => self.control.kill(host),
+            HostSignal::Main(signal) => self.signal_main(host, signal),
+            HostSignal::Stop => self.control.pause(host),
+            HostSignal::Continue => self.control.resume(host),
         }
     }
 
-    fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit> {
-        let exit = self.control.exit(host(node));
+    fn exit(&self, host: HostId) -> BoxFuture<'static, ContainerExit> {
+        let exit = self.control.exit(host);
         let (control, journal) = (self.control.clone(), self.journal.clone());
-        let (name, state) = (self.name(node), self.state.clone());
+        let (name, state) = (self.name(host), self.state.clone());
         Box::pin(async move {
             let exit = exit.await;
             // The exit of a process is not observable while its host is powered off.
-            let news = state.lock().wait_for_power(node);
+            let news = state.lock().wait_for_power(host);
             if let Some(news) = news {
                 let _ = news.await; // fails only if the simulation is ending
             }
             match exit {
-                squall_engine::ProcessExit::Returned(Ok(())) => MachineExit::Status(0),
+                squall_engine::ProcessExit::Returned(Ok(())) => ContainerExit::Status(0),
                 squall_engine::ProcessExit::Returned(Err(error)) => {
                     if !error.is_empty() {
                         journal.record_event(control.now(), &name, Event::ProcessFailed(error));
                     }
                     let state = state.lock();
-                    MachineExit::Status(state.nodes.get(&node).map_or(1, |node| node.status))
+                    ContainerExit::Status(state.hosts.get(&host).map_or(1, |host| host.status))
                 }
-                squall_engine::ProcessExit::Killed => MachineExit::Killed,
+                squall_engine::ProcessExit::Killed => ContainerExit::Killed,
             }
         })
     }
 
-    fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, self.guest(node), command, |_, _| {})
+    fn exec(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        self.run_check(host, self.guest(host), command, |_, _| {})
     }
 
-    fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.run_check(node, GuestHandle::default(), command, https_probe::prepare)
+    fn probe(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        self.run_check(host, GuestHandle::default(), command, https_probe::prepare)
     }
 
-    fn plug(&self, node: NodeId, plugged: bool) {
+    fn plug(&self, host: HostId, plugged: bool) {
         if plugged {
-            self.control.plug(host(node))
+            self.control.plug(host)
         } else {
-            self.control.unplug(host(node))
+            self.control.unplug(host)
         }
-        self.interceptors.change_network(node, |network| network.is_plugged = plugged);
+        self.interceptors.change_network(host, |network| network.is_plugged = plugged);
     }
 
     fn balance(&self, address: SocketAddr, to: Option<Vec<SocketAddr>>) {
@@ -520,8 +516,8 @@ impl Machine for SimulatedPlatform {
             None => state.balanced.remove(&address).is_some(),
         };
         if changed {
-            for node in state.nodes.keys() {
-                self.control.route(host(*node), address, to.clone());
+            for host in state.hosts.keys() {
+                self.control.route(*host, address, to.clone());
             }
         }
     }
@@ -552,9 +548,9 @@ impl Machine for SimulatedPlatform {
         self.journal.record_state(self.control.now(), state);
     }
 
-    fn note(&self, node: NodeId, event: Event) {
+    fn note(&self, host: HostId, event: Event) {
         let now = self.control.now();
-        self.journal.record_event(now, &self.name(node), event);
+        self.journal.record_event(now, &self.name(host), event);
     }
 
     fn report_unsupported(&self, container: &str, what: String) {
@@ -569,49 +565,49 @@ impl Machine for SimulatedPlatform {
 }
 
 impl Platform for SimulatedPlatform {
-    fn network_of(&self, node: NodeId) -> NodeId {
+    fn network_of(&self, host: HostId) -> HostId {
         let state = self.lock();
-        state.nodes.get(&node).map_or(node, |known| known.network)
+        state.hosts.get(&host).map_or(host, |known| known.network)
     }
 
     fn now(&self) -> Duration {
         self.control.now()
     }
 
-    fn add_client(&self, name: &str) -> NodeId {
+    fn add_client(&self, name: &str) -> HostId {
         let address = self.lock().next_outside();
         let spec = HostSpec { name: name.to_owned(), ..HostSpec::default() };
-        let client = self.add_host(spec, address);
+        let client = self.add_routed_host(spec, address);
         self.route_published_ports(client, address);
-        NodeId(client.0)
+        client
     }
 
-    fn start_client(&self, client: NodeId, program: &Program) {
+    fn start_client(&self, client: HostId, program: &Program) {
         self.start(client, program, &ProcessSpec::default());
     }
 
-    fn stop_client(&self, client: NodeId) {
-        self.signal(client, MachineSignal::Terminate);
+    fn stop_client(&self, client: HostId) {
+        self.signal(client, HostSignal::Terminate);
     }
 
-    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+    fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit> {
         self.exit(client)
     }
 
-    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
-        let (spec, exec) = (self.last_spec(node), self.exec);
-        let guest = self.guest(node);
+    fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
+        let (spec, exec) = (self.last_spec(host), self.exec);
+        let guest = self.guest(host);
         let has_started = Arc::new(AtomicBool::new(false));
-        let (started, policies) = (has_started.clone(), self.policies_of(node));
-        let result = self.control.exec(host(node), move |host| {
-            let host = policies(host);
+        let (started, policies) = (has_started.clone(), self.policies_of(host));
+        let result = self.control.exec(host, move |handle| {
+            let handle = policies(handle);
             started.store(true, Ordering::Relaxed);
             Box::pin(async move {
-                let host = host.with_spec(&spec);
+                let handle = handle.with_spec(&spec);
                 if guest.is_attached() {
-                    run_command::in_guest(&host, &guest, spec.image.is_some(), command).await
+                    run_command::in_guest(&handle, &guest, spec.image.is_some(), command).await
                 } else {
-                    run_command::in_emulated_shell(&host, exec, &spec, command).await
+                    run_command::in_emulated_shell(&handle, exec, &spec, command).await
                 }
             })
         });
@@ -624,7 +620,7 @@ impl Platform for SimulatedPlatform {
         })
     }
 
-    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+    fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         let added = self.added.clone();
         Box::pin(async move { added.notified().await })
     }
@@ -633,29 +629,28 @@ impl Platform for SimulatedPlatform {
         true
     }
 
-    fn faulted_packets(&self, from: NodeId, to: NodeId) -> u64 {
-        self.control.faulted_packets(host(from), host(to))
+    fn faulted_packets(&self, from: HostId, to: HostId) -> u64 {
+        self.control.faulted_packets(from, to)
     }
 
-    fn clients_of(&self, node: NodeId) -> Vec<NodeId> {
-        let clients = self.control.clients_of(host(self.network_of(node)));
-        clients.into_iter().map(|client| NodeId(client.0)).collect()
+    fn clients_of(&self, host: HostId) -> Vec<HostId> {
+        self.control.clients_of(self.network_of(host))
     }
 
-    fn last_use(&self, node: NodeId) -> HostUsage {
-        let used = self.control.last_use(host(self.network_of(node)));
-        let shares_files = self.lock().nodes.get(&node).is_some_and(|it| it.shares_files);
+    fn last_use(&self, host: HostId) -> HostUsage {
+        let used = self.control.last_use(self.network_of(host));
+        let shares_files = self.lock().hosts.get(&host).is_some_and(|it| it.shares_files);
         HostUsage {
             last_request: used.last_request,
             // Other hosts may read its shared files at any time.
             last_response: if shares_files { Some(self.now()) } else { used.last_response },
-            was_server: self.control.last_use(host(node)).was_server,
+            was_server: self.control.last_use(host).was_server,
         }
     }
 
-    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+    fn set_link(&self, from: HostId, to: HostId, link: Link) {
         if let Some((from, to)) = self.lock().ends(from, to) {
-            self.control.set_link(host(from), host(to), link);
+            self.control.set_link(from, to, link);
         } else if link.is_cut {
             let message = format!(
                 "cannot partition this host from {peer}: no network link connects them",
@@ -665,20 +660,20 @@ impl Platform for SimulatedPlatform {
         }
     }
 
-    fn reset(&self, a: NodeId, b: NodeId) {
+    fn reset(&self, a: HostId, b: HostId) {
         if let Some((a, b)) = self.lock().ends(a, b) {
-            self.control.reset_connections(host(a), host(b));
+            self.control.reset_connections(a, b);
         }
     }
 
-    fn set_power(&self, node: NodeId, on: bool) {
-        self.lock().set_power(node, on);
+    fn set_power(&self, host: HostId, on: bool) {
+        self.lock().set_power(host, on);
         if on {
-            self.control.power_on(host(node))
+            self.control.power_on(host)
         } else {
-            self.control.power_off(host(node))
+            self.control.power_off(host)
         }
-        self.interceptors.change_network(node, |network| network.is_powered = on);
+        self.interceptors.change_network(host, |network| network.is_powered = on);
     }
 
     fn arm_failpoint(&self, mut request: FailpointRequest) -> Result<ArmedFailpoint, String> {
@@ -688,7 +683,7 @@ impl Platform for SimulatedPlatform {
 
     fn damage_files(
         &self,
-        nodes: Vec<NodeId>,
+        hosts: Vec<HostId>,
         damage: disk::FileDamage,
         seed: u64,
     ) -> SystemFuture<Vec<String>> {
@@ -697,26 +692,26 @@ impl Platform for SimulatedPlatform {
             // A `kill` at the same time takes effect only once this task has yielded.
             tokio::time::sleep(Duration::from_millis(1)).await;
             let state = state.lock();
-            let all: Vec<_> = state.nodes.values().map(|node| node.guest.clone()).collect();
-            let targets = nodes.iter().filter_map(|node| state.nodes.get(node));
-            let done = targets.map(|node| node.guest.damage(&damage, seed, &all));
+            let all: Vec<_> = state.hosts.values().map(|host| host.guest.clone()).collect();
+            let targets = hosts.iter().filter_map(|host| state.hosts.get(host));
+            let done = targets.map(|host| host.guest.damage(&damage, seed, &all));
             let done = done.collect::<Result<Vec<_>, _>>()?;
             if done.is_empty() { Err("there is no such container".to_owned()) } else { Ok(done) }
         })
     }
 
-    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+    fn set_fault(&self, host: HostId, fault: HostFault) {
         match fault {
-            MachineFault::Stress(stressors) => self.control.set_stress(host(node), stressors),
-            MachineFault::Disk(rules) => self.control.set_disk(host(node), rules),
-            MachineFault::Clock(skew) => self.control.set_clock(host(node), skew),
-            MachineFault::Http(rules) => {
-                self.change(node, |node| node.http = rules);
-                self.apply_http_rules(node);
+            HostFault::Stress(stressors) => self.control.set_stress(host, stressors),
+            HostFault::Disk(rules) => self.control.set_disk(host, rules),
+            HostFault::Clock(skew) => self.control.set_clock(host, skew),
+            HostFault::Http(rules) => {
+                self.change(host, |host| host.http = rules);
+                self.apply_http_rules(host);
             }
-            MachineFault::Dns(rules) => {
-                self.change(node, |node| node.dns = rules);
-                self.apply_dns_rules(node);
+            HostFault::Dns(rules) => {
+                self.change(host, |host| host.dns = rules);
+                self.apply_dns_rules(host);
             }
         }
     }
@@ -724,12 +719,12 @@ impl Platform for SimulatedPlatform {
 
 impl SimulatedPlatform {
     /// Starts a host's process. `is_main` is false for the additional containers of a pod.
-    fn start_process(&self, node: NodeId, program: &Program, launch: &ProcessSpec, is_main: bool) {
+    fn start_process(&self, host: HostId, program: &Program, launch: &ProcessSpec, is_main: bool) {
         let launch = ProcessSpec { has_sdk: self.has_sdk, ..launch.clone() };
         let guest = GuestHandle::new(&launch, self.command_words.clone());
         let guest = guest.with_cache(self.sandbox_cache.clone());
         let guest = guest.with_timer(|time| Box::pin(squall_engine::sleep_precisely(time)));
-        let guest = guest.with_observer(self.failpoints.observer(node, &self.control));
+        let guest = guest.with_observer(self.failpoints.observer(host, &self.control));
         let guest = guest.with_search_effort(squall_guest::SearchEffort::for_seed(self.seed));
         let (guest, program) = if is_main {
             self.startup_times.apply(guest, program, &launch, &self.journal)
@@ -738,10 +733,10 @@ impl SimulatedPlatform {
         };
         let files: Vec<_> = launch.files.all().collect();
         if !files.is_empty() {
-            self.control.install_files(host(node), files);
+            self.control.install_files(host, files);
         }
-        self.change(node, |node| {
-            node.launch = ProcessSpec {
+        self.change(host, |host| {
+            host.launch = ProcessSpec {
                 env: launch.env.clone(),
                 files: launch.files.clone(),
                 image: launch.image.clone(),
@@ -751,46 +746,46 @@ impl SimulatedPlatform {
                 has_sdk: launch.has_sdk,
                 ..ProcessSpec::default()
             };
-            node.guest = guest.clone();
+            host.guest = guest.clone();
             let listens = program.info.listens.iter();
-            node.listens = listens.map(|(address, _)| address.port()).collect();
+            host.listens = listens.map(|(address, _)| address.port()).collect();
         });
-        self.apply_http_rules(node);
+        self.apply_http_rules(host);
         let exec = self.exec;
-        let (state, policies) = (self.state.clone(), self.policies_of(node));
-        self.control.start(host(node), move |host, shutdown| {
-            let host = policies(host).with_spec(&launch);
+        let (state, policies) = (self.state.clone(), self.policies_of(host));
+        self.control.start(host, move |handle, shutdown| {
+            let handle = policies(handle).with_spec(&launch);
             let env = launch.env;
-            let commands = commands::ContainerCommands { host: host.clone(), env, exec };
-            let running = program.start(host.with_commands(commands), shutdown);
+            let commands = commands::ContainerCommands { host: handle.clone(), env, exec };
+            let running = program.start(handle.with_commands(commands), shutdown);
             Box::pin(guest.scope(running).inspect_err(move |error| {
-                if let Some(node) = state.lock().nodes.get_mut(&node) {
-                    node.status = status(&**error);
+                if let Some(host) = state.lock().hosts.get_mut(&host) {
+                    host.status = status(&**error);
                 }
             }))
         });
     }
 
     /// Returns the host of a client, or of another host outside the system.
-    pub(super) fn client(&self, name: &str) -> Option<NodeId> {
+    pub(super) fn client(&self, name: &str) -> Option<HostId> {
         let state = self.lock();
-        let mut clients = state.clients.iter().map(|(client, _)| NodeId(client.0));
+        let mut clients = state.clients.iter().map(|(client, _)| *client);
         clients.find(|client| {
-            let node = state.nodes.get(client);
-            node.is_some_and(|node| &*node.name == name)
+            let host = state.hosts.get(client);
+            host.is_some_and(|host| &*host.name == name)
         })
     }
 
     /// Opens a shell alongside a host's program. The error is a user-facing message.
     pub(super) fn shell_in_container(
         &self,
-        node: NodeId,
+        host: HostId,
         console: Console,
     ) -> BoxFuture<'static, Result<(), String>> {
-        let (launch, policies) = (self.last_spec(node), self.policies_of(node));
-        let shell = self.control.exec(host(node), move |host| {
-            let host = policies(host);
-            let shell = squall_guest::shell(host.with_spec(&launch), launch, console);
+        let (launch, policies) = (self.last_spec(host), self.policies_of(host));
+        let shell = self.control.exec(host, move |handle| {
+            let handle = policies(handle);
+            let shell = squall_guest::shell(handle.with_spec(&launch), launch, console);
             Box::pin(async move { shell.await.map_err(|error| chain(&error)) })
         });
         Box::pin(async move {
@@ -803,12 +798,12 @@ impl SimulatedPlatform {
     /// Opens a shell that shares a client's network stack.
     pub(super) fn shell_on_client(
         &self,
-        client: NodeId,
+        client: HostId,
         console: Console,
     ) -> BoxFuture<'static, Result<(), String>> {
-        let own = host(self.join_node(client, &self.name(client), None));
-        self.control.start(own, move |host, _| {
-            let shell = squall_guest::shell(host, ProcessSpec::default(), console);
+        let own = self.join_host(client, &self.name(client), None);
+        self.control.start(own, move |handle, _| {
+            let shell = squall_guest::shell(handle, ProcessSpec::default(), console);
             Box::pin(async move { Ok(shell.await?) })
         });
         let exit = self.control.exit(own);
@@ -821,10 +816,10 @@ impl SimulatedPlatform {
     }
 
     /// Sends a signal other than SIGKILL to a host's main process.
-    fn signal_main(&self, node: NodeId, signal: ProcessSignal) {
-        let (guest, spec) = (self.guest(node), self.last_spec(node));
+    fn signal_main(&self, host: HostId, signal: ProcessSignal) {
+        let (guest, spec) = (self.guest(host), self.last_spec(host));
         let control = self.control.clone();
-        let delivery = self.control.exec(host(node), move |own| {
+        let delivery = self.control.exec(host, move |own| {
             Box::pin(async move {
                 if guest.is_attached() {
                     guest.signal(signal.number()).await;
@@ -836,29 +831,29 @@ impl SimulatedPlatform {
         });
         tokio::spawn(async move {
             if delivery.await == Some(true) {
-                control.terminate(host(node));
+                control.terminate(host);
             }
         });
     }
 
     /// Returns the handle to the guest of the host's most recently started program.
-    fn guest(&self, node: NodeId) -> GuestHandle {
-        self.lock().nodes.get(&node).map(|node| node.guest.clone()).unwrap_or_default()
+    fn guest(&self, host: HostId) -> GuestHandle {
+        self.lock().hosts.get(&host).map(|host| host.guest.clone()).unwrap_or_default()
     }
 
     /// Runs a health check, probe or hook alongside a host's program. Its output is not logged.
     fn run_check(
         &self,
-        node: NodeId,
+        host: HostId,
         guest: GuestHandle,
         mut command: Vec<String>,
         prepare: fn(&mut Host, &mut [String]),
     ) -> BoxFuture<'static, CommandOutput> {
-        let (spec, exec, policies) = (self.last_spec(node), self.exec, self.policies_of(node));
-        let status = self.control.exec(host(node), move |host| {
-            let mut host = policies(host).with_spec(&spec);
-            prepare(&mut host, &mut command);
-            Box::pin(async move { run_command::check(&host, &guest, exec, &spec, command).await })
+        let (spec, exec, policies) = (self.last_spec(host), self.exec, self.policies_of(host));
+        let status = self.control.exec(host, move |handle| {
+            let mut handle = policies(handle).with_spec(&spec);
+            prepare(&mut handle, &mut command);
+            Box::pin(async move { run_command::check(&handle, &guest, exec, &spec, command).await })
         });
         Box::pin(async move {
             let ran = status.await;
@@ -867,26 +862,26 @@ impl SimulatedPlatform {
     }
 
     /// Returns the spec of the host's most recently started program, without its arguments.
-    fn last_spec(&self, node: NodeId) -> ProcessSpec {
+    fn last_spec(&self, host: HostId) -> ProcessSpec {
         let state = self.lock();
         let nothing = || ProcessSpec { files: Files::none(), ..ProcessSpec::default() };
-        state.nodes.get(&node).map_or_else(nothing, |node| node.launch.clone())
+        state.hosts.get(&host).map_or_else(nothing, |host| host.launch.clone())
     }
 
     /// Applies the host's DNS fault rules to the name server.
-    fn apply_dns_rules(&self, node: NodeId) {
-        if let Some(node) = self.lock().nodes.get(&node) {
-            let mut random = SeededRandom::new(self.seed, &format!("dns {}", node.address));
+    fn apply_dns_rules(&self, host: HostId) {
+        if let Some(host) = self.lock().hosts.get(&host) {
+            let mut random = SeededRandom::new(self.seed, &format!("dns {}", host.address));
             let draw = Box::new(move || random.next());
-            self.zone.set_faults(node.address, node.dns.clone(), draw);
+            self.zone.set_faults(host.address, host.dns.clone(), draw);
         }
     }
 
     /// Applies the host's HTTP fault rules. Rules without a port apply to every port on which its
     /// program listens.
-    fn apply_http_rules(&self, node: NodeId) {
+    fn apply_http_rules(&self, host: HostId) {
         let state = self.lock();
-        let Some(known) = state.nodes.get(&node) else {
+        let Some(known) = state.hosts.get(&host) else {
             return;
         };
         let mut rules = Vec::new();
@@ -901,12 +896,8 @@ impl SimulatedPlatform {
         }
         let (name, address) = (known.name.clone(), known.address);
         drop(state);
-        self.interceptors.set(node, (&name, address), rules);
+        self.interceptors.set(host, (&name, address), rules);
     }
-}
-
-fn host(node: NodeId) -> HostId {
-    HostId(node.0)
 }
 
 /// Maps a port that is published on all addresses to `localhost`.

@@ -110,14 +110,14 @@ impl ShellSession {
     ) -> Result<(), String> {
         let Self { host, input, output, .. } = self;
         let console = Console::new(input, output).map_err(|error| error.to_string())?;
-        let opened = match (system.nodes(&host).first(), platform.client(&host)) {
-            (Some(node), _) => platform.shell_in_container(*node, console),
+        let opened = match (system.hosts(&host).first(), platform.client(&host)) {
+            (Some(id), _) => platform.shell_in_container(*id, console),
             (None, Some(client)) => platform.shell_on_client(client, console),
             (None, None) => {
                 return Err(format!("no host matches `{host}` at this time in the simulation"));
             }
         };
-        squall_container::Machine::record_message(platform, &host, OPENED.to_owned());
+        squall_container::HostManager::record_message(platform, &host, OPENED.to_owned());
         opened.await.map_err(|why| format!("{host}: {why}"))
     }
 }

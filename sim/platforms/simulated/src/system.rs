@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_compose::daemon::Compose;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use tokio::time::Instant;
 
@@ -58,8 +58,8 @@ impl SystemUnderTest for ComposeSystem {
         services
     }
 
-    fn nodes(&self, service: &str) -> Vec<NodeId> {
-        self.compose.nodes(service).unwrap_or_default()
+    fn hosts(&self, service: &str) -> Vec<HostId> {
+        self.compose.hosts(service).unwrap_or_default()
     }
 
     fn service_at(&self, address: IpAddr) -> Option<String> {
@@ -88,13 +88,13 @@ impl SystemUnderTest for ComposeSystem {
 
     fn members(&self) -> Vec<PodHosts> {
         let pods = self.compose.containers().into_iter();
-        pods.map(|(container, node, phase, project)| {
+        pods.map(|(container, host, phase, project)| {
             let member = members::from_container(&container, &project, phase);
             let containers = member.containers.iter();
             PodHosts {
                 name: member.name.clone(),
-                node,
-                containers: containers.map(|name| (name.clone(), node)).collect(),
+                host,
+                containers: containers.map(|name| (name.clone(), host)).collect(),
                 member,
             }
         })

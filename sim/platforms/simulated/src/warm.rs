@@ -14,8 +14,8 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use squall_compose::daemon::{Compose, DaemonTiming};
 use squall_compose::plan::{ComposePlan, ContainerPlan};
-use squall_container::machine::NodeId;
-use squall_engine::{Config, Control, HostId, ProcessExit};
+use squall_container::hosts::HostId;
+use squall_engine::{Config, Control, ProcessExit};
 use squall_host::Host;
 use squall_host::disk::Disk;
 use squall_host::launch::BoxError;
@@ -97,9 +97,9 @@ fn boot(
             compose.stop(&container.name).await?;
         }
         let mut size_bytes = 0;
-        for (container, node, ..) in containers {
+        for (container, host, ..) in containers {
             let into = root.join(&container.name);
-            size_bytes += run_on_host(&control, node, move |host| {
+            size_bytes += run_on_host(&control, host, move |host| {
                 Box::pin(save_container(host, container, into))
             })
             .await?;
@@ -117,16 +117,16 @@ impl WarmFiles {
 
     /// Restores the files of each container, before any container starts.
     pub(crate) async fn restore(&self, compose: &Compose) -> Result<(), String> {
-        for (container, node, ..) in compose.containers() {
+        for (container, host, ..) in compose.containers() {
             let from = self.kept.root.join(&container.name);
             let mut files = Vec::new();
             read_all(&from.join("disk"), "", &mut files).map_err(|error| error.to_string())?;
-            self.control.install_files(HostId(node.0), files);
+            self.control.install_files(host, files);
             if container.service.implementation.is_real() {
                 let bring = |host: Host| -> BoxFuture<'static, Result<(), BoxError>> {
                     Box::pin(async move { Ok(squall_guest::restore(&host, &from)?) })
                 };
-                run_on_host(&self.control, node, bring).await?;
+                run_on_host(&self.control, host, bring).await?;
             }
         }
         Ok(())
@@ -136,17 +136,17 @@ impl WarmFiles {
 /// Runs a task on a host that has no running process.
 async fn run_on_host<T: Send + 'static>(
     control: &Control,
-    node: NodeId,
+    host: HostId,
     task: impl FnOnce(Host) -> BoxFuture<'static, Result<T, BoxError>> + Send + 'static,
 ) -> Result<T, String> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
-    control.start(HostId(node.0), move |host, _| {
+    control.start(host, move |handle, _| {
         Box::pin(async move {
-            let _ = sender.send(task(host).await?); // the receiver is read after the process exits
+            let _ = sender.send(task(handle).await?); // the receiver is read after the process exits
             Ok(())
         })
     });
-    match control.exit(HostId(node.0)).await {
+    match control.exit(host).await {
         ProcessExit::Returned(result) => result?,
         ProcessExit::Killed => return Err("the host was powered off".to_owned()),
     }

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_chaos::ServiceRef;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_fault::http::HttpRule;
-use squall_fault::{Fault, Link, MachineFault, machine, network};
+use squall_fault::{Fault, HostFault, Link, host, network};
 use squall_record::IneffectiveFault;
 
 use crate::platform::{Platform, SystemUnderTest};
@@ -35,7 +35,7 @@ impl ActiveFault {
                 let is_missed = faulted_packets(pairs, platform) <= self.packets_before;
                 is_missed.then(|| "no packets were sent on these links".to_owned())?
             }
-            (targets, Fault::Machine(fault)) => {
+            (targets, Fault::Host(fault)) => {
                 format!("{} {}", targets.names().join(", "), fault.ineffective_reason()?)
             }
             _ => return None,
@@ -46,7 +46,7 @@ impl ActiveFault {
 }
 
 /// Returns the number of packets sent over these links while they had a fault.
-fn faulted_packets(pairs: &[(NodeId, NodeId)], platform: &dyn Platform) -> u64 {
+fn faulted_packets(pairs: &[(HostId, HostId)], platform: &dyn Platform) -> u64 {
     pairs.iter().map(|(from, to)| platform.faulted_packets(*from, *to)).sum()
 }
 
@@ -55,16 +55,16 @@ fn faulted_packets(pairs: &[(NodeId, NodeId)], platform: &dyn Platform) -> u64 {
 pub(super) enum ActiveTargets {
     Links {
         between: LinkSet,
-        pairs: Vec<(NodeId, NodeId)>,
+        pairs: Vec<(HostId, HostId)>,
         /// The suffix of the fault's description.
         place: String,
     },
-    Hosts(Vec<(String, NodeId)>),
+    Hosts(Vec<(String, HostId)>),
     /// The requests to services, whichever pod handles them.
     Route {
         services: Vec<ServiceRef>,
         /// The resulting fault on each current backend of the services.
-        machines: BTreeMap<NodeId, MachineFault>,
+        machines: BTreeMap<HostId, HostFault>,
     },
 }
 
@@ -78,7 +78,7 @@ impl ActiveTargets {
     pub(super) fn names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = match self {
             Self::Links { .. } => Vec::new(),
-            Self::Hosts(nodes) => nodes.iter().map(|(name, _)| name.as_str()).collect(),
+            Self::Hosts(hosts) => hosts.iter().map(|(name, _)| name.as_str()).collect(),
             Self::Route { services, .. } => services.iter().map(|one| &*one.name).collect(),
         };
         names.dedup();
@@ -90,8 +90,8 @@ impl ActiveTargets {
 #[derive(Clone, Debug)]
 pub(super) struct LinkSet {
     /// The hosts at one end. `None` means all hosts, including those added later.
-    pub(super) from: Option<Vec<NodeId>>,
-    pub(super) towards: Option<Vec<NodeId>>,
+    pub(super) from: Option<Vec<HostId>>,
+    pub(super) towards: Option<Vec<HostId>>,
     /// True if both directions are affected.
     pub(super) both_ways: bool,
 }
@@ -101,12 +101,12 @@ impl LinkSet {
     /// are mapped to its owner.
     pub(super) fn pairs(
         &self,
-        all_hosts: &[NodeId],
+        all_hosts: &[HostId],
         platform: &dyn Platform,
-    ) -> Vec<(NodeId, NodeId)> {
+    ) -> Vec<(HostId, HostId)> {
         let [from, towards] = [&self.from, &self.towards].map(|end| {
             let machines = end.as_deref().unwrap_or(all_hosts).iter();
-            let networks: BTreeSet<NodeId> =
+            let networks: BTreeSet<HostId> =
                 machines.map(|one| platform.network_of(*one)).collect();
             networks
         });
@@ -134,13 +134,13 @@ pub(super) fn backend_faults(
     services: &[ServiceRef],
     fault: &Fault,
     system: &dyn SystemUnderTest,
-) -> BTreeMap<NodeId, MachineFault> {
-    let Fault::Machine(MachineFault::Http(rules)) = fault else { return BTreeMap::new() };
-    let mut machines: BTreeMap<NodeId, Vec<HttpRule>> = BTreeMap::new();
+) -> BTreeMap<HostId, HostFault> {
+    let Fault::Host(HostFault::Http(rules)) = fault else { return BTreeMap::new() };
+    let mut machines: BTreeMap<HostId, Vec<HttpRule>> = BTreeMap::new();
     for backend in services.iter().flat_map(|one| system.backends(one)) {
-        machines.entry(backend.node).or_default().extend(backend.map_rule_ports(rules));
+        machines.entry(backend.host).or_default().extend(backend.map_rule_ports(rules));
     }
-    machines.into_iter().map(|(node, rules)| (node, MachineFault::Http(rules))).collect()
+    machines.into_iter().map(|(host, rules)| (host, HostFault::Http(rules))).collect()
 }
 
 /// A fault's target whose later hosts are also affected. See [`SystemUnderTest::is_recurring`].
@@ -157,9 +157,9 @@ pub(super) struct ActiveFaults {
     /// The platform's default link.
     network: Link,
     /// Links whose baseline differs from the default.
-    normal: BTreeMap<(NodeId, NodeId), Link>,
+    normal: BTreeMap<(HostId, HostId), Link>,
     /// The links whose current properties differ from the default in `network`.
-    applied: BTreeMap<(NodeId, NodeId), Link>,
+    applied: BTreeMap<(HostId, HostId), Link>,
 }
 
 impl ActiveFaults {
@@ -170,7 +170,7 @@ impl ActiveFaults {
     /// Sets the properties that links have in the absence of faults. Active faults remain applied.
     pub(super) fn set_normal(
         &mut self,
-        normal: BTreeMap<(NodeId, NodeId), Link>,
+        normal: BTreeMap<(HostId, HostId), Link>,
         platform: &dyn Platform,
     ) {
         if normal == self.normal {
@@ -191,9 +191,9 @@ impl ActiveFaults {
     }
 
     /// Reapplies the active faults after the set of hosts has changed.
-    pub(super) fn machines_changed(
+    pub(super) fn hosts_changed(
         &mut self,
-        all_hosts: &[NodeId],
+        all_hosts: &[HostId],
         system: &dyn SystemUnderTest,
         platform: &dyn Platform,
     ) {
@@ -218,8 +218,8 @@ impl ActiveFaults {
             }
         }
         self.refresh_links(links, platform);
-        for node in hosts {
-            self.refresh_machine(node, &MachineFault::Http(Vec::new()), platform);
+        for host in hosts {
+            self.refresh_host(host, &HostFault::Http(Vec::new()), platform);
         }
     }
 
@@ -227,8 +227,8 @@ impl ActiveFaults {
     pub(super) fn extend(
         &mut self,
         target: &RecurringTarget,
-        hosts: &[NodeId],
-        all_hosts: &[NodeId],
+        hosts: &[HostId],
+        all_hosts: &[HostId],
         platform: &dyn Platform,
     ) {
         let Some(fault) = self.all.iter_mut().find(|it| it.id == target.fault_id) else { return };
@@ -284,7 +284,7 @@ impl ActiveFaults {
         let mut ended = Vec::new();
         for fault in std::mem::take(&mut self.all) {
             let is_over = match &fault.fault {
-                Fault::Machine(what) => is_meant(what.kind()),
+                Fault::Host(what) => is_meant(what.kind()),
                 Fault::Link(faults) => {
                     // A netem fault combines several kinds, and only some may be healed.
                     let (gone, stay): (Vec<_>, Vec<_>) =
@@ -312,13 +312,11 @@ impl ActiveFaults {
             (ActiveTargets::Links { pairs, .. }, _) => {
                 self.refresh_links(pairs.iter().copied(), platform)
             }
-            (ActiveTargets::Hosts(nodes), Fault::Machine(fault)) => {
-                nodes.iter().for_each(|(_, node)| self.refresh_machine(*node, fault, platform));
+            (ActiveTargets::Hosts(hosts), Fault::Host(fault)) => {
+                hosts.iter().for_each(|(_, host)| self.refresh_host(*host, fault, platform));
             }
             (ActiveTargets::Route { machines, .. }, _) => {
-                machines
-                    .iter()
-                    .for_each(|(node, fault)| self.refresh_machine(*node, fault, platform));
+                machines.iter().for_each(|(host, fault)| self.refresh_host(*host, fault, platform));
             }
             (ActiveTargets::Hosts(_), _) => {}
         }
@@ -326,7 +324,7 @@ impl ActiveFaults {
 
     fn refresh_links(
         &mut self,
-        pairs: impl IntoIterator<Item = (NodeId, NodeId)>,
+        pairs: impl IntoIterator<Item = (HostId, HostId)>,
         platform: &dyn Platform,
     ) {
         for (from, to) in pairs {
@@ -351,16 +349,16 @@ impl ActiveFaults {
     }
 
     /// Applies the combination of a host's active faults of the same kind as `like`.
-    fn refresh_machine(&self, node: NodeId, like: &MachineFault, platform: &dyn Platform) {
+    fn refresh_host(&self, host: HostId, like: &HostFault, platform: &dyn Platform) {
         let faults = self.all.iter().filter_map(|active| match (&active.targets, &active.fault) {
-            (ActiveTargets::Hosts(nodes), Fault::Machine(fault))
-                if nodes.iter().any(|(_, n)| *n == node) =>
+            (ActiveTargets::Hosts(hosts), Fault::Host(fault))
+                if hosts.iter().any(|(_, n)| *n == host) =>
             {
                 Some(fault)
             }
-            (ActiveTargets::Route { machines, .. }, _) => machines.get(&node),
+            (ActiveTargets::Route { machines, .. }, _) => machines.get(&host),
             _ => None,
         });
-        platform.set_fault(node, machine::combine(like, faults));
+        platform.set_fault(host, host::combine(like, faults));
     }
 }

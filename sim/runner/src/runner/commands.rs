@@ -6,7 +6,7 @@ mod fault;
 use std::future::Future;
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_host::Mutex;
 use squall_host::command::CommandOutput;
 use squall_record::{Event, Name, PropertyExample, PropertyKind, TimedEvent};
@@ -285,11 +285,11 @@ impl<'a> CommandRunner<'a> {
     ) -> Result<Completed, Incomplete> {
         let Runner { journal, platform, .. } = self.runner;
         let run = async {
-            for (container, node) in self.containers(&exec.target)? {
+            for (container, host) in self.containers(&exec.target)? {
                 let id = journal.reports().add_command(exec.label());
                 let command = ContainerCommand { id, args: exec.command.clone() };
-                let _running = RunningCommand::new(self.coverage, node);
-                match platform.run_command(node, command).await {
+                let _running = RunningCommand::new(self.coverage, host);
+                match platform.run_command(host, command).await {
                     Err(CommandError::NotRunning) => {}
                     result => return result.map(|output| Completed { container, output }),
                 }
@@ -307,12 +307,12 @@ impl<'a> CommandRunner<'a> {
     }
 
     /// Returns the names and hosts of a target's containers.
-    fn containers(&self, target: &str) -> Result<Vec<(Name, NodeId)>, CommandError> {
+    fn containers(&self, target: &str) -> Result<Vec<(Name, HostId)>, CommandError> {
         let target = roles::resolve_name(target, self.runner).map_err(CommandError::CannotStart)?;
-        let nodes = self.runner.system.nodes(&target);
+        let hosts = self.runner.system.hosts(&target);
         let pods = self.runner.system.members().into_iter();
-        let pods = pods.filter(|pod| nodes.contains(&pod.node));
-        Ok(pods.map(|pod| (pod.member.name.into(), pod.node)).collect())
+        let pods = pods.filter(|pod| hosts.contains(&pod.host));
+        Ok(pods.map(|pod| (pod.member.name.into(), pod.host)).collect())
     }
 
     /// Compares a command's result with the expected result. Returns whether it matches, a description
@@ -361,20 +361,20 @@ impl<'a> CommandRunner<'a> {
 /// Marks a host as in use for as long as a command runs on it.
 struct RunningCommand<'a> {
     coverage: &'a Mutex<FaultCoverage>,
-    node: NodeId,
+    host: HostId,
 }
 
 impl<'a> RunningCommand<'a> {
-    fn new(coverage: &'a Mutex<FaultCoverage>, node: NodeId) -> Self {
-        *coverage.lock().commands.entry(node).or_default() += 1;
-        *coverage.lock().started_commands.entry(node).or_default() += 1;
-        Self { coverage, node }
+    fn new(coverage: &'a Mutex<FaultCoverage>, host: HostId) -> Self {
+        *coverage.lock().commands.entry(host).or_default() += 1;
+        *coverage.lock().started_commands.entry(host).or_default() += 1;
+        Self { coverage, host }
     }
 }
 
 impl Drop for RunningCommand<'_> {
     fn drop(&mut self) {
-        self.coverage.lock().commands.entry(self.node).and_modify(|count| *count -= 1);
+        self.coverage.lock().commands.entry(self.host).and_modify(|count| *count -= 1);
     }
 }
 

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::IneffectiveFault;
 
 use super::active_faults::ActiveFault;
@@ -25,9 +25,9 @@ pub(super) struct FaultCoverage {
     may_miss: bool,
     all: Vec<TrackedFault>,
     /// The number of running commands per host.
-    pub(super) commands: BTreeMap<NodeId, u32>,
+    pub(super) commands: BTreeMap<HostId, u32>,
     /// The number of commands that each host has started.
-    pub(super) started_commands: BTreeMap<NodeId, u64>,
+    pub(super) started_commands: BTreeMap<HostId, u64>,
 }
 
 struct TrackedFault {
@@ -42,7 +42,7 @@ enum FaultSubject {
     Active(Box<ActiveFault>),
     Hosts {
         name: String,
-        nodes: Vec<NodeId>,
+        hosts: Vec<HostId>,
         /// True if one of the target hosts recently received responses on connections that it
         /// opened.
         is_busy: bool,
@@ -81,18 +81,18 @@ impl FaultCoverage {
         &mut self,
         id: usize,
         name: &str,
-        nodes: Vec<NodeId>,
+        hosts: Vec<HostId>,
         platform: &dyn Platform,
     ) {
         let from = platform.now();
-        let is_busy = |node: &NodeId| {
-            self.commands.get(node).is_some_and(|count| *count > 0)
-                || is_recent(platform.last_use(*node).last_response, from)
+        let is_busy = |host: &HostId| {
+            self.commands.get(host).is_some_and(|count| *count > 0)
+                || is_recent(platform.last_use(*host).last_response, from)
         };
         let of = FaultSubject::Hosts {
             name: name.to_owned(),
-            is_busy: nodes.iter().any(is_busy),
-            nodes,
+            is_busy: hosts.iter().any(is_busy),
+            hosts,
             power_loss: None,
         };
         self.begin(id, from, of);
@@ -101,8 +101,8 @@ impl FaultCoverage {
     /// Marks the most recently tracked fault as the power loss with this id in the run record.
     pub(super) fn mark_power_loss(&mut self, record_id: u32) {
         let subject = self.all.last_mut().map(|fault| &mut fault.subject);
-        if let Some(FaultSubject::Hosts { nodes, power_loss, .. }) = subject {
-            let commands_before = count_commands(&self.started_commands, nodes);
+        if let Some(FaultSubject::Hosts { hosts, power_loss, .. }) = subject {
+            let commands_before = count_commands(&self.started_commands, hosts);
             *power_loss = Some(PowerLoss { record_id, commands_before });
         }
     }
@@ -195,13 +195,13 @@ impl TrackedFault {
     ) -> Option<IneffectiveFault> {
         match &self.subject {
             FaultSubject::Active(fault) => fault.ineffectiveness(platform),
-            FaultSubject::Hosts { name, nodes, is_busy, power_loss } => {
+            FaultSubject::Hosts { name, hosts, is_busy, power_loss } => {
                 let is_asked =
-                    |node: &NodeId| is_recent(platform.last_use(*node).last_request, self.from);
+                    |host: &HostId| is_recent(platform.last_use(*host).last_request, self.from);
                 let is_inspected = power_loss.is_some_and(|loss| {
-                    count_commands(&coverage.started_commands, nodes) > loss.commands_before
+                    count_commands(&coverage.started_commands, hosts) > loss.commands_before
                 });
-                let is_used = *is_busy || is_inspected || nodes.iter().any(is_asked);
+                let is_used = *is_busy || is_inspected || hosts.iter().any(is_asked);
                 (!is_used).then(|| IneffectiveFault {
                     what: name.clone(),
                     why: "it received no requests".to_owned(),
@@ -213,8 +213,8 @@ impl TrackedFault {
     }
 }
 
-fn count_commands(started: &BTreeMap<NodeId, u64>, nodes: &[NodeId]) -> u64 {
-    nodes.iter().filter_map(|node| started.get(node)).sum()
+fn count_commands(started: &BTreeMap<HostId, u64>, hosts: &[HostId]) -> u64 {
+    hosts.iter().filter_map(|host| started.get(host)).sum()
 }
 
 /// Returns true if the time `last` is not earlier than [`RECENT_USE`] before the fault's start.

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::{FutureExt, ready};
-use squall_container::machine::NodeId;
-use squall_fault::{Fault, Kind, KubectlVerb, Link, LinkFault, MachineFault, ProcessAction, Undo};
+use squall_container::hosts::HostId;
+use squall_fault::{Fault, HostFault, Kind, KubectlVerb, Link, LinkFault, ProcessAction, Undo};
 use squall_host::Mutex;
 use squall_record::{Event, Name, TimedEvent};
 use tokio::time::sleep;
@@ -46,7 +46,7 @@ pub(super) type RunningStep = (String, SystemFuture);
 /// Injects and heals faults, and tracks the active ones.
 pub(super) struct FaultInjector<'a> {
     runner: &'a Runner,
-    clients: BTreeMap<&'a str, NodeId>,
+    clients: BTreeMap<&'a str, HostId>,
     active: ActiveFaults,
     coverage: &'a Mutex<FaultCoverage>,
     chooser: TargetChooser,
@@ -74,7 +74,7 @@ enum Condition {
 impl<'a> FaultInjector<'a> {
     pub(super) fn new(
         runner: &'a Runner,
-        clients: &[NodeId],
+        clients: &[HostId],
         trials: &'a Mutex<FaultCoverage>,
     ) -> Self {
         let mut faults = Self {
@@ -90,20 +90,20 @@ impl<'a> FaultInjector<'a> {
             stopped: BTreeSet::new(),
             recurring: Vec::new(),
         };
-        faults.machines_changed();
+        faults.hosts_changed();
         faults
     }
 
     /// Called when hosts are added or removed. Reapplies baseline links, and faults that target all
     /// hosts or a service's backends, to the current hosts.
-    pub(super) fn machines_changed(&mut self) {
+    pub(super) fn hosts_changed(&mut self) {
         let (links, platform) = (&self.runner.scenario.links, &*self.runner.platform);
         self.recurring.retain(|target| self.active.has(target.fault_id));
         if links.is_empty() && !self.active.affects_new_hosts() && self.recurring.is_empty() {
             return;
         }
         let all_hosts = self.all_hosts();
-        let mut normal: BTreeMap<(NodeId, NodeId), Link> = BTreeMap::new();
+        let mut normal: BTreeMap<(HostId, HostId), Link> = BTreeMap::new();
         for entry in links {
             let pairs = self.between(&entry.links).pairs(&all_hosts, platform);
             normal.extend(pairs.into_iter().map(|pair| (pair, entry.link)));
@@ -111,9 +111,9 @@ impl<'a> FaultInjector<'a> {
         self.active.set_normal(normal, platform);
         let system = &*self.runner.system;
         for target in &self.recurring {
-            self.active.extend(target, &system.nodes(&target.name), &all_hosts, platform);
+            self.active.extend(target, &system.hosts(&target.name), &all_hosts, platform);
         }
-        self.active.machines_changed(&all_hosts, system, platform);
+        self.active.hosts_changed(&all_hosts, system, platform);
         self.coverage.lock().update_targets(&self.active.all);
     }
 
@@ -234,12 +234,12 @@ impl<'a> FaultInjector<'a> {
                 self.track_recurring(id, links.from.iter().flatten(), true);
                 self.track_recurring(id, links.to.iter().flatten(), false);
             }
-            Fault::Machine(_) => {
-                let nodes = names.iter().flat_map(|name| {
-                    let nodes = self.hosts_named(name).into_iter();
-                    nodes.map(|node| (name.value.clone(), node))
+            Fault::Host(_) => {
+                let hosts = names.iter().flat_map(|name| {
+                    let hosts = self.hosts_named(name).into_iter();
+                    hosts.map(|host| (name.value.clone(), host))
                 });
-                let targets = ActiveTargets::Hosts(nodes.collect());
+                let targets = ActiveTargets::Hosts(hosts.collect());
                 self.begin(id, fault.to_string(), fault, targets, AffectedHosts::default());
                 self.track_recurring(id, names.iter(), false);
             }
@@ -281,7 +281,7 @@ impl<'a> FaultInjector<'a> {
             &TimedEvent { targets: near, peers, begins: Some(record_id), ..event },
         );
         let fault = match fault.clone() {
-            Fault::Machine(fault) => fault.with_hits_reset().into(),
+            Fault::Host(fault) => fault.with_hits_reset().into(),
             other => other,
         };
         if let ActiveTargets::Route { services, machines } = &mut targets {
@@ -324,11 +324,11 @@ impl<'a> FaultInjector<'a> {
         match (&fault.fault, &fault.targets) {
             // These faults affect everything that the host does.
             (
-                Fault::Machine(MachineFault::Stress(_) | MachineFault::Clock(_)),
-                ActiveTargets::Hosts(nodes),
+                Fault::Host(HostFault::Stress(_) | HostFault::Clock(_)),
+                ActiveTargets::Hosts(hosts),
             ) => {
-                for (name, node) in nodes {
-                    trials.track_hosts(fault.id, name, vec![*node], platform);
+                for (name, host) in hosts {
+                    trials.track_hosts(fault.id, name, vec![*host], platform);
                 }
             }
             (Fault::Pod(_), targets) => {
@@ -341,10 +341,10 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Tracks an instantaneous action on hosts.
-    fn track_instant(&self, name: &str, nodes: Vec<NodeId>) {
+    fn track_instant(&self, name: &str, hosts: Vec<HostId>) {
         let platform = &*self.runner.platform;
         let mut trials = self.coverage.lock();
-        trials.track_hosts(INSTANT_ID, name, nodes, platform);
+        trials.track_hosts(INSTANT_ID, name, hosts, platform);
         trials.end(INSTANT_ID, platform.now());
     }
 
@@ -472,7 +472,7 @@ impl<'a> FaultInjector<'a> {
     fn track_process_action(&self, target: &str, process: ProcessAction) {
         let (Runner { system, platform, .. }, mut trials) = (self.runner, self.coverage.lock());
         if !matches!(process, ProcessAction::Start | ProcessAction::Unpause) {
-            trials.track_hosts(INSTANT_ID, target, system.nodes(target), &**platform);
+            trials.track_hosts(INSTANT_ID, target, system.hosts(target), &**platform);
         }
         let lasts = match process {
             // The kubelet restarts a killed container.
@@ -490,14 +490,14 @@ impl<'a> FaultInjector<'a> {
 
     /// Returns true if all of a target's hosts are powered off.
     fn is_powered_off(&self, target: &str) -> bool {
-        let nodes = |name: &str| self.runner.system.nodes(name);
+        let hosts = |name: &str| self.runner.system.hosts(name);
         let dark = self.conditions.keys().filter_map(|what| match what {
-            Condition::PoweredOff(name) => Some(nodes(name)),
+            Condition::PoweredOff(name) => Some(hosts(name)),
             Condition::Fault(_) | Condition::Paused(_) => None,
         });
-        let dark: Vec<NodeId> = dark.flatten().collect();
-        let of_target = nodes(target);
-        !of_target.is_empty() && of_target.iter().all(|node| dark.contains(node))
+        let dark: Vec<HostId> = dark.flatten().collect();
+        let of_target = hosts(target);
+        !of_target.is_empty() && of_target.iter().all(|host| dark.contains(host))
     }
 
     fn power(&mut self, services: &[Located<String>], on: bool) -> Vec<RunningStep> {
@@ -521,8 +521,8 @@ impl<'a> FaultInjector<'a> {
                 // exiting.
                 system.on_power_lost(service);
             }
-            for node in system.nodes(service) {
-                platform.set_power(node, on);
+            for host in system.hosts(service) {
+                platform.set_power(host, on);
             }
             if on {
                 let start = system.act(service, ProcessAction::Start);
@@ -585,8 +585,8 @@ impl<'a> FaultInjector<'a> {
         if from == towards {
             return;
         }
-        let is_on_both = |node: &NodeId| from.contains(node) && towards.contains(node);
-        for pod in self.runner.system.members().iter().filter(|pod| is_on_both(&pod.node)) {
+        let is_on_both = |host: &HostId| from.contains(host) && towards.contains(host);
+        for pod in self.runner.system.members().iter().filter(|pod| is_on_both(&pod.host)) {
             let (name, sides) = (&pod.name, describe(links));
             let what = format!(
                 "{name} is on both sides of the partition between {sides}, so the partition cuts it off from the hosts on both"
@@ -609,15 +609,15 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// Returns the hosts of all clients and services.
-    fn all_hosts(&self) -> Vec<NodeId> {
+    fn all_hosts(&self) -> Vec<HostId> {
         let system = &self.runner.system;
         let services = system.services().into_iter();
         let clients = self.clients.values().copied();
-        clients.chain(services.flat_map(|name| system.nodes(&name))).collect()
+        clients.chain(services.flat_map(|name| system.hosts(&name))).collect()
     }
 
     /// Returns the hosts of a client, service, container or IP address.
-    fn hosts_named(&self, name: &str) -> Vec<NodeId> {
+    fn hosts_named(&self, name: &str) -> Vec<HostId> {
         if let Some(client) = self.clients.get(name) {
             return vec![*client];
         }
@@ -625,9 +625,9 @@ impl<'a> FaultInjector<'a> {
         match name.parse() {
             Ok(address) => {
                 let service = system.service_at(address);
-                service.map(|name| system.nodes(&name)).unwrap_or_default()
+                service.map(|name| system.hosts(&name)).unwrap_or_default()
             }
-            Err(_) => system.nodes(name),
+            Err(_) => system.hosts(name),
         }
     }
 
@@ -643,11 +643,11 @@ impl<'a> FaultInjector<'a> {
         let members = self.runner.system.members();
         let mut targets: Vec<Name> = Vec::new();
         for name in names {
-            let nodes = self.hosts_named(name);
-            if nodes.is_empty() {
+            let hosts = self.hosts_named(name);
+            if hosts.is_empty() {
                 continue; // not a host, such as `network`
             }
-            let meant = members.iter().filter(|pod| nodes.contains(&pod.node));
+            let meant = members.iter().filter(|pod| hosts.contains(&pod.host));
             let meant = meant.map(|pod| Name::from(pod.member.name.as_str()));
             for name in [Name::from(name)].into_iter().chain(meant) {
                 if !targets.contains(&name) {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::{Expectation, Invariant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
@@ -65,7 +65,7 @@ pub(super) struct ScenarioRun<'a> {
     /// Starts the `undo` command of each active command fault, by event id.
     undo_signals: BTreeMap<usize, oneshot::Sender<()>>,
     /// The hosts of the scenario's clients.
-    clients: &'a [NodeId],
+    clients: &'a [HostId],
     pub(super) sessions: client::ClientSessions,
     /// The futures of the steps in progress, each with its key in `in_progress`.
     step_futures: FuturesUnordered<BoxFuture<'static, (u32, Result<(), String>)>>,
@@ -87,7 +87,7 @@ impl<'a> ScenarioRun<'a> {
         recorder: &'a Recorder,
         faults: FaultInjector<'a>,
         commands: &'a CommandRunner<'a>,
-        clients: &'a [NodeId],
+        clients: &'a [HostId],
     ) -> Self {
         Self {
             runner,
@@ -233,17 +233,17 @@ impl<'a> ScenarioRun<'a> {
     }
 
     /// Starts the clients that send requests in this timeline segment, and returns their hosts.
-    fn start_clients(&self, part: &TimelinePart, from: Duration) -> Vec<NodeId> {
+    fn start_clients(&self, part: &TimelinePart, from: Duration) -> Vec<HostId> {
         let began = self.recorder.scenario_start() + from;
         let clients = &self.runner.scenario.clients;
         let mut started = Vec::new();
-        for ((client, turn), node) in clients.iter().zip(&part.schedules).zip(self.clients) {
+        for ((client, turn), host) in clients.iter().zip(&part.schedules).zip(self.clients) {
             if !turn.is_empty() {
                 let shift = client::ClientShift::new(self.runner.seed, &client.name, &part.ends);
                 let program =
                     client::program(client, turn, shift, began, self.recorder, &self.sessions);
-                self.runner.platform.start_client(*node, &program);
-                started.push(*node);
+                self.runner.platform.start_client(*host, &program);
+                started.push(*host);
             }
         }
         started
@@ -266,10 +266,10 @@ impl<'a> ScenarioRun<'a> {
                 (id, hit) = self.failpoints.next_hit() => self.fire(id, hit),
                 Some(done) = self.step_futures.next() => {
                     self.recorder.addresses_changed();
-                    self.faults.machines_changed();
+                    self.faults.hosts_changed();
                     self.done(done);
                 }
-                () = self.runner.platform.machines_changed() => self.faults.machines_changed(),
+                () = self.runner.platform.hosts_changed() => self.faults.hosts_changed(),
                 Some(()) = self.command_futures.next() => {}
                 step = self.runner.progress.next_step() => self.add_step(&step),
                 () = sleep_until(at), if next.is_some() => self.execute_next(),
@@ -409,12 +409,12 @@ async fn wait_for_part_end(
     recorder: &Recorder,
     from: Duration,
     is_last: bool,
-    started: Vec<NodeId>,
+    started: Vec<HostId>,
 ) -> (Option<Expectation>, bool) {
     let began = recorder.scenario_start() + from;
     let time_limit = runner.request_deadline();
     let settled = async |time_limit: Duration| {
-        let exits = started.iter().map(|node| runner.platform.client_exit(*node));
+        let exits = started.iter().map(|host| runner.platform.client_exit(*host));
         timeout(time_limit, join_all(exits)).await.is_ok()
     };
     match &part.ends {
@@ -427,7 +427,7 @@ async fn wait_for_part_end(
         }
         PartEnd::Workload(exec) => {
             commands.run_step(exec.clone()).await;
-            started.iter().for_each(|node| runner.platform.stop_client(*node));
+            started.iter().for_each(|host| runner.platform.stop_client(*host));
             (None, !settled(time_limit).await)
         }
         PartEnd::Sent(at_most) => (None, !settled(*at_most + time_limit).await),
@@ -445,8 +445,8 @@ async fn wait_for_part_end(
                 actual,
                 passed: Some(holds),
             };
-            for node in &started {
-                runner.platform.stop_client(*node);
+            for host in &started {
+                runner.platform.stop_client(*host);
             }
             (Some(rollout), !settled(time_limit).await)
         }

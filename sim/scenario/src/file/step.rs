@@ -8,10 +8,10 @@ mod damage;
 mod disk;
 pub(super) mod exec;
 mod failpoint;
+mod host;
 mod http;
 mod kubectl;
 pub(super) mod links;
-mod machine;
 mod signal;
 
 use std::fmt;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_fault::disk::FileDamage;
-use squall_fault::{Fault, Kind, KubectlVerb, LinkFault, MachineFault, ProcessAction};
+use squall_fault::{Fault, HostFault, Kind, KubectlVerb, LinkFault, ProcessAction};
 use squall_yaml::{Either, FileProblems, InvalidValue, MergedFields, OrderedMap, YamlNode, scalar};
 
 use super::Located;
@@ -36,11 +36,11 @@ pub use disk::ERRORS;
 pub use exec::{DriverMode, ExecStep, WORKLOAD_TIMEOUT};
 use failpoint::RawFailpoint;
 pub use failpoint::{EVENT_CONTAINER, Failpoint, FailpointEvent, SyscallPattern};
+pub(super) use host::BusyLoops;
+use host::{RawClockFault, RawDnsFault, RawStressFault};
 pub use kubectl::KubectlCommand;
 pub use links::{LinkEnd, Links};
 use links::{RawLinkEnds, RawLinks, all_links, partitioned_links, selected_links};
-pub(super) use machine::BusyLoops;
-use machine::{RawClockFault, RawDnsFault, RawStressFault};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScenarioStep {
@@ -425,7 +425,7 @@ impl RawAction {
             Fault::Kubectl(KubectlVerb::Uncordon) => Self::Uncordon(names),
             Fault::Link(faults) => Self::from_link_fault(&targets.links(), &faults[0]),
             Fault::Reset => Self::Reset((&targets.links()).into()),
-            Fault::Machine(fault) => Self::from_host_fault(names, fault),
+            Fault::Host(fault) => Self::from_host_fault(names, fault),
             Fault::Damage(damage) => damage::to_raw(names, damage),
             Fault::Pod(_) | Fault::Command(_) => {
                 unreachable!("only a `chaos` or `exec` step can inject {fault:?}")
@@ -455,13 +455,13 @@ impl RawAction {
 
     /// Converts a host fault to a step action, using only the fault's first rule. Only chaos
     /// documents produce faults with several rules.
-    fn from_host_fault(of: RawNames, fault: &MachineFault) -> Self {
+    fn from_host_fault(of: RawNames, fault: &HostFault) -> Self {
         match fault {
-            MachineFault::Stress(all) => Self::Stress(RawStressFault::new(of, &all[0])),
-            MachineFault::Disk(all) => Self::Disk(disk::to_raw(of, &all[0])),
-            MachineFault::Clock(skew) => Self::Clock(RawClockFault::new(of, *skew)),
-            MachineFault::Http(all) => Self::Http(http::RawHttpFault::new(of, &all[0])),
-            MachineFault::Dns(all) => Self::Dns(RawDnsFault::new(of, &all[0])),
+            HostFault::Stress(all) => Self::Stress(RawStressFault::new(of, &all[0])),
+            HostFault::Disk(all) => Self::Disk(disk::to_raw(of, &all[0])),
+            HostFault::Clock(skew) => Self::Clock(RawClockFault::new(of, *skew)),
+            HostFault::Http(all) => Self::Http(http::RawHttpFault::new(of, &all[0])),
+            HostFault::Dns(all) => Self::Dns(RawDnsFault::new(of, &all[0])),
         }
     }
 }

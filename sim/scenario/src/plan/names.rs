@@ -140,7 +140,7 @@ impl TargetLookup<'_> {
                 self.target(name)
             }
             Fault::PowerOff | Fault::PowerOn => self.powered(name),
-            Fault::Link(_) | Fault::Reset | Fault::Machine(_) => self.end(name),
+            Fault::Link(_) | Fault::Reset | Fault::Host(_) => self.end(name),
             Fault::Kubectl(verb) => self.kubectl(verb, name),
             Fault::Scale(replicas) => {
                 self.unit(name);

@@ -88,7 +88,7 @@ impl Compose {
         let service = &view.client.service.name;
         let what =
             format!("{message}; use `--on docker`, or set `exclude: [{service}]` under `system`");
-        self.inner.machine.report_unsupported(&view.client.name, what);
+        self.inner.manager.report_unsupported(&view.client.name, what);
         error(status, &message)
     }
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all, try_join_all};
-use squall_container::machine::{MachineExit, MachineSignal, NodeId};
+use squall_container::hosts::{ContainerExit, HostId, HostSignal};
 use squall_fault::ProcessSignal;
 use squall_record::Event;
 
 use super::container::SupervisedContainer;
-use super::{Compose, ComposeSupervisor, ContainerPhase, add_node};
+use super::{Compose, ComposeSupervisor, ContainerPhase, add_host};
 use crate::project::ComposeRestartPolicy;
 
 /// Time limit for a container to exit after SIGKILL.
@@ -22,8 +22,8 @@ impl Compose {
     /// `docker kill`: sends SIGKILL and suppresses the restart policy. Returns once the container's
     /// network and DNS names are removed. Fails if the target has no running container.
     pub async fn kill(&self, target: &str) -> Result<(), String> {
-        let nodes = self.running(target)?.into_iter();
-        let killed = join_all(nodes.map(|node| self.inner.kill(node))).await;
+        let hosts = self.running(target)?.into_iter();
+        let killed = join_all(hosts.map(|host| self.inner.kill(host))).await;
         killed.into_iter().collect()
     }
 
@@ -34,15 +34,15 @@ impl Compose {
         if signal == ProcessSignal::KILL {
             return self.kill(target).await;
         }
-        for node in self.running(target)? {
-            if let Some(member) = self.inner.lock().member_mut(node) {
+        for host in self.running(target)? {
+            if let Some(member) = self.inner.lock().member_mut(host) {
                 let service = &member.container.service;
                 let stop_signal = service.configured_stop_signal();
                 member.manually_stopped |= service.restart == ComposeRestartPolicy::UnlessStopped
                     || stop_signal.is_none_or(|name| ProcessSignal::parse(name) == Some(signal));
             }
-            self.inner.publish_action(node, "kill");
-            self.inner.machine.signal(node, MachineSignal::Main(signal));
+            self.inner.publish_action(host, "kill");
+            self.inner.manager.signal(host, HostSignal::Main(signal));
         }
         Ok(())
     }
@@ -50,8 +50,8 @@ impl Compose {
     /// Kills the process as a crash or the OOM killer would, so the restart policy applies. Returns
     /// immediately.
     pub fn crash(&self, target: &str) -> Result<(), String> {
-        for node in self.running(target)? {
-            self.inner.machine.signal(node, MachineSignal::Kill);
+        for host in self.running(target)? {
+            self.inner.manager.signal(host, HostSignal::Kill);
         }
         Ok(())
     }
@@ -59,27 +59,27 @@ impl Compose {
     /// `docker stop`: sends SIGTERM, then SIGKILL after the grace period. Skips containers that are
     /// not running.
     pub async fn stop(&self, target: &str) -> Result<(), String> {
-        self.each(target, |node| self.inner.stop(node)).await
+        self.each(target, |host| self.inner.stop(host)).await
     }
 
     /// `docker stop --time`: as [`Compose::stop`], with this grace period.
     pub async fn stop_within(&self, target: &str, grace: Duration) -> Result<(), String> {
-        self.each(target, |node| self.inner.stop_in(node, grace)).await
+        self.each(target, |host| self.inner.stop_in(host, grace)).await
     }
 
     /// `docker start`. Skips running containers. A container that is still stopping starts after it
     /// exits, as if the caller had waited for `docker stop`.
     pub async fn start(&self, target: &str) -> Result<(), String> {
-        self.each(target, |node| self.inner.start_manually(node)).await
+        self.each(target, |host| self.inner.start_manually(host)).await
     }
 
     /// `docker compose restart`: stops and starts the target, then restarts dependents that set
     /// `restart: true` under `depends_on`.
     pub async fn restart(&self, target: &str) -> Result<(), String> {
-        let restart = |node| async move {
-            self.inner.stop(node).await?;
-            self.inner.start_manually(node).await?;
-            self.inner.publish_action(node, "restart");
+        let restart = |host| async move {
+            self.inner.stop(host).await?;
+            self.inner.start_manually(host).await?;
+            self.inner.publish_action(host, "restart");
             Ok(())
         };
         self.mark_dependents(target);
@@ -92,13 +92,13 @@ impl Compose {
     pub async fn recreate(&self, target: &str) -> Result<(), String> {
         self.mark_dependents(target);
         self.stop(target).await?;
-        for node in self.nodes(target)? {
-            if let Some(member) = self.inner.lock().member_mut(node) {
+        for host in self.hosts(target)? {
+            if let Some(member) = self.inner.lock().member_mut(host) {
                 member.recreations += 1;
                 let kept = &member.container.service.kept_directories;
-                self.inner.machine.reset_disk(node, kept);
+                self.inner.manager.reset_disk(host, kept);
             }
-            self.inner.start_manually(node).await?;
+            self.inner.start_manually(host).await?;
         }
         self.restart_dependents(target).await
     }
@@ -135,15 +135,15 @@ impl Compose {
     /// `docker pause`: freezes the process and suspends healthchecks. The kernel still responds to
     /// packets.
     pub fn pause(&self, target: &str) -> Result<(), String> {
-        for node in self.running(target)? {
-            self.inner.freeze(node, true)?;
+        for host in self.running(target)? {
+            self.inner.freeze(host, true)?;
         }
         Ok(())
     }
 
     pub fn unpause(&self, target: &str) -> Result<(), String> {
-        for node in self.running(target)? {
-            self.inner.freeze(node, false)?;
+        for host in self.running(target)? {
+            self.inner.freeze(host, false)?;
         }
         Ok(())
     }
@@ -153,8 +153,8 @@ impl Compose {
     /// between a crash and the kubelet's restart. The processes stay down until [`Compose::start`].
     /// Skips containers without a process.
     pub async fn kill_process_only(&self, target: &str) -> Result<(), String> {
-        let nodes = self.nodes(target)?;
-        nodes.into_iter().for_each(|node| self.inner.kill_process_only(node));
+        let hosts = self.hosts(target)?;
+        hosts.into_iter().for_each(|host| self.inner.kill_process_only(host));
         Ok(())
     }
 
@@ -168,74 +168,74 @@ impl Compose {
                 return Err(state.unknown(service));
             };
             let members = state.service_members(service);
-            let numbers = members.map(|member| (member.container.number, member.node));
-            let numbers: BTreeMap<u32, NodeId> = numbers.collect();
+            let numbers = members.map(|member| (member.container.number, member.host));
+            let numbers: BTreeMap<u32, HostId> = numbers.collect();
             let beyond = numbers.range(replicas.saturating_add(1)..);
-            let removed: Vec<NodeId> = beyond.map(|(_, node)| *node).collect();
-            let kept = state.service_members(service).filter(|it| !removed.contains(&it.node));
+            let removed: Vec<HostId> = beyond.map(|(_, host)| *host).collect();
+            let kept = state.service_members(service).filter(|it| !removed.contains(&it.host));
             let stopped = kept.filter(|member| match member.phase {
                 ContainerPhase::Exited(_) => true,
                 ContainerPhase::Ending => member.manually_stopped,
                 _ => false,
             });
-            let mut to_start: Vec<NodeId> = stopped.map(|member| member.node).collect();
+            let mut to_start: Vec<HostId> = stopped.map(|member| member.host).collect();
             for number in 1..=replicas.min(squall_container::limits::REPLICAS_MAX) {
                 if numbers.contains_key(&number) {
                     continue;
                 }
                 let holds = |m: &&SupervisedContainer| {
-                    m.is_up() || m.phase == ContainerPhase::Created || to_start.contains(&m.node)
+                    m.is_up() || m.phase == ContainerPhase::Created || to_start.contains(&m.host)
                 };
                 let others = state.members.iter().filter(holds);
                 let others: Vec<_> = others.map(|m| m.container.clone()).collect();
                 let container = state.plan.additional_container(&plan, number, &others);
                 let container = container.map_err(|problems| problems.to_string())?;
                 let state = &mut *state;
-                let node = add_node(
-                    &*self.inner.machine,
+                let host = add_host(
+                    &*self.inner.manager,
                     &container,
                     &state.members,
                     &mut state.docker_host,
                 );
-                state.members.push(SupervisedContainer::new(container, node, &self.inner.daemon));
-                to_start.push(node);
+                state.members.push(SupervisedContainer::new(container, host, &self.inner.daemon));
+                to_start.push(host);
             }
             (to_start, removed)
         };
-        try_join_all(to_start.into_iter().map(|node| self.inner.start_manually(node))).await?;
-        try_join_all(removed.iter().map(|&node| self.inner.stop(node))).await?;
-        let is_left = |member: &SupervisedContainer| !removed.contains(&member.node);
+        try_join_all(to_start.into_iter().map(|host| self.inner.start_manually(host))).await?;
+        try_join_all(removed.iter().map(|&host| self.inner.stop(host))).await?;
+        let is_left = |member: &SupervisedContainer| !removed.contains(&member.host);
         self.inner.lock().members.retain(is_left);
         self.inner.notify_changed();
         Ok(())
     }
 
     /// Runs `act` concurrently on all containers of a target.
-    async fn each<F>(&self, target: &str, act: impl Fn(NodeId) -> F) -> Result<(), String>
+    async fn each<F>(&self, target: &str, act: impl Fn(HostId) -> F) -> Result<(), String>
     where
         F: Future<Output = Result<(), String>>,
     {
-        let nodes = self.nodes(target)?.into_iter();
-        try_join_all(nodes.map(act)).await.map(drop)
+        let hosts = self.hosts(target)?.into_iter();
+        try_join_all(hosts.map(act)).await.map(drop)
     }
 
     /// Returns the target's containers that have a process. Fails if there are none.
-    fn running(&self, target: &str) -> Result<Vec<NodeId>, String> {
+    fn running(&self, target: &str) -> Result<Vec<HostId>, String> {
         let state = self.inner.lock();
-        let mut nodes = state.targets(target)?;
-        nodes.retain(|&node| {
-            state.member(node).is_some_and(|it| it.has_process() || it.is_detached)
+        let mut hosts = state.targets(target)?;
+        hosts.retain(|&host| {
+            state.member(host).is_some_and(|it| it.has_process() || it.is_detached)
         });
-        if nodes.is_empty() { Err(format!("container {target} is not running")) } else { Ok(nodes) }
+        if hosts.is_empty() { Err(format!("container {target} is not running")) } else { Ok(hosts) }
     }
 }
 
 impl ComposeSupervisor {
     /// Marks a container as manually stopped and cancels a pending restart. Returns true if the
     /// container is still up.
-    fn mark_manually_stopped(&self, node: NodeId) -> bool {
+    fn mark_manually_stopped(&self, host: HostId) -> bool {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return false;
         };
         member.manually_stopped = true;
@@ -244,7 +244,7 @@ impl ComposeSupervisor {
         if matches!(member.phase, ContainerPhase::Starting | ContainerPhase::NoProcess) {
             member.generation += 1;
             drop(state);
-            self.take_down(node, MachineExit::KILLED, false);
+            self.take_down(host, ContainerExit::KILLED, false);
             return false;
         }
         if let ContainerPhase::Restarting(status) = member.phase {
@@ -261,62 +261,62 @@ impl ComposeSupervisor {
         member.is_up()
     }
 
-    async fn kill(&self, node: NodeId) -> Result<(), String> {
-        if !self.mark_manually_stopped(node) {
+    async fn kill(&self, host: HostId) -> Result<(), String> {
+        if !self.mark_manually_stopped(host) {
             return Ok(());
         }
-        self.publish_action(node, "kill");
-        self.machine.signal(node, MachineSignal::Kill);
-        self.until_down(node, KILL_TIMEOUT).await
+        self.publish_action(host, "kill");
+        self.manager.signal(host, HostSignal::Kill);
+        self.until_down(host, KILL_TIMEOUT).await
     }
 
-    async fn stop(&self, node: NodeId) -> Result<(), String> {
-        self.run_stop_hooks(node).await?;
-        let grace = self.lock().member(node).map(|member| {
+    async fn stop(&self, host: HostId) -> Result<(), String> {
+        self.run_stop_hooks(host).await?;
+        let grace = self.lock().member(host).map(|member| {
             let service = &member.container.service;
             // A SIGKILL stop signal skips the grace period.
             (service.stop_grace, service.stop_signal.as_deref() == Some("SIGKILL"))
         });
         match grace {
             None => Ok(()),
-            Some((_, true)) => self.kill(node).await,
-            Some((grace, false)) => self.stop_in(node, grace).await,
+            Some((_, true)) => self.kill(host).await,
+            Some((grace, false)) => self.stop_in(host, grace).await,
         }
     }
 
-    async fn stop_in(&self, node: NodeId, grace: Duration) -> Result<(), String> {
-        if !self.mark_manually_stopped(node) {
+    async fn stop_in(&self, host: HostId, grace: Duration) -> Result<(), String> {
+        if !self.mark_manually_stopped(host) {
             return Ok(());
         }
-        let (phase, signal) = match self.lock().member(node) {
+        let (phase, signal) = match self.lock().member(host) {
             Some(member) => {
                 (Some(member.phase), member.container.service.launch.stop_signal.clone())
             }
             None => (None, None),
         };
         let signal = signal.as_deref().unwrap_or("SIGTERM");
-        self.record_note(node, &format!("docker stop: {signal}"));
-        self.publish_action(node, "kill");
-        self.machine.signal(node, MachineSignal::Terminate);
+        self.record_note(host, &format!("docker stop: {signal}"));
+        self.publish_action(host, "kill");
+        self.manager.signal(host, HostSignal::Terminate);
         if phase == Some(ContainerPhase::Paused) {
             // A frozen process cannot handle the signal.
-            self.machine.signal(node, MachineSignal::Continue);
+            self.manager.signal(host, HostSignal::Continue);
         }
-        if self.until_down(node, grace).await.is_err() {
-            self.record_note(node, "docker stop: grace period expired, sending SIGKILL");
-            self.publish_action(node, "kill");
+        if self.until_down(host, grace).await.is_err() {
+            self.record_note(host, "docker stop: grace period expired, sending SIGKILL");
+            self.publish_action(host, "kill");
             // Calling `kill` would discard a start requested in the meantime.
-            self.machine.signal(node, MachineSignal::Kill);
-            self.until_down(node, KILL_TIMEOUT).await?;
+            self.manager.signal(host, HostSignal::Kill);
+            self.until_down(host, KILL_TIMEOUT).await?;
         }
-        self.publish_action(node, "stop");
+        self.publish_action(host, "stop");
         Ok(())
     }
 
-    async fn start_manually(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
+    async fn start_manually(self: &Arc<Self>, host: HostId) -> Result<(), String> {
         let ending = {
             let mut state = self.lock();
-            match state.member_mut(node) {
+            match state.member_mut(host) {
                 Some(member) if member.is_detached => return Ok(()),
                 Some(member) if member.has_process() => {
                     member.start_again = member.manually_stopped;
@@ -330,15 +330,15 @@ impl ComposeSupervisor {
             }
         };
         if ending {
-            self.until_down(node, KILL_TIMEOUT).await?;
+            self.until_down(host, KILL_TIMEOUT).await?;
         }
-        self.start_with_hooks(node).await
+        self.start_with_hooks(host).await
     }
 
-    fn kill_process_only(&self, node: NodeId) {
+    fn kill_process_only(&self, host: HostId) {
         {
             let mut state = self.lock();
-            let Some(member) = state.member_mut(node).filter(|member| member.has_process()) else {
+            let Some(member) = state.member_mut(host).filter(|member| member.has_process()) else {
                 return;
             };
             member.manually_stopped = true;
@@ -348,19 +348,19 @@ impl ComposeSupervisor {
             member.health = None;
             member.phase = ContainerPhase::NoProcess;
         }
-        self.machine.signal(node, MachineSignal::Kill);
+        self.manager.signal(host, HostSignal::Kill);
         self.notify_changed();
     }
 
-    fn freeze(self: &Arc<Self>, node: NodeId, pause: bool) -> Result<(), String> {
+    fn freeze(self: &Arc<Self>, host: HostId, pause: bool) -> Result<(), String> {
         let (phase, signal, command, not) = if pause {
-            (ContainerPhase::Paused, MachineSignal::Stop, "docker pause", "")
+            (ContainerPhase::Paused, HostSignal::Stop, "docker pause", "")
         } else {
-            (ContainerPhase::Running, MachineSignal::Continue, "docker unpause", "not ")
+            (ContainerPhase::Running, HostSignal::Continue, "docker unpause", "not ")
         };
         {
             let mut state = self.lock();
-            let Some(member) = state.member_mut(node).filter(|member| !member.is_detached) else {
+            let Some(member) = state.member_mut(host).filter(|member| !member.is_detached) else {
                 return Ok(());
             };
             if member.phase == phase {
@@ -371,30 +371,30 @@ impl ComposeSupervisor {
             member.was_paused = true;
             member.stop_monitor();
         }
-        self.record_note(node, command);
-        self.machine.signal(node, signal);
+        self.record_note(host, command);
+        self.manager.signal(host, signal);
         if !pause {
-            self.start_monitor(node);
+            self.start_monitor(host);
         }
         self.notify_changed();
         Ok(())
     }
 
-    fn record_note(&self, node: NodeId, message: &str) {
-        let name = self.lock().member(node).map(|m| m.container.name.clone());
-        self.note(node, &name.unwrap_or_default(), Event::Note(message.to_owned()));
+    fn record_note(&self, host: HostId, message: &str) {
+        let name = self.lock().member(host).map(|m| m.container.name.clone());
+        self.note(host, &name.unwrap_or_default(), Event::Note(message.to_owned()));
     }
 
-    async fn until_down(&self, node: NodeId, timeout: Duration) -> Result<(), String> {
-        let of = self.lock().member(node).map(|member| member.generation);
-        let down = self.until(timeout, |state| match state.member(node) {
+    async fn until_down(&self, host: HostId, timeout: Duration) -> Result<(), String> {
+        let of = self.lock().member(host).map(|member| member.generation);
+        let down = self.until(timeout, |state| match state.member(host) {
             // Another task may already have restarted the container.
             Some(member) if member.is_up() && Some(member.generation) == of => None,
             _ => Some(()),
         });
         down.await.map_err(|()| {
             let state = self.lock();
-            let name = state.member(node).map_or("", |m| m.container.name.as_str());
+            let name = state.member(host).map_or("", |m| m.container.name.as_str());
             format!("container {name} is still running after {timeout:?}")
         })
     }

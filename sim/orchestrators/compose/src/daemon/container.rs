@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::SeededRandom;
 use squall_record::Event;
 use tokio::task::AbortHandle;
@@ -32,7 +32,7 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) struct SupervisedContainer {
     pub(super) container: ContainerPlan,
-    pub(super) node: NodeId,
+    pub(super) host: HostId,
     pub(super) phase: ContainerPhase,
     pub(super) health: Option<ContainerHealth>,
     pub(super) failures: u32,
@@ -72,7 +72,7 @@ pub(super) struct SupervisedContainer {
 }
 
 impl SupervisedContainer {
-    pub(super) fn new(container: ContainerPlan, node: NodeId, daemon: &DaemonTiming) -> Self {
+    pub(super) fn new(container: ContainerPlan, host: HostId, daemon: &DaemonTiming) -> Self {
         // Avoid the container name as a label: its project prefix may depend on the directory name.
         let label = format!("{}-{}", container.service.name, container.number);
         Self {
@@ -82,7 +82,7 @@ impl SupervisedContainer {
             ),
             has_pending_hooks: !container.service.hook_commands.is_empty(),
             container,
-            node,
+            host,
             phase: ContainerPhase::Created,
             health: None,
             failures: 0,
@@ -181,40 +181,40 @@ impl ComposeSupervisor {
     /// Starts a container that has no process, after a random delay like Docker's. Its address and
     /// DNS names exist before the process does, so connections are refused in between. A stop
     /// during the delay cancels the start. Returns true if this call started the process.
-    pub(super) async fn start(self: &Arc<Self>, node: NodeId) -> bool {
-        let Some(begun) = self.generation(node) else {
+    pub(super) async fn start(self: &Arc<Self>, host: HostId) -> bool {
+        let Some(begun) = self.generation(host) else {
             return false;
         };
         tokio::time::sleep(NETWORK_SETUP).await;
-        if self.generation(node) != Some(begun) || !self.join_namespace(node) || !self.connect(node)
+        if self.generation(host) != Some(begun) || !self.join_namespace(host) || !self.connect(host)
         {
             return false;
         }
-        let connected = self.generation(node);
-        tokio::time::sleep(self.process_start(node)).await;
-        let is_current = self.generation(node) == connected;
+        let connected = self.generation(host);
+        tokio::time::sleep(self.process_start(host)).await;
+        let is_current = self.generation(host) == connected;
         if is_current {
-            self.run(node);
+            self.run(host);
         }
         is_current
     }
 
-    fn process_start(&self, node: NodeId) -> Duration {
+    fn process_start(&self, host: HostId) -> Duration {
         let (shortest, longest) = self.daemon.process_start;
         let mut state = self.lock();
-        let drawn = state.member_mut(node).map(|member| member.random.unit());
+        let drawn = state.member_mut(host).map(|member| member.random.unit());
         shortest + (longest - shortest).mul_f64(drawn.unwrap_or_default())
     }
 
-    fn generation(&self, node: NodeId) -> Option<u64> {
-        self.lock().member(node).map(|member| member.generation)
+    fn generation(&self, host: HostId) -> Option<u64> {
+        self.lock().member(host).map(|member| member.generation)
     }
 
     /// Sets up a container's network. Returns false if the container is already starting or has a
     /// process.
-    fn connect(&self, node: NodeId) -> bool {
+    fn connect(&self, host: HostId) -> bool {
         let mut state = self.lock();
-        let is_new = match state.member(node).map(|member| member.phase) {
+        let is_new = match state.member(host).map(|member| member.phase) {
             Some(ContainerPhase::Created | ContainerPhase::NoProcess) => true,
             Some(ContainerPhase::Restarting(_) | ContainerPhase::Exited(_)) => false,
             Some(
@@ -228,25 +228,25 @@ impl ComposeSupervisor {
             }
         };
         if !is_new {
-            self.assign_address(&mut state, node);
+            self.assign_address(&mut state, host);
         }
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return false;
         };
         member.generation += 1;
         member.phase = ContainerPhase::Starting;
         member.has_namespace = true;
         let container = member.container.clone();
-        self.plug(&state, node, &container, true);
+        self.plug(&state, host, &container, true);
         drop(state);
         self.notify_changed();
         true
     }
 
     /// Starts the process of a container whose network is up.
-    fn run(self: &Arc<Self>, node: NodeId) {
+    fn run(self: &Arc<Self>, host: HostId) {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return;
         };
         member.generation += 1;
@@ -257,34 +257,34 @@ impl ComposeSupervisor {
         let has_check = member.container.service.healthcheck.is_some();
         member.health = has_check.then_some(ContainerHealth::Starting);
         let (container, generation) = (member.container.clone(), member.generation);
-        self.note(node, &container.name, Event::ContainerStarted);
+        self.note(host, &container.name, Event::ContainerStarted);
         for directory in &container.service.memory_directories {
             // Use a new backing directory on each start, so that the tmpfs is empty.
             let inside = format!("/tmpfs/{generation}{directory}");
-            self.machine.bind(node, directory, node, &inside);
+            self.manager.bind(host, directory, host, &inside);
         }
-        self.machine.start(node, &container.loaded, &container.launch);
-        self.report_detached(&state, node);
+        self.manager.start(host, &container.loaded, &container.launch);
+        self.report_detached(&state, host);
         drop(state);
-        self.start_monitor(node);
-        let (inner, exit) = (self.clone(), self.machine.exit(node));
+        self.start_monitor(host);
+        let (inner, exit) = (self.clone(), self.manager.exit(host));
         tokio::spawn(async move {
             let exit = exit.await;
-            inner.handle_exit(node, generation, exit).await;
+            inner.handle_exit(host, generation, exit).await;
         });
         self.notify_changed();
     }
 
     /// Assigns the lowest free address, as Docker does on every start (moby, libnetwork's
     /// `defaultipam`). It may be the former address of a stopped container.
-    fn assign_address(&self, state: &mut ComposeState, node: NodeId) {
+    fn assign_address(&self, state: &mut ComposeState, host: HostId) {
         let has_address =
             |member: &&SupervisedContainer| member.container.service.network_owner.is_none();
-        let others = state.members.iter().filter(|other| other.node != node).filter(has_address);
+        let others = state.members.iter().filter(|other| other.host != host).filter(has_address);
         let held = others.filter(|other| other.is_up() || other.phase == ContainerPhase::Created);
         let held: Vec<Ipv4Addr> = held.map(|other| other.container.address).collect();
         let Some(container) =
-            state.member(node).filter(has_address).map(|member| &member.container)
+            state.member(host).filter(has_address).map(|member| &member.container)
         else {
             return;
         };
@@ -292,9 +292,9 @@ impl ComposeSupervisor {
         let Some(address) = address.filter(|address| *address != container.address) else {
             return;
         };
-        self.machine.set_address(node, address);
+        self.manager.set_address(host, address);
         for member in &mut state.members {
-            if member.node == node {
+            if member.host == host {
                 member.container.address = address;
             } else if member.container.address == address {
                 // The previous owner is stopped and gets an address when it next starts.
@@ -303,16 +303,16 @@ impl ComposeSupervisor {
         }
     }
 
-    async fn handle_exit(self: &Arc<Self>, node: NodeId, generation: u64, exit: MachineExit) {
+    async fn handle_exit(self: &Arc<Self>, host: HostId, generation: u64, exit: ContainerExit) {
         let ended_at = Instant::now();
         let status = exit.status();
         let last_words = match exit {
-            MachineExit::Status(0) | MachineExit::Killed => String::new(),
-            MachineExit::Status(_) => self.machine.last_output(node),
+            ContainerExit::Status(0) | ContainerExit::Killed => String::new(),
+            ContainerExit::Status(_) => self.manager.last_output(host),
         };
         let (name, again) = {
             let mut state = self.lock();
-            let Some(member) = state.member_mut(node) else {
+            let Some(member) = state.member_mut(host) else {
                 return;
             };
             if member.generation != generation {
@@ -325,11 +325,11 @@ impl ComposeSupervisor {
             let ran = member.started_at.map_or(Duration::ZERO, |start| ended_at - start);
             (member.container.name.clone(), member.restart_after(status, ran))
         };
-        self.note(node, &name, Event::ContainerExited(status));
+        self.note(host, &name, Event::ContainerExited(status));
         self.notify_changed();
         tokio::time::sleep(NETWORK_TEARDOWN).await;
-        self.take_down(node, status, again.is_some());
-        let is_wanted = match self.lock().member_mut(node) {
+        self.take_down(host, status, again.is_some());
+        let is_wanted = match self.lock().member_mut(host) {
             Some(member) if member.generation == generation && member.start_again => {
                 member.reset_restart_state();
                 true
@@ -338,28 +338,28 @@ impl ComposeSupervisor {
         };
         if is_wanted {
             // The command that requested the start has already returned.
-            if let Err(why) = self.start_with_hooks(node).await {
-                self.note(node, &name, Event::Note(why));
+            if let Err(why) = self.start_with_hooks(host).await {
+                self.note(host, &name, Event::Note(why));
             }
             return;
         }
         if let Some(wait) = again {
             let event = Event::Note(format!("restart {} ms after the exit", wait.as_millis()));
-            self.note(node, &name, event);
+            self.note(host, &name, event);
             tokio::time::sleep_until(ended_at + wait).await;
-            let still = self.lock().member(node).is_some_and(|member| {
+            let still = self.lock().member(host).is_some_and(|member| {
                 member.generation == generation
                     && matches!(member.phase, ContainerPhase::Restarting(_))
             });
             if still {
-                self.start(node).await;
+                self.start(host).await;
             }
         }
     }
 
-    pub(super) fn take_down(&self, node: NodeId, status: i32, again: bool) {
+    pub(super) fn take_down(&self, host: HostId, status: i32, again: bool) {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return;
         };
         // A command may have stopped the container in the meantime.
@@ -371,8 +371,8 @@ impl ComposeSupervisor {
         }
         member.is_detached = false;
         let container = member.container.clone();
-        self.close_namespace(&mut state, node);
-        self.plug(&state, node, &container, false);
+        self.close_namespace(&mut state, host);
+        self.plug(&state, host, &container, false);
         drop(state);
         self.notify_changed();
     }

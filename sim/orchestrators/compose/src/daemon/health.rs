@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use squall_container::Healthcheck;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::Event;
 use tokio::time::Instant;
 
@@ -11,9 +11,9 @@ use super::{ComposeSupervisor, ContainerHealth, ContainerPhase};
 
 impl ComposeSupervisor {
     /// Starts the healthcheck task of a running container, if it has a healthcheck.
-    pub(super) fn start_monitor(self: &Arc<Self>, node: NodeId) {
+    pub(super) fn start_monitor(self: &Arc<Self>, host: HostId) {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return;
         };
         let Some(check) = member.container.service.healthcheck.clone() else {
@@ -21,15 +21,15 @@ impl ComposeSupervisor {
         };
         member.stop_monitor();
         let (inner, generation) = (self.clone(), member.generation);
-        let monitor = async move { inner.monitor(node, generation, &check.value).await };
+        let monitor = async move { inner.monitor(host, generation, &check.value).await };
         member.monitor = Some(tokio::spawn(monitor).abort_handle());
     }
 
-    async fn monitor(&self, node: NodeId, generation: u64, check: &Healthcheck) {
+    async fn monitor(&self, host: HostId, generation: u64, check: &Healthcheck) {
         loop {
             let (started, starting, shift) = {
                 let mut state = self.lock();
-                let Some(member) = state.member_mut(node) else {
+                let Some(member) = state.member_mut(host) else {
                     return;
                 };
                 let starting = member.health == Some(ContainerHealth::Starting);
@@ -41,10 +41,10 @@ impl ComposeSupervisor {
             let interval = if is_early { check.start_interval } else { check.interval };
             tokio::time::sleep(shift.map_or(interval, |shift| interval.mul_f64(shift))).await;
             let forgiven = started.elapsed() < check.start_period;
-            let run = self.machine.exec(node, check.test.clone());
+            let run = self.manager.exec(host, check.test.clone());
             let ran = tokio::time::timeout(check.timeout, run).await;
             let passed = ran.is_ok_and(|output| output.status == 0);
-            if !self.record(node, generation, check, passed, forgiven) {
+            if !self.record(host, generation, check, passed, forgiven) {
                 return;
             }
         }
@@ -54,14 +54,14 @@ impl ComposeSupervisor {
     /// restarted.
     fn record(
         &self,
-        node: NodeId,
+        host: HostId,
         generation: u64,
         check: &Healthcheck,
         passed: bool,
         forgiven: bool,
     ) -> bool {
         let mut state = self.lock();
-        let Some(member) = state.member_mut(node) else {
+        let Some(member) = state.member_mut(host) else {
             return false;
         };
         if member.generation != generation || member.phase != ContainerPhase::Running {
@@ -85,7 +85,7 @@ impl ComposeSupervisor {
                 Some(ContainerHealth::Healthy) => "healthy",
                 _ => "unhealthy",
             };
-            self.note(node, &name, Event::Note(format!("container is {word}")));
+            self.note(host, &name, Event::Note(format!("container is {word}")));
         }
         if before != after || has_recovered {
             self.notify_changed();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_container::WithOrigin;
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::Event;
 use tokio::time::{sleep, timeout};
 
@@ -20,43 +20,43 @@ const EXEC_DELAY: Duration = Duration::from_millis(50);
 impl ComposeSupervisor {
     /// Starts a container and runs its hooks in order. Fails at the first hook that fails, and
     /// leaves the container running.
-    pub(super) async fn start_with_hooks(self: &Arc<Self>, node: NodeId) -> Result<(), String> {
-        let has_started = self.start(node).await;
+    pub(super) async fn start_with_hooks(self: &Arc<Self>, host: HostId) -> Result<(), String> {
+        let has_started = self.start(host).await;
         let result = if has_started {
-            self.run_hooks(node, "post_start", |service| &service.hook_commands).await
+            self.run_hooks(host, "post_start", |service| &service.hook_commands).await
         } else {
             Ok(())
         };
         let was_pending = |member: &mut SupervisedContainer| {
             result.is_ok() && std::mem::take(&mut member.has_pending_hooks)
         };
-        if self.lock().member_mut(node).is_some_and(was_pending) {
+        if self.lock().member_mut(host).is_some_and(was_pending) {
             self.notify_changed();
         }
         result
     }
 
     /// Runs the `pre_stop` hooks of a running container. As in Compose, a failure cancels the stop.
-    pub(super) async fn run_stop_hooks(&self, node: NodeId) -> Result<(), String> {
-        match self.lock().member(node).filter(|member| member.phase == ContainerPhase::Running) {
+    pub(super) async fn run_stop_hooks(&self, host: HostId) -> Result<(), String> {
+        match self.lock().member(host).filter(|member| member.phase == ContainerPhase::Running) {
             None => return Ok(()),
             Some(SupervisedContainer { container, .. }) => {
                 if container.service.stop_commands.len() < container.service.pre_stop.len() {
                     let what = "its pre_stop hook was skipped, because it requires the image";
-                    self.machine.report_unsupported(&container.name, what.to_owned());
+                    self.manager.report_unsupported(&container.name, what.to_owned());
                 }
             }
         }
-        self.run_hooks(node, "pre_stop", |service| &service.stop_commands).await
+        self.run_hooks(host, "pre_stop", |service| &service.stop_commands).await
     }
 
     async fn run_hooks(
         &self,
-        node: NodeId,
+        host: HostId,
         key: &str,
         hooks: fn(&ServicePlan) -> &[WithOrigin<Vec<String>>],
     ) -> Result<(), String> {
-        let Some(container) = self.lock().member(node).map(|member| member.container.clone())
+        let Some(container) = self.lock().member(host).map(|member| member.container.clone())
         else {
             return Ok(());
         };
@@ -64,17 +64,17 @@ impl ComposeSupervisor {
         for hook in hooks(&container.service) {
             let error = |why| format!("the {key} hook of {name} at {} {why}", hook.origin);
             sleep(EXEC_DELAY).await;
-            if !self.lock().member(node).is_some_and(SupervisedContainer::has_process) {
+            if !self.lock().member(host).is_some_and(SupervisedContainer::has_process) {
                 return Err(error("cannot run: the container has exited".to_owned()));
             }
-            let output = timeout(limit, self.machine.exec(node, hook.value.clone())).await;
+            let output = timeout(limit, self.manager.exec(host, hook.value.clone())).await;
             let output = output.map_err(|_| error(format!("timed out after {limit:?}")))?;
             if output.status != 0 {
                 let last_line = output.stdout.lines().chain(output.stderr.lines()).last();
                 let last_line = last_line.map(|line| format!(": {line}")).unwrap_or_default();
                 return Err(error(format!("exited with status {}{last_line}", output.status)));
             }
-            self.note(node, name, Event::Note(format!("{key} hook completed")));
+            self.note(host, name, Event::Note(format!("{key} hook completed")));
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ impl ComposeSupervisor {
             let now = pod(member);
             if state.recorded.get(&member.container.name) != Some(&now) {
                 state.recorded.insert(member.container.name.clone(), now.clone());
-                self.machine.record_state(State::Pod(now));
+                self.manager.record_state(State::Pod(now));
             }
         }
         if state.recorded.len() == state.members.len() {
@@ -27,7 +27,7 @@ impl ComposeSupervisor {
         }
         let is_there = |name: &str| state.members.iter().any(|m| m.container.name == name);
         for (name, _) in state.recorded.extract_if(.., |name, _| !is_there(name)) {
-            self.machine.record_state(State::PodGone { name: name.into() });
+            self.manager.record_state(State::PodGone { name: name.into() });
         }
     }
 }

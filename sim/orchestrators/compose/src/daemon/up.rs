@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use tokio::time::timeout;
 
 use super::{Compose, ComposeState, ComposeSupervisor, ContainerHealth, ContainerPhase, status};
@@ -64,12 +64,12 @@ impl ComposeSupervisor {
                 }
             }
         }
-        let nodes: Vec<NodeId> = {
+        let hosts: Vec<HostId> = {
             let state = self.lock();
             let members = state.service_members(&service.name);
-            members.map(|member| member.node).collect()
+            members.map(|member| member.host).collect()
         };
-        let results = join_all(nodes.into_iter().map(|node| self.start_with_hooks(node))).await;
+        let results = join_all(hosts.into_iter().map(|host| self.start_with_hooks(host))).await;
         results.into_iter().collect()
     }
 

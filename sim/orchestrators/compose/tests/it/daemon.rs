@@ -1,4 +1,4 @@
-//! The Compose control plane on a fake machine, in tokio's virtual time.
+//! The Compose control plane on fake hosts, in tokio's virtual time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use squall_compose::daemon::{Compose, ContainerHealth, ContainerPhase, DaemonTiming};
 
 use crate::common;
-use crate::common::machine::Fake;
+use crate::common::hosts::Fake;
 
 /// Creates a system in which every container takes 500 ms to start.
 pub(crate) fn system(text: &str) -> (Compose, Arc<Fake>) {

@@ -1,4 +1,4 @@
-//! The Docker API on a fake machine. The expected events were observed with Docker 20.10.
+//! The Docker API on fake hosts. The expected events were observed with Docker 20.10.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use futures::{FutureExt, StreamExt};
 use serde_json::{Value, json};
 use squall_compose::daemon::{Compose, DockerApiBody, DockerApiResponse};
 
-use crate::common::machine::Fake;
+use crate::common::hosts::Fake;
 use crate::daemon::{sleep_ms, system};
 
 const PROJECT: &str = "name: demo

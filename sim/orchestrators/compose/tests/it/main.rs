@@ -1,4 +1,4 @@
-//! Integration tests for Compose orchestration on a fake machine.
+//! Integration tests for Compose orchestration on fake hosts.
 #![allow(clippy::unwrap_used)]
 
 mod common;

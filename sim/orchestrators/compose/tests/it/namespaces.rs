@@ -1,4 +1,4 @@
-//! `network_mode: service:`, `volumes_from` and `pre_stop` on a fake machine. The expected behaviour
+//! `network_mode: service:`, `volumes_from` and `pre_stop` on fake hosts. The expected behaviour
 //! was observed with Docker 20.10 and Compose 5.
 
 use squall_compose::daemon::ContainerPhase;

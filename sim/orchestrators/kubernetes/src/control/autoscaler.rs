@@ -32,7 +32,7 @@ impl ControlPlane {
                         "SuccessfulRescale: the HorizontalPodAutoscaler set {} replicas",
                         workload.replicas
                     );
-                    self.machine.record_message(&workload.shown, message);
+                    self.manager.record_message(&workload.shown, message);
                 }
             });
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use itertools::Itertools;
-use squall_container::machine::{MachineSignal, NodeId};
+use squall_container::hosts::{HostId, HostSignal};
 use squall_fault::ProcessSignal;
 use squall_record::Event;
 use tokio::time::Instant;
@@ -103,19 +103,19 @@ impl Kube {
         for id in pods {
             let mains = self.inner.lock().pod(id).map(ClusterPod::mains);
             for at in mains.into_iter().flatten() {
-                let machine = self.inner.until(|state| {
+                let host = self.inner.until(|state| {
                     let Some(pod) = state.pod(id).filter(|pod| !pod.terminating()) else {
                         return Some(None);
                     };
                     let container = &pod.containers[at];
                     if names.contains(&pod.container(at).name) {
-                        container.machine.filter(|_| container.process).map(Some)
+                        container.host.filter(|_| container.process).map(Some)
                     } else {
                         Some(None)
                     }
                 });
-                if let Some(machine) = machine.await {
-                    self.inner.machine.signal(machine, MachineSignal::Kill);
+                if let Some(host) = host.await {
+                    self.inner.manager.signal(host, HostSignal::Kill);
                 }
             }
         }
@@ -124,39 +124,39 @@ impl Kube {
 
     /// Sends a signal to all processes of a target without waiting. The kubelet restarts those that
     /// exit.
-    pub fn signal(&self, target: &str, signal: MachineSignal) -> Result<(), String> {
-        let machines: Vec<NodeId> = {
+    pub fn signal(&self, target: &str, signal: HostSignal) -> Result<(), String> {
+        let hosts: Vec<HostId> = {
             let state = self.inner.lock();
             let pods = state.targets(target)?;
             let pods = pods.into_iter().filter_map(|id| state.pod(id));
             let containers = pods.flat_map(|pod| &pod.containers);
             let running = containers.filter(|container| container.process);
-            running.filter_map(|container| container.machine).collect()
+            running.filter_map(|container| container.host).collect()
         };
-        if machines.is_empty() {
+        if hosts.is_empty() {
             return Err(format!("{target} is not running"));
         }
-        for machine in machines {
+        for host in hosts {
             let message = format!("{signal:?} sent by the scenario");
-            self.inner.machine.note(machine, Event::Note(message));
-            self.inner.machine.signal(machine, signal);
+            self.inner.manager.note(host, Event::Note(message));
+            self.inner.manager.signal(host, signal);
         }
         Ok(())
     }
 
     /// Sends a signal to the main process of the first container in each of a target's pods.
     pub fn signal_main(&self, target: &str, signal: ProcessSignal) -> Result<(), String> {
-        let machines: Vec<NodeId> = {
+        let hosts: Vec<HostId> = {
             let state = self.inner.lock();
             let pods = state.targets(target)?.into_iter().filter_map(|id| state.pod(id));
             let containers = pods.filter_map(|pod| pod.containers.get(pod.mains().start));
-            containers.filter(|it| it.process).filter_map(|it| it.machine).collect()
+            containers.filter(|it| it.process).filter_map(|it| it.host).collect()
         };
-        if machines.is_empty() {
+        if hosts.is_empty() {
             return Err(format!("{target} is not running"));
         }
-        for machine in machines {
-            self.inner.machine.signal(machine, MachineSignal::Main(signal));
+        for host in hosts {
+            self.inner.manager.signal(host, HostSignal::Main(signal));
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{Either, select};
-use squall_container::machine::{MachineExit, MachineSignal, NodeId};
+use squall_container::hosts::{ContainerExit, HostId, HostSignal};
 use squall_record::Event;
 use tokio::time::Instant;
 
@@ -42,9 +42,9 @@ impl ControlPlane {
             self.change_pod(id, |pod| {
                 let state = &mut pod.containers[index];
                 state.phase = PodContainerPhase::Ended(status);
-                let failed = state.machine.filter(|_| status != 0);
+                let failed = state.host.filter(|_| status != 0);
                 state.last_output =
-                    failed.map_or_else(String::new, |it| self.machine.last_output(it));
+                    failed.map_or_else(String::new, |it| self.manager.last_output(it));
                 (state.process, state.started, state.ready) = (false, false, false);
                 state.readiness_progress = None;
                 state.over = !again;
@@ -75,14 +75,14 @@ impl ControlPlane {
     /// pod-failure fault stopped the process and has since healed. In that case the container
     /// restarts immediately.
     async fn run_once(&self, id: PodId, index: usize) -> (i32, bool) {
-        let Some(machine) = self.start_process(id, index) else {
+        let Some(host) = self.start_process(id, index) else {
             return (STATUS_NOT_STARTED, false);
         };
         let began = Instant::now();
-        let exit = self.machine.exit(machine);
+        let exit = self.manager.exit(host);
         let hollow = self.when(|state| state.pod(id).is_some_and(|pod| pod.paused));
         let watched = async {
-            self.post_start(id, index, machine).await;
+            self.post_start(id, index, host).await;
             self.probe(id, index, began).await;
         };
         let (hollow, watched) = (pin!(hollow), pin!(watched));
@@ -97,10 +97,10 @@ impl ControlPlane {
                 (status, false)
             }
             Either::Right((Either::Left(_), exit)) => {
-                self.machine.signal(machine, MachineSignal::Kill);
+                self.manager.signal(host, HostSignal::Kill);
                 exit.await;
                 self.run_pause_container(id, index).await;
-                (MachineExit::KILLED, true)
+                (ContainerExit::KILLED, true)
             }
             Either::Right((Either::Right(_), _)) => {
                 self.event(id, Event::Unhealthy);
@@ -112,33 +112,38 @@ impl ControlPlane {
     }
 
     /// Starts the container's process. Returns `None` if the program rejects its configuration.
-    fn start_process(&self, id: PodId, index: usize) -> Option<NodeId> {
+    fn start_process(&self, id: PodId, index: usize) -> Option<HostId> {
         let mut state = self.lock();
         let pod = state.pod(id)?;
-        let host = pod.machine?;
-        let machine = match pod.containers[index].machine {
-            Some(machine) => machine,
+        let pod_host = pod.host?;
+        let host = match pod.containers[index].host {
+            Some(host) => host,
             None => {
                 let container = pod.container(index);
                 let name = format!("{}/{}", pod.name, container.name);
-                let joined = self.machine.join_node(host, &name, container.cpu_limit);
+                let joined = self.manager.join_host(pod_host, &name, container.cpu_limit);
                 for mount in &container.mounts {
                     if let Some(shared) = &mount.shared {
-                        self.machine.mount(joined, &mount.directory, shared);
+                        self.manager.mount(joined, &mount.directory, shared);
                     }
                 }
-                self.mount_volumes(&state, pod, (joined, host), pod.template.sources([container]));
+                self.mount_volumes(
+                    &state,
+                    pod,
+                    (joined, pod_host),
+                    pod.template.sources([container]),
+                );
                 joined
             }
         };
         let identity = state.identity(pod);
         let launched = pod.container(index).start(&identity);
         // The volumes of the other containers are stored on the pod's host.
-        let keep = if machine == host { pod.template.backing_dirs(|_| true) } else { Vec::new() };
+        let keep = if host == pod_host { pod.template.backing_dirs(|_| true) } else { Vec::new() };
         let pod = state.pod_mut(id)?;
         let is_first_main = index == pod.mains().start;
         let container = &mut pod.containers[index];
-        container.machine = Some(machine);
+        container.host = Some(host);
         let (launch, loaded) = match launched {
             Ok(launched) => launched,
             Err(problems) => {
@@ -149,30 +154,30 @@ impl ControlPlane {
             }
         };
         container.process = true;
-        self.machine.reset_disk(machine, &keep);
+        self.manager.reset_disk(host, &keep);
         if is_first_main {
-            self.machine.start(machine, &loaded, &launch);
+            self.manager.start(host, &loaded, &launch);
         } else {
-            self.machine.start_auxiliary(machine, &loaded, &launch);
+            self.manager.start_auxiliary(host, &loaded, &launch);
         }
         drop(state);
         let node = identity.node;
         self.note(id, format!("Started: container started on {node}"));
         self.event(id, Event::ContainerStarted);
-        Some(machine)
+        Some(host)
     }
 
-    async fn post_start(&self, id: PodId, index: usize, machine: NodeId) {
+    async fn post_start(&self, id: PodId, index: usize, host: HostId) {
         let hook = {
             let state = self.lock();
             let pod = state.pod(id);
             pod.and_then(|pod| Some((pod.container(index).post_start.clone()?, pod.address?)))
         };
         if let Some((hook, address)) = hook
-            && !self.hook(machine, address, &hook).await
+            && !self.hook(host, address, &hook).await
         {
             self.note(id, "FailedPostStartHook");
-            self.machine.signal(machine, MachineSignal::Kill);
+            self.manager.signal(host, HostSignal::Kill);
             // The caller handles the process exit.
             std::future::pending::<()>().await;
         }

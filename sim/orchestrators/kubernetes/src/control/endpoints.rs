@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::State as Seen;
 use tokio::time::Instant;
 
@@ -129,7 +129,7 @@ impl Kube {
         &self,
         namespace: &str,
         service: &str,
-    ) -> Vec<(NodeId, Vec<(u16, u16)>)> {
+    ) -> Vec<(HostId, Vec<(u16, u16)>)> {
         let state = self.inner.lock();
         let mut services = state.services.iter();
         let found = services.find(|one| one.namespace == namespace && one.name == service);
@@ -138,7 +138,7 @@ impl Kube {
                 let ports = service.ports.iter();
                 let led =
                     ports.filter_map(|port| Some((port.port, pod.template.port(&port.target)?)));
-                Some((pod.machine?, led.collect()))
+                Some((pod.host?, led.collect()))
             })
         });
         pods.collect()
@@ -161,7 +161,7 @@ impl ControlPlane {
             let (before, ready) = (state.slices[at].ready(), slice.ready());
             state.slices[at] = slice;
             if before != ready {
-                self.machine.record_state(Seen::Endpoints {
+                self.manager.record_state(Seen::Endpoints {
                     service: state.shown_service(&service).into(),
                     ready: ready.into_iter().map(Into::into).collect(),
                 });
@@ -201,10 +201,10 @@ impl ControlPlane {
             }
             if let Some(node_port) = port.node_port {
                 let from = KubeState::socket(Ipv4Addr::UNSPECIFIED, node_port);
-                self.machine.publish(from, backends.clone());
+                self.manager.publish(from, backends.clone());
             }
             let from = KubeState::socket(address, port.port);
-            self.machine.balance(from, Some(backends.clone()));
+            self.manager.balance(from, Some(backends.clone()));
         }
     }
 }

@@ -32,14 +32,14 @@ impl Kube {
         tokio::spawn(async move {
             loop {
                 let (id, socket) = inner.until(|state| state.select_forward_pod(&ahead)).await;
-                inner.machine.publish(from, vec![socket]);
+                inner.manager.publish(from, vec![socket]);
                 // A pod without processes is unreachable, which makes `kubectl` exit.
                 let has_process = |pod: &ClusterPod| pod.containers.iter().any(|one| one.process);
                 let is_over = |pod: &ClusterPod| {
                     pod.gone || pod.finished() || pod.terminating() && !has_process(pod)
                 };
                 inner.when(|state| state.pod(id).is_none_or(is_over)).await;
-                inner.machine.unpublish(from);
+                inner.manager.unpublish(from);
                 sleep(RESTART_DELAY).await;
             }
         });

@@ -44,7 +44,7 @@ impl ControlPlane {
                 Some((pod.name.clone(), format!("FailedScheduling: {why}")))
             });
             if let Some((name, why)) = why {
-                self.machine.record_message(&name, why);
+                self.manager.record_message(&name, why);
             }
             self.until(|state| state.schedule(state.pod(id)?).ok()).await;
         }
@@ -130,9 +130,9 @@ impl ControlPlane {
     pub(super) fn unplug(&self, id: PodId) {
         let mut state = self.lock();
         let pod = state.pod(id);
-        let network = pod.and_then(|pod| Some((pod.machine?, pod.node?, pod.address?)));
-        if let Some((machine, node, address)) = network {
-            self.machine.plug(machine, false);
+        let network = pod.and_then(|pod| Some((pod.host?, pod.node?, pod.address?)));
+        if let Some((host, node, address)) = network {
+            self.manager.plug(host, false);
             state.nodes[node].addresses.release(address);
         }
     }

@@ -89,11 +89,11 @@ impl ControlPlane {
             tokio::time::sleep(self.jittered(self.parameters.watch)).await;
             let records = self.lock().records(at, &service);
             for name in known.keys().filter(|name| !records.contains_key(*name)) {
-                self.machine.set_name(name, Vec::new());
+                self.manager.set_name(name, Vec::new());
             }
             for (name, addresses) in &records {
                 if known.get(name) != Some(addresses) {
-                    self.machine.set_name(name, addresses.clone());
+                    self.manager.set_name(name, addresses.clone());
                 }
             }
             known = records;

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use tokio::time::Instant;
 
 use super::probes::ProbeProgress;
@@ -49,7 +49,7 @@ pub(super) enum PodContainerPhase {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ContainerState {
     /// The container's host, once assigned.
-    pub(super) machine: Option<NodeId>,
+    pub(super) host: Option<HostId>,
     pub(super) phase: PodContainerPhase,
     /// Whether the container has a process that can be signalled.
     pub(super) process: bool,
@@ -71,7 +71,7 @@ impl ContainerState {
         if self.phase != PodContainerPhase::Waiting {
             self.restarts += 1;
         }
-        *self = Self { machine: self.machine, restarts: self.restarts, ..Self::default() };
+        *self = Self { host: self.host, restarts: self.restarts, ..Self::default() };
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) struct ClusterPod {
     pub(super) address: Option<Ipv4Addr>,
     /// Whether the pod's claimed volumes are attached or being attached.
     pub(super) attached: bool,
-    pub(super) machine: Option<NodeId>,
+    pub(super) host: Option<HostId>,
     /// The start time of the kubelet's probe timers for this pod.
     pub(super) probed_since: Instant,
     /// Container states: first those of `template.init`, then those of `template.containers`.

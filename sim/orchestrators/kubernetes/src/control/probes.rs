@@ -14,7 +14,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, Either, join_all, select};
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_host::command::CommandOutput;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -180,12 +180,12 @@ impl ControlPlane {
     }
 
     async fn probe_once(&self, id: PodId, index: usize, probe: &ContainerProbe) -> Option<bool> {
-        let (machine, address) = {
+        let (host, address) = {
             let state = self.lock();
             let pod = state.pod(id)?;
-            (pod.containers[index].machine?, pod.address?)
+            (pod.containers[index].host?, pod.address?)
         };
-        let run = self.run_check(&probe.check, machine, address, probe.timeout);
+        let run = self.run_check(&probe.check, host, address, probe.timeout);
         let ran = timeout(probe.timeout, run).await;
         Some(ran.is_ok_and(|output| output.status == 0))
     }
@@ -195,14 +195,14 @@ impl ControlPlane {
     pub(super) fn run_check(
         &self,
         check: &ProbeCheck,
-        machine: NodeId,
+        host: HostId,
         address: Ipv4Addr,
         timeout: Duration,
     ) -> BoxFuture<'static, CommandOutput> {
         let command = check.command(address, timeout);
         match check {
-            ProbeCheck::Exec(_) => self.machine.exec(machine, command),
-            _ => self.machine.probe(machine, command),
+            ProbeCheck::Exec(_) => self.manager.exec(host, command),
+            _ => self.manager.probe(host, command),
         }
     }
 

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use squall_container::machine::{
-    InheritedDirectories, NetworkAttachment, NodeId, NodeSpec, ResolverOptions, SharedDirectory,
+use squall_container::hosts::{
+    HostConfig, HostId, InheritedDirectories, NetworkAttachment, ResolverOptions, SharedDirectory,
 };
 use tokio::time::Instant;
 
@@ -24,7 +24,7 @@ const LOCAL_VOLUME_DIRECTORY: &str = "/_data";
 impl ControlPlane {
     /// Creates the pod's host if it has none.
     pub(super) async fn sandbox(&self, id: PodId) {
-        let has_one = self.lock().pod(id).is_none_or(|pod| pod.machine.is_some());
+        let has_one = self.lock().pod(id).is_none_or(|pod| pod.host.is_some());
         if !has_one {
             self.when(|state| state.volumes_free(id)).await;
         }
@@ -41,30 +41,30 @@ impl ControlPlane {
             let Some(spec) = state.network(id, address) else {
                 return;
             };
-            let machine = self.machine.add_node(spec);
+            let host = self.manager.add_host(spec);
             for (directory, shared) in state.shared_volumes(id) {
-                self.machine.mount(machine, &directory, &shared);
+                self.manager.mount(host, &directory, &shared);
             }
             if let Some(pod) = state.pod(id) {
-                self.mount_volumes(state, pod, (machine, machine), pod.template.host_mounts());
+                self.mount_volumes(state, pod, (host, host), pod.template.host_mounts());
             }
-            self.machine.plug(machine, true);
-            state.assign_host(id, address, machine);
+            self.manager.plug(host, true);
+            state.assign_host(id, address, host);
         });
     }
 
-    /// Mounts a pod's own volumes on `machine`. `host` is the pod's host.
+    /// Mounts a pod's own volumes on `host`.
     pub(super) fn mount_volumes(
         &self,
         state: &KubeState,
         pod: &ClusterPod,
-        (machine, host): (NodeId, NodeId),
+        (host, pod_host): (HostId, HostId),
         mounts: Vec<(&PodMount, MountSource)>,
     ) {
         for (mount, source) in mounts {
             match source {
                 MountSource::Host(directory) => {
-                    self.machine.bind(machine, &mount.directory, host, &directory);
+                    self.manager.bind(host, &mount.directory, pod_host, &directory);
                 }
                 MountSource::Shared => {
                     let volume = match state.claims_of(pod).get(&mount.volume) {
@@ -72,11 +72,7 @@ impl ControlPlane {
                         None => format!("pod {} {}", pod.uid, mount.volume),
                     };
                     let inside = format!("{LOCAL_VOLUME_DIRECTORY}/{}", mount.sub_path);
-                    self.machine.mount(
-                        machine,
-                        &mount.directory,
-                        &SharedDirectory { volume, inside },
-                    );
+                    self.manager.mount(host, &mount.directory, &SharedDirectory { volume, inside });
                 }
             }
         }
@@ -111,7 +107,7 @@ impl KubeState {
         self.nodes[self.pod(id)?.node?].addresses.next()
     }
 
-    fn network(&self, id: PodId, address: Ipv4Addr) -> Option<NodeSpec> {
+    fn network(&self, id: PodId, address: Ipv4Addr) -> Option<HostConfig> {
         let pod = self.pod(id)?;
         let claims = self.claims_of(pod);
         let key = |claim: &String| (pod.namespace.clone(), claim.clone());
@@ -119,7 +115,7 @@ impl KubeState {
         let from = volumes.find_map(|claim| self.claims.get(&key(claim)).copied());
         let directories = pod.template.backing_dirs(|volume| claims.contains_key(volume));
         let namespace = &pod.namespace;
-        Some(NodeSpec {
+        Some(HostConfig {
             name: pod.hostname().to_owned(),
             address,
             cpu_limit: pod.template.containers.first().and_then(|c| c.cpu_limit),
@@ -149,21 +145,21 @@ impl KubeState {
         shared.map(|(directory, shared)| (directory.clone(), shared.clone())).collect()
     }
 
-    fn assign_host(&mut self, id: PodId, address: Ipv4Addr, machine: NodeId) {
+    fn assign_host(&mut self, id: PodId, address: Ipv4Addr, host: HostId) {
         let Some(pod) = self.pod_mut(id) else { return };
         pod.address = Some(address);
-        pod.machine = Some(machine);
+        pod.host = Some(host);
         let has_init = pod.template.init_runs_on_host();
         let first = pod.mains().start;
         for index in 0..=first.min(pod.containers.len().saturating_sub(1)) {
             if index == first || has_init && !pod.container(index).sidecar {
-                pod.containers[index].machine = Some(machine);
+                pod.containers[index].host = Some(host);
             }
         }
         let (namespace, owner, node) = (pod.namespace.clone(), pod.owner, pod.node);
         let claims = self.pod(id).map(|pod| self.claims_of(pod));
         for claim in claims.unwrap_or_default().into_values() {
-            self.claims.insert((namespace.clone(), claim), machine);
+            self.claims.insert((namespace.clone(), claim), host);
         }
         let shown = self.owners[owner].shown.clone();
         self.addresses.insert(address.into(), shown);

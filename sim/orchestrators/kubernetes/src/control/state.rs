@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::{self as record, State as Seen};
 use tokio::time::Instant;
 
@@ -35,7 +35,7 @@ pub(super) struct KubeState {
     /// The workload whose pod has each address, or had it most recently.
     pub(super) addresses: BTreeMap<IpAddr, String>,
     /// The host that last mounted each PersistentVolumeClaim, keyed by namespace and claim name.
-    pub(super) claims: BTreeMap<(String, String), NodeId>,
+    pub(super) claims: BTreeMap<(String, String), HostId>,
     /// The EndpointSlice of each service.
     pub(super) slices: Vec<super::endpoints::ServiceEndpoints>,
     pub(super) writes: super::endpoints::ProxySchedule,
@@ -132,7 +132,7 @@ impl KubeState {
             node: None,
             unplaced: None,
             address: None,
-            machine: None,
+            host: None,
             probed_since: now,
             containers: vec![ContainerState::default(); count],
             template: new.template,
@@ -164,13 +164,13 @@ impl KubeState {
         self.all.retain(|pod| pod.id != id);
     }
 
-    pub(super) fn machines(&self, id: PodId) -> Vec<NodeId> {
+    pub(super) fn hosts(&self, id: PodId) -> Vec<HostId> {
         let Some(pod) = self.pod(id) else {
             return Vec::new();
         };
-        let own = pod.containers.iter().filter_map(|state| state.machine);
-        let own = own.filter(|machine| Some(*machine) != pod.machine);
-        pod.machine.into_iter().chain(own).collect()
+        let own = pod.containers.iter().filter_map(|state| state.host);
+        let own = own.filter(|host| Some(*host) != pod.host);
+        pod.host.into_iter().chain(own).collect()
     }
 
     pub(super) fn status(&self, pod: &ClusterPod) -> PodStatus {
@@ -179,7 +179,7 @@ impl KubeState {
             shown: self.shown(pod),
             namespace: pod.namespace.clone(),
             node: pod.node.map(|node| self.nodes[node].name.clone()),
-            machine: pod.machine,
+            host: pod.host,
             address: pod.address,
             phase: pod.phase,
             status: pod.status_column(),
@@ -188,7 +188,7 @@ impl KubeState {
             labels: pod.labels.clone(),
             containers: pod
                 .mains()
-                .map(|at| (pod.container(at).name.clone(), pod.containers[at].machine))
+                .map(|at| (pod.container(at).name.clone(), pod.containers[at].host))
                 .collect(),
         }
     }

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{Either, join_all, select};
-use squall_container::machine::{MachineExit, MachineSignal, NodeId};
+use squall_container::hosts::{ContainerExit, HostId, HostSignal};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::ControlPlane;
@@ -34,7 +34,7 @@ impl ControlPlane {
         let (stopped, asked) = (self.stop_processes(id), self.probe_while_terminating(id));
         select(pin!(stopped), pin!(asked)).await;
         self.when(|state| state.has_power(id)).await;
-        let has_network = |pod: &ClusterPod| pod.machine.is_some() && !pod.finished();
+        let has_network = |pod: &ClusterPod| pod.host.is_some() && !pod.finished();
         if self.lock().pod(id).is_some_and(has_network) {
             tokio::time::sleep(NETWORK_TEARDOWN).await;
             self.unplug(id);
@@ -67,33 +67,33 @@ impl ControlPlane {
 
     /// Stops one container's process and returns its exit status.
     pub(super) async fn stop(&self, id: PodId, index: usize, grace: Duration) -> i32 {
-        let Some((machine, address, hook)) = ({
+        let Some((host, address, hook)) = ({
             let state = self.lock();
             state.pod(id).and_then(|pod| {
                 let hook = pod.container(index).pre_stop.clone();
-                Some((pod.containers[index].machine?, pod.address?, hook))
+                Some((pod.containers[index].host?, pod.address?, hook))
             })
         }) else {
-            return MachineExit::KILLED;
+            return ContainerExit::KILLED;
         };
         self.note(id, "Killing: stopping container");
         let began = Instant::now();
-        let exit = self.machine.exit(machine);
+        let exit = self.manager.exit(host);
         if let Some(hook) = hook {
-            let done = timeout(grace, self.hook(machine, address, &hook)).await;
+            let done = timeout(grace, self.hook(host, address, &hook)).await;
             if !matches!(done, Ok(true)) {
                 self.note(id, "FailedPreStopHook");
             }
         }
         let left = (began + grace).max(Instant::now() + GRACE_MIN.min(grace));
-        self.machine.signal(machine, MachineSignal::Terminate);
+        self.manager.signal(host, HostSignal::Terminate);
         let mut exit = pin!(exit);
         let over = self.grace_over(id, left);
         let status = match select(&mut exit, pin!(over)).await {
             Either::Left((exit, _)) => exit.status(),
             Either::Right(_) => {
                 self.note(id, "Killing: the grace period expired, SIGKILL");
-                self.machine.signal(machine, MachineSignal::Kill);
+                self.manager.signal(host, HostSignal::Kill);
                 exit.await.status()
             }
         };
@@ -124,19 +124,14 @@ impl ControlPlane {
     }
 
     /// Runs a lifecycle hook and returns true if it succeeded.
-    pub(super) async fn hook(
-        &self,
-        machine: NodeId,
-        address: Ipv4Addr,
-        hook: &LifecycleHook,
-    ) -> bool {
+    pub(super) async fn hook(&self, host: HostId, address: Ipv4Addr, hook: &LifecycleHook) -> bool {
         match hook {
             LifecycleHook::Sleep(time) => {
                 tokio::time::sleep(*time).await;
                 true
             }
             LifecycleHook::Run(check) => {
-                self.run_check(check, machine, address, HOOK_TIMEOUT).await.status == 0
+                self.run_check(check, host, address, HOOK_TIMEOUT).await.status == 0
             }
         }
     }

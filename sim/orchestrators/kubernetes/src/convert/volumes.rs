@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use itertools::Itertools;
-use squall_container::machine::SharedDirectory;
+use squall_container::hosts::SharedDirectory;
 use squall_host::launch::MountedFile;
 use squall_yaml::{YamlNode, YamlValue};
 

@@ -1,4 +1,4 @@
-//! The Kubernetes control plane on a fake machine, in tokio's virtual time.
+//! The Kubernetes control plane on fake hosts, in tokio's virtual time.
 
 use std::time::Duration;
 

@@ -8,15 +8,15 @@ use squall_kubernetes::plan::{
     CountOrPercent, DisruptionBudget, DisruptionLimit, ServiceAddress, WorkloadKind,
 };
 
+use crate::common::hosts::Fake;
 use crate::common::kube::{
     VIRTUAL, cluster, deployment, plan, pod_statuses, ready, secs, service, sleep_ms, stateful,
     template, up, workload,
 };
-use crate::common::machine::Fake;
 
 fn power(kube: &Kube, fake: &Fake, node: &str, on: bool) {
-    for machine in kube.nodes(node).unwrap() {
-        fake.power(machine, on);
+    for host in kube.hosts(node).unwrap() {
+        fake.power(host, on);
     }
     if on { kube.power_back(node).unwrap() } else { kube.power_lost(node).unwrap() }
 }
@@ -77,7 +77,7 @@ async fn node_recovering_before_eviction_restarts_its_pods() {
     // New pods are scheduled on the recovered node.
     kube.scale("web", 6).await.unwrap();
     kube.rollout_status("web").await.unwrap();
-    assert_eq!(kube.nodes("agent-0").unwrap().len(), 2);
+    assert_eq!(kube.hosts("agent-0").unwrap().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,22 +148,22 @@ async fn drain_evicts_pods_sequentially() {
     four.budgets = vec![budget(DisruptionLimit::Available(CountOrPercent::Count(3)))];
     let (kube, _) = up(four).await;
     // Two of the four pods run on this node.
-    assert_eq!(kube.nodes("server-0").unwrap().len(), 2);
+    assert_eq!(kube.hosts("server-0").unwrap().len(), 2);
     let begin = tokio::time::Instant::now();
     kube.drain("server-0").await.unwrap();
     // The second eviction had to wait for the first pod's replacement.
     assert!(begin.elapsed() >= secs(5));
-    assert_eq!(kube.nodes("server-0").unwrap(), []);
+    assert_eq!(kube.hosts("server-0").unwrap(), []);
     kube.rollout_status("web").await.unwrap();
     kube.uncordon("server-0").unwrap();
     kube.scale("web", 6).await.unwrap();
     kube.rollout_status("web").await.unwrap();
-    assert_eq!(kube.nodes("server-0").unwrap().len(), 2);
+    assert_eq!(kube.hosts("server-0").unwrap().len(), 2);
     kube.cordon("server-0").unwrap();
     kube.scale("web", 10).await.unwrap();
     kube.rollout_status("web").await.unwrap();
     assert_eq!(
-        kube.nodes("server-0").unwrap().len(),
+        kube.hosts("server-0").unwrap().len(),
         2,
         "a cordoned node keeps its pods and gets no new ones"
     );

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use squall_container::machine::MachineSignal;
+use squall_container::hosts::HostSignal;
 use squall_kubernetes::plan::{LifecycleHook, PodRestartPolicy, PodTemplate, WorkloadKind};
 use squall_kubernetes::{ClusterParameters, Kube};
 
+use crate::common::hosts::Fake;
 use crate::common::kube::{
     VIRTUAL, cluster, container, deployment, exact_timing, plan, pod_statuses, probe, ready, secs,
     service, sleep_ms, template, up, workload,
 };
-use crate::common::machine::Fake;
 
 /// Returns a plan with one pod and no controller.
 fn single_pod_plan(pod: PodTemplate) -> squall_kubernetes::plan::KubePlan {
@@ -221,7 +221,7 @@ async fn kubelet_detects_a_crashed_container_within_one_relist_period() {
         sleep_ms(10_000 + 125 * seed).await;
         fake.history();
         let now = tokio::time::Instant::now();
-        kube.signal("web", MachineSignal::Kill).unwrap();
+        kube.signal("web", HostSignal::Kill).unwrap();
         sleep_ms(5000).await;
         let history = timestamps(&fake.history_matching(&["Kill", "balance", "start"]));
         let [killed, gone, started, back] = history[..] else {
@@ -272,10 +272,10 @@ async fn pod_is_unready_during_a_pod_failure_fault_and_recovers_afterwards() {
     let words = fake.history_matching(&["Kill", "start "]);
     assert_eq!(words.len(), 3, "{words:#?}");
 
-    kube.signal("web-1", MachineSignal::Kill).unwrap();
+    kube.signal("web-1", HostSignal::Kill).unwrap();
     sleep_ms(3000).await;
     kube.rollout_status("web").await.unwrap();
     assert_eq!(kube.pods()[0].restarts, 3);
-    let error = kube.signal("shop", MachineSignal::Kill).unwrap_err().to_string();
+    let error = kube.signal("shop", HostSignal::Kill).unwrap_err().to_string();
     assert_eq!(error, "no workload, pod or node `shop`; there are web, server-0, agent-0, agent-1");
 }

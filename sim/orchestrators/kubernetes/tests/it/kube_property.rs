@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-use squall_container::machine::{MachineSignal, NodeId};
+use squall_container::hosts::{HostId, HostSignal};
 use squall_kubernetes::Kube;
 use squall_kubernetes::plan::WorkloadKind;
 
+use crate::common::hosts::Fake;
 use crate::common::kube::{
     plan, pod_statuses, probe, ready, rollout, secs, stateful, template, up, workload,
 };
-use crate::common::machine::Fake;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -46,7 +46,7 @@ fn steps(power: bool) -> impl Strategy<Value = Vec<Step>> {
 /// most the highest requested replica count plus `surge`.
 async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Result<(), String> {
     let (mut asked, mut most) = (2, 2);
-    let mut dark: [Option<Vec<NodeId>>; 3] = Default::default();
+    let mut dark: [Option<Vec<HostId>>; 3] = Default::default();
     for step in steps {
         match *step {
             Step::Scale(replicas) => {
@@ -64,10 +64,10 @@ async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Resu
             Step::SetImage(second) => {
                 kube.set_image("app", if second { "app:2" } else { "app:1" }).unwrap();
             }
-            Step::Kill(pod) => drop(kube.signal(&format!("app-{pod}"), MachineSignal::Kill)),
+            Step::Kill(pod) => drop(kube.signal(&format!("app-{pod}"), HostSignal::Kill)),
             Step::Power(node) => match dark[node].take() {
                 None => dark[node] = Some(power_off(kube, fake, NODES[node])),
-                Some(machines) => restore(kube, fake, NODES[node], &machines),
+                Some(hosts) => restore(kube, fake, NODES[node], &hosts),
             },
             Step::Sleep(ms) => {
                 for _ in 0..ms / 50 {
@@ -77,9 +77,9 @@ async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Resu
             }
         }
     }
-    for (node, machines) in NODES.iter().zip(&dark) {
-        if let Some(machines) = machines {
-            restore(kube, fake, node, machines);
+    for (node, hosts) in NODES.iter().zip(&dark) {
+        if let Some(hosts) = hosts {
+            restore(kube, fake, node, hosts);
         }
     }
     for _ in 0..40_000 {
@@ -96,18 +96,18 @@ async fn run_steps(kube: &Kube, fake: &Fake, steps: &[Step], surge: u32) -> Resu
     Err(format!("expected {asked} ready pods: {:?}", pod_statuses(kube)))
 }
 
-fn power_off(kube: &Kube, fake: &Fake, node: &str) -> Vec<NodeId> {
-    let machines = kube.nodes(node).unwrap();
-    for machine in &machines {
-        fake.power(*machine, false);
+fn power_off(kube: &Kube, fake: &Fake, node: &str) -> Vec<HostId> {
+    let hosts = kube.hosts(node).unwrap();
+    for host in &hosts {
+        fake.power(*host, false);
     }
     kube.power_lost(node).unwrap();
-    machines
+    hosts
 }
 
-fn restore(kube: &Kube, fake: &Fake, node: &str, machines: &[NodeId]) {
-    for machine in machines {
-        fake.power(*machine, true);
+fn restore(kube: &Kube, fake: &Fake, node: &str, hosts: &[HostId]) {
+    for host in hosts {
+        fake.power(*host, true);
     }
     kube.power_back(node).unwrap();
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use squall_container::machine::SharedDirectory;
+use squall_container::hosts::SharedDirectory;
 use squall_kubernetes::Kube;
 use squall_kubernetes::plan::{
     KubePlan, PodMount, PodRestartPolicy, PodTemplate, RolloutPolicy, ServiceAddress,

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use squall_container::machine::SharedDirectory;
+use squall_container::hosts::SharedDirectory;
 use squall_kubernetes::plan::{
     CountOrPercent, DisruptionLimit, LifecycleHook, PodContainer, PodMount, ProbeCheck,
     RollingStrategy, ServiceAddress, TargetPort, WorkloadKind,

@@ -1,8 +1,8 @@
 //! How the scheduling constraints in manifests determine where pods run and which stay Pending.
 
+use crate::common::hosts::Fake;
 use crate::common::kube::{exact_timing, pod_statuses, secs, sleep_ms};
 use crate::common::kubernetes::plan_text;
-use crate::common::machine::Fake;
 use squall_kubernetes::{ClusterParameters, Kube};
 
 /// Schedules four pods with `spec` on three nodes. Returns the number running and the startup

@@ -1,4 +1,4 @@
-//! Integration tests for Kubernetes orchestration on a fake machine.
+//! Integration tests for Kubernetes orchestration on fake hosts.
 #![allow(clippy::unwrap_used)]
 
 mod apiserver;

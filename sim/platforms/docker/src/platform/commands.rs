@@ -7,7 +7,7 @@ use bollard::errors::Error;
 use bollard::exec::{CreateExecOptions, StartExecResults};
 use futures::StreamExt;
 use squall_compose::daemon::ContainerPhase;
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_host::launch::BoxError;
 use squall_platform_common::commands::{
@@ -29,11 +29,11 @@ impl DockerPlatform {
     /// Runs a command until it exits, and kills it if `dropped` is cancelled.
     pub(super) async fn execute(
         self,
-        node: NodeId,
+        host: HostId,
         command: ContainerCommand,
         dropped: CancellationToken,
     ) -> Result<CommandOutput, CommandError> {
-        let container = self.lock().containers.get(&node).cloned();
+        let container = self.lock().containers.get(&host).cloned();
         let container = container.ok_or(CommandError::NotRunning)?;
         // The cached state may predate a start or a stop.
         let start_time = self.start_time(&container).await.ok_or(CommandError::NotRunning)?;
@@ -44,7 +44,7 @@ impl DockerPlatform {
         self.collect_messages();
         // The kernel kills all processes of a container when its main process exits.
         let may_have_stopped = match &result {
-            Ok(output) => output.status == MachineExit::KILLED,
+            Ok(output) => output.status == ContainerExit::KILLED,
             Err(error) => *error != CommandError::NotRunning,
         };
         let has_stopped = may_have_stopped && self.stops_soon(&container, &start_time).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_host::command::CommandOutput;
 use squall_platform_common::commands::{
     CommandRecorder, CommandStream, KILL_TIMEOUT, LineSplitter, kill_script,
@@ -41,11 +41,11 @@ impl ClusterPlatform {
     /// Runs a command in a pod's first running container, and kills it if `dropped` is cancelled.
     pub(super) async fn execute(
         self,
-        node: NodeId,
+        host: HostId,
         command: ContainerCommand,
         dropped: CancellationToken,
     ) -> Result<CommandOutput, CommandError> {
-        let target = self.command_target(node).ok_or(CommandError::NotRunning)?;
+        let target = self.command_target(host).ok_or(CommandError::NotRunning)?;
         let has_shell = self.has_shell(&target).await;
         let provides_sdk = self.system().provides_sdk;
         if provides_sdk && !has_shell {
@@ -67,7 +67,7 @@ impl ClusterPlatform {
             }
         };
         let has_started = report.has_started || (!has_shell && report.status.is_some());
-        let was_killed = report.status.is_none_or(|status| status == MachineExit::KILLED);
+        let was_killed = report.status.is_none_or(|status| status == ContainerExit::KILLED);
         let has_stopped = was_killed && self.stops_soon(&target).await;
         match (has_started, has_stopped, report.status) {
             (false, true, _) => Err(CommandError::NotRunning),
@@ -82,9 +82,9 @@ impl ClusterPlatform {
         }
     }
 
-    fn command_target(&self, node: NodeId) -> Option<CommandTarget> {
+    fn command_target(&self, host: HostId) -> Option<CommandTarget> {
         let state = self.lock();
-        let pod = state.pods.get(&node)?;
+        let pod = state.pods.get(&host)?;
         let container = pod.running().next()?;
         Some(CommandTarget {
             host: pod.host(container),

@@ -15,11 +15,11 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
-use squall_container::Machine;
-use squall_container::machine::{MachineSignal, NodeId, NodeSpec, ResolverOptions};
-use squall_engine::{Config, Control, HostId, run};
+use squall_container::HostManager;
+use squall_container::hosts::{HostConfig, HostId, HostSignal, ResolverOptions};
+use squall_engine::{Config, Control, run};
 use squall_fault::http::{HttpEffect, HttpMatch, HttpRule, MessageParts, MessageSide};
-use squall_fault::{MachineFault, dns};
+use squall_fault::{HostFault, dns};
 use squall_host::{Host, ProcessSpec, Program, ProgramInfo};
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, sleep};
@@ -45,12 +45,12 @@ async fn echo(request: AxumRequest) -> axum::Json<Value> {
     }))
 }
 
-fn start_service(platform: &SimulatedPlatform, node: NodeId) {
+fn start_service(platform: &SimulatedPlatform, host: HostId) {
     let program = Program::new(ProgramInfo::default(), |host: Host, _| async move {
         let listener = host.net.listen("0.0.0.0:80".parse().unwrap())?;
         axum::serve(listener, Router::new().fallback(any(echo))).await
     });
-    platform.start(node, &program, &ProcessSpec::default());
+    platform.start(host, &program, &ProcessSpec::default());
 }
 
 fn exec(
@@ -64,8 +64,8 @@ fn exec(
 struct Fixture {
     platform: SimulatedPlatform,
     control: Control,
-    service: NodeId,
-    client: NodeId,
+    service: HostId,
+    client: HostId,
 }
 
 const SERVICE: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1)), 80);
@@ -88,7 +88,7 @@ where
             NameResolution::default(),
             seed,
         );
-        let service = platform.add_node(NodeSpec {
+        let service = platform.add_host(HostConfig {
             place: Default::default(),
             name: "service".to_owned(),
             address: "10.0.0.1".parse().unwrap(),
@@ -98,7 +98,7 @@ where
         });
         start_service(&platform, service);
         let client = platform.add_client("client");
-        control.start(HostId(client.0), |_, _| Box::pin(std::future::pending()));
+        control.start(client, |_, _| Box::pin(std::future::pending()));
         sleep(Duration::from_millis(1)).await;
         test(Fixture { platform, control, service, client }).await
     });
@@ -111,7 +111,7 @@ impl Fixture {
         &self,
         task: impl FnOnce(Host) -> BoxFuture<'static, T> + Send + 'static,
     ) -> T {
-        let done = self.control.exec(HostId(self.client.0), task);
+        let done = self.control.exec(self.client, task);
         done.await.unwrap()
     }
 
@@ -142,7 +142,7 @@ impl Fixture {
     }
 
     fn set(&self, rules: Vec<HttpRule>) {
-        self.platform.set_fault(self.service, MachineFault::Http(rules));
+        self.platform.set_fault(self.service, HostFault::Http(rules));
     }
 }
 
@@ -268,7 +268,7 @@ fn http_fault_does_not_affect_other_ports_or_local_connections() {
         fixture.set(vec![other, rule(MessageSide::Response, HttpEffect::default())]);
         assert_eq!(fixture.get("/").await.unwrap().status, 200);
         fixture.set(vec![rule(MessageSide::Request, answer(503))]);
-        let inside = fixture.control.exec(HostId(fixture.service.0), |host| {
+        let inside = fixture.control.exec(fixture.service, |host| {
             Box::pin(async move { Connection(open(&host).await.unwrap()).get("/").await })
         });
         assert_eq!(inside.await.unwrap().unwrap().status, 200);
@@ -326,7 +326,7 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
             (open.get("/").await, start.elapsed())
         });
         sleep(Duration::from_millis(500)).await;
-        fixture.platform.signal(fixture.service, MachineSignal::Kill);
+        fixture.platform.signal(fixture.service, HostSignal::Kill);
         sleep(Duration::from_millis(2)).await;
         assert!(idle.0.is_closed(), "at once");
         // The service has already responded; the interceptor is still delaying the response.
@@ -347,13 +347,13 @@ fn killing_a_service_resets_connections_and_http_faults_apply_after_restart() {
         assert_eq!(fixture.get("/").await.unwrap().took.as_secs(), 1);
 
         // A paused service does not respond, but does not refuse connections either.
-        fixture.platform.signal(fixture.service, MachineSignal::Stop);
+        fixture.platform.signal(fixture.service, HostSignal::Stop);
         let paused = tokio::time::timeout(Duration::from_secs(20), fixture.get("/")).await;
         assert!(paused.is_err(), "{paused:?}");
-        fixture.platform.signal(fixture.service, MachineSignal::Continue);
+        fixture.platform.signal(fixture.service, HostSignal::Continue);
 
         // The rules survive the removal of the container's network, and a power cycle.
-        fixture.platform.signal(fixture.service, MachineSignal::Kill);
+        fixture.platform.signal(fixture.service, HostSignal::Kill);
         sleep(Duration::from_millis(1)).await;
         fixture.platform.plug(fixture.service, false);
         sleep(Duration::from_millis(1)).await;
@@ -413,7 +413,7 @@ fn dns_fault_affects_only_its_host() {
     let (error, random, again, other, healed) = simulate(1, async |fixture: Fixture| {
         fixture.platform.set_name("db", vec![[10, 0, 0, 9].into()]);
         let other = fixture.platform.add_client("other");
-        let handle = HostId(other.0);
+        let handle = other;
         fixture.control.start(handle, |_, _| Box::pin(std::future::pending()));
         let resolve = async || {
             let task = |host: Host| -> BoxFuture<'static, _> {
@@ -426,21 +426,17 @@ fn dns_fault_affects_only_its_host() {
         let rules = |effect| {
             vec![dns::DnsRule { patterns: vec!["d*".to_owned()], effect, hit: Default::default() }]
         };
-        fixture.platform.set_fault(fixture.client, MachineFault::Dns(rules(dns::DnsEffect::Error)));
+        fixture.platform.set_fault(fixture.client, HostFault::Dns(rules(dns::DnsEffect::Error)));
         let error = resolve().await.unwrap_err();
-        fixture
-            .platform
-            .set_fault(fixture.client, MachineFault::Dns(rules(dns::DnsEffect::Random)));
+        fixture.platform.set_fault(fixture.client, HostFault::Dns(rules(dns::DnsEffect::Random)));
         let random = (resolve().await.unwrap(), resolve().await.unwrap());
-        fixture
-            .platform
-            .set_fault(fixture.client, MachineFault::Dns(rules(dns::DnsEffect::Random)));
+        fixture.platform.set_fault(fixture.client, HostFault::Dns(rules(dns::DnsEffect::Random)));
         let again = (resolve().await.unwrap(), resolve().await.unwrap());
         let task = |host: Host| -> BoxFuture<'static, _> {
             Box::pin(async move { host.net.resolve("db").await.unwrap() })
         };
         let other = fixture.control.exec(handle, task).await.unwrap();
-        fixture.platform.set_fault(fixture.client, MachineFault::Dns(vec![]));
+        fixture.platform.set_fault(fixture.client, HostFault::Dns(vec![]));
         (error, random, again, other, resolve().await.unwrap())
     });
     assert!(error.contains("Temporary failure"), "{error}");

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use squall_container::Machine;
-use squall_container::machine::{MachineSignal, NodeId, NodeSpec, ResolverOptions};
+use squall_container::HostManager;
+use squall_container::hosts::{HostConfig, HostId, HostSignal, ResolverOptions};
 use squall_engine::{Config, LineStream};
-use squall_fault::MachineFault;
+use squall_fault::HostFault;
 use squall_fault::disk::{DiskEffect, DiskOperation, DiskRule};
 use squall_host::command::CommandOutput;
 use squall_host::launch::ImageFiles;
@@ -26,14 +26,14 @@ const SECOND: Duration = Duration::from_secs(1);
 
 struct Container {
     platform: SimulatedPlatform,
-    node: NodeId,
+    host: HostId,
     lines: Arc<Mutex<Vec<(LineStream, String)>>>,
 }
 
 impl Container {
     fn run(&self, id: u32, args: &[&str]) -> CommandFuture {
         let args = args.iter().map(ToString::to_string).collect();
-        self.platform.run_command(self.node, ContainerCommand { id, args })
+        self.platform.run_command(self.host, ContainerCommand { id, args })
     }
 
     fn shell(&self, id: u32, script: &str) -> CommandFuture {
@@ -81,7 +81,7 @@ fn simulate<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         let (journal, names) = (Arc::new(Journal::new()), NameResolution::default());
         let platform = SimulatedPlatform::new(control, exec, journal, <_>::default(), names, seed);
         let platform = platform.with_sdk(spec.has_sdk);
-        let node = platform.add_node(NodeSpec {
+        let host = platform.add_host(HostConfig {
             place: Default::default(),
             name: "tests".to_owned(),
             address: "10.0.0.1".parse().unwrap(),
@@ -89,8 +89,8 @@ fn simulate<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
             resolver: ResolverOptions::default(),
             volumes: None,
         });
-        platform.start(node, &program, &spec);
-        test(Container { platform, node, lines }).await
+        platform.start(host, &program, &spec);
+        test(Container { platform, host, lines }).await
     });
     let outcome = outcome.unwrap();
     (outcome.value, outcome.trace_hash)
@@ -108,8 +108,8 @@ fn simulate_guest<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         if container.shell(1_000, ":").await.is_ok() {
             return Ok(test(container).await);
         }
-        container.platform.exit(container.node).await;
-        Err(container.platform.last_output(container.node))
+        container.platform.exit(container.host).await;
+        Err(container.platform.last_output(container.host))
     });
     if let Err(error) = &result {
         assert!(error.contains("(guests need"), "{error}");
@@ -149,17 +149,17 @@ fn long_json_lines_are_not_split() {
 #[test]
 fn missing_program_and_stopped_container_give_different_errors() {
     simulate_guest(1, spec(&["sleep", "infinity"]), async |container| {
-        let Container { platform, node, .. } = &container;
+        let Container { platform, host, .. } = &container;
         let error = container.run(1, &["no-such-program"]).await.unwrap_err();
         assert!(error.to_string().starts_with("cannot run no-such-program: No such"), "{error}");
 
-        platform.signal(*node, MachineSignal::Stop);
+        platform.signal(*host, HostSignal::Stop);
         let mut command = container.shell(2, "echo started; sleep 100");
         assert!(timeout(SECOND, &mut command).await.is_err());
         assert_eq!(container.lines(LineStream::Command(2)), [""; 0]);
-        platform.signal(*node, MachineSignal::Continue);
+        platform.signal(*host, HostSignal::Continue);
         sleep(SECOND).await;
-        platform.signal(*node, MachineSignal::Kill);
+        platform.signal(*host, HostSignal::Kill);
         assert_eq!(command.await, Err(CommandError::ContainerStopped));
         assert_eq!(container.lines(LineStream::Command(2)), ["started"]);
         assert_eq!(container.run(3, &["true"]).await, Err(CommandError::NotRunning));
@@ -272,7 +272,7 @@ for fd in os.open(os.environ['SQUALL_HISTORY'], os.O_CREAT | os.O_RDWR), os.open
                 effect: DiskEffect::Errno(5),
                 hit: Default::default(),
             };
-            container.platform.set_fault(container.node, MachineFault::Disk(vec![rule]));
+            container.platform.set_fault(container.host, HostFault::Disk(vec![rule]));
             let output = command.await.unwrap();
             assert!(output.stderr.contains("Errno 5"), "{output:?}");
             assert_eq!(container.lines(LineStream::Message(1)), ["[]"]);

@@ -14,11 +14,11 @@ use crate::platform::PodHosts;
 impl FaultInjector<'_> {
     /// Returns the reason if none of a target's containers has a process.
     pub(super) fn absence_reason(&self, target: &str) -> Option<&'static str> {
-        let nodes = self.hosts_named(target);
+        let hosts = self.hosts_named(target);
         let mut pods = self.runner.system.members();
-        pods.retain(|pod| nodes.contains(&pod.node));
+        pods.retain(|pod| hosts.contains(&pod.host));
         // A server is never a one-shot task, regardless of its exit status.
-        let is_server = nodes.iter().any(|node| self.runner.platform.last_use(*node).was_server);
+        let is_server = hosts.iter().any(|host| self.runner.platform.last_use(*host).was_server);
         self.runner.journal.with(|events, _| {
             let all = |is: fn(&PodHosts, &[TimedEvent]) -> bool| {
                 !pods.is_empty() && pods.iter().all(|pod| is(pod, events))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use squall_container::machine::NodeId;
+use squall_container::hosts::HostId;
 use squall_record::{Event, Fault, TimedEvent};
 use squall_scenario::file::{Failpoint, FailpointEvent, SyscallPattern};
 use squall_scenario::units::text::duration;
@@ -25,7 +25,7 @@ impl FaultInjector<'_> {
             _ => None,
         };
         let target = resolve_name(&failpoint.target, self.runner)?;
-        let nodes = if target.contains('*') {
+        let hosts = if target.contains('*') {
             let mut services = self.runner.system.services();
             services.retain(|name| squall_host::pattern::text(&target, name));
             services.iter().flat_map(|name| self.hosts_named(name)).collect()
@@ -33,17 +33,17 @@ impl FaultInjector<'_> {
             self.hosts_named(&target)
         };
         let (event, nth) = (failpoint.event.clone(), failpoint.nth);
-        self.runner.platform.arm_failpoint(FailpointRequest { nodes, peers, event, nth, stalls })
+        self.runner.platform.arm_failpoint(FailpointRequest { hosts, peers, event, nth, stalls })
     }
 
     /// Returns the name by which steps target the container or pod on a host.
-    pub(in crate::runner) fn container_name(&self, node: NodeId) -> Option<String> {
+    pub(in crate::runner) fn container_name(&self, host: HostId) -> Option<String> {
         let system = &self.runner.system;
-        if let Some(service) = system.services().into_iter().find(|it| system.nodes(it) == [node]) {
+        if let Some(service) = system.services().into_iter().find(|it| system.hosts(it) == [host]) {
             return Some(service);
         }
         let mut pods = system.members().into_iter();
-        let pod = pods.find(|pod| pod.node == node || pod.containers.iter().any(|it| it.1 == node));
+        let pod = pods.find(|pod| pod.host == host || pod.containers.iter().any(|it| it.1 == host));
         pod.map(|pod| pod.name)
     }
 

@@ -3,8 +3,8 @@
 use squall_chaos::{
     ChaosExperiment, ChaosTarget, Injection, LinkDirection, LinkPeer, PodSelection,
 };
-use squall_container::machine::NodeId;
-use squall_fault::{Fault, MachineFault, PodFault};
+use squall_container::hosts::HostId;
+use squall_fault::{Fault, HostFault, PodFault};
 use squall_record::Event;
 use squall_scenario::file::texts;
 
@@ -40,7 +40,7 @@ impl FaultInjector<'_> {
             for pod in &pods {
                 let event = Event::Fault { fault: fault.clone(), description: what.clone() };
                 self.record_event(&pod.name, event);
-                self.track_instant(&pod.name, vec![pod.node]);
+                self.track_instant(&pod.name, vec![pod.host]);
             }
             return self.kill_pods(fault, selection, &pods);
         }
@@ -91,8 +91,8 @@ impl FaultInjector<'_> {
         others.dedup();
         let ends = (self.target_names(names.clone()), self.target_names(others.clone()));
         let others = if peers.is_some() { others.join(", ") } else { "all hosts".to_owned() };
-        let chosen = Some(pods.iter().map(|pod| pod.node).collect());
-        let peers = peers.map(|all| all.into_iter().map(|(_, node)| node).collect());
+        let chosen = Some(pods.iter().map(|pod| pod.host).collect());
+        let peers = peers.map(|all| all.into_iter().map(|(_, host)| host).collect());
         let (arrow, from, towards) = match chaos.direction {
             LinkDirection::To => ("towards", chosen, peers),
             LinkDirection::From => ("from", peers, chosen),
@@ -103,21 +103,21 @@ impl FaultInjector<'_> {
     }
 
     /// Returns the names and hosts at the other end of a link fault, or `None` for all hosts.
-    fn peers(&self, peers: &[LinkPeer], stream: &mut FaultRandom) -> Option<Vec<(String, NodeId)>> {
+    fn peers(&self, peers: &[LinkPeer], stream: &mut FaultRandom) -> Option<Vec<(String, HostId)>> {
         if peers.is_empty() {
             return None;
         }
-        let mut ends: Vec<(String, NodeId)> = Vec::new();
+        let mut ends: Vec<(String, HostId)> = Vec::new();
         for peer in peers {
             match peer {
                 LinkPeer::Selected(selection) => {
                     let pods = self.select(selection, stream).into_iter();
-                    ends.extend(pods.map(|pod| (pod.name, pod.node)));
+                    ends.extend(pods.map(|pod| (pod.name, pod.host)));
                 }
                 LinkPeer::Named(names) => {
                     for name in names {
-                        let nodes = self.hosts_named(name).into_iter();
-                        ends.extend(nodes.map(|node| (name.value.clone(), node)));
+                        let hosts = self.hosts_named(name).into_iter();
+                        ends.extend(hosts.map(|host| (name.value.clone(), host)));
                     }
                 }
             }
@@ -135,14 +135,14 @@ impl FaultInjector<'_> {
 /// Returns the hosts of the selected pods that a fault affects.
 fn chaos_hosts(fault: &Fault, selection: &PodSelection, pods: &[PodHosts]) -> ActiveTargets {
     let hosts = pods.iter().flat_map(|pod| {
-        let nodes = match fault {
+        let hosts = match fault {
             // The containers of a pod share one network namespace.
-            Fault::Machine(MachineFault::Http(_) | MachineFault::Dns(_)) | Fault::Pod(_) => {
-                vec![pod.node]
+            Fault::Host(HostFault::Http(_) | HostFault::Dns(_)) | Fault::Pod(_) => {
+                vec![pod.host]
             }
             _ => pod.container_hosts(&selection.containers),
         };
-        nodes.into_iter().map(|node| (pod.name.clone(), node))
+        hosts.into_iter().map(|host| (pod.name.clone(), host))
     });
     ActiveTargets::Hosts(hosts.collect())
 }

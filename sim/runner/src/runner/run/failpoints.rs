@@ -65,7 +65,7 @@ impl ScenarioRun<'_> {
         let Some((mut step, when, _)) = self.failpoints.armed.remove(&id) else { return };
         self.pending.retain(|event| event.id != id);
         self.failpoints.fired.insert(id, when.clone());
-        let container = self.faults.container_name(hit.node).unwrap_or(when.target.value);
+        let container = self.faults.container_name(hit.host).unwrap_or(when.target.value);
         let stall = step.stall();
         self.faults.record_hit(id, &container, &hit.description, stall);
         for name in step.action.names_mut().into_iter().filter(|name| *name == EVENT_CONTAINER) {

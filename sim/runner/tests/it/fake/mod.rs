@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use squall_chaos::SelectablePod;
-use squall_container::machine::{MachineExit, NodeId};
-use squall_fault::{Link, MachineFault};
+use squall_container::hosts::{ContainerExit, HostId};
+use squall_fault::{HostFault, Link};
 use squall_host::command::CommandOutput;
 use squall_host::disk::{Disk, DiskDriver, DiskReply, DiskRequest};
 use squall_host::net::{
@@ -83,9 +83,9 @@ impl Fake {
 pub(crate) struct Handle(pub(crate) Arc<Fake>);
 
 impl Handle {
-    fn set(&self, node: NodeId, what: &dyn std::fmt::Debug) {
+    fn set(&self, host: HostId, what: &dyn std::fmt::Debug) {
         let mut state = self.0.state.lock().unwrap();
-        state.faults.push((node.0, format!("{what:?}")));
+        state.faults.push((host.0, format!("{what:?}")));
     }
 }
 
@@ -93,12 +93,12 @@ impl Platform for Handle {
     fn now(&self) -> Duration {
         self.0.began.elapsed()
     }
-    fn add_client(&self, _: &str) -> NodeId {
+    fn add_client(&self, _: &str) -> HostId {
         let mut state = self.0.state.lock().unwrap();
         state.clients += 1;
-        NodeId(100 + state.clients)
+        HostId(100 + state.clients)
     }
-    fn start_client(&self, client: NodeId, program: &Program) {
+    fn start_client(&self, client: HostId, program: &Program) {
         let host = Host::new(
             "client",
             Net::new(self.clone()),
@@ -115,43 +115,43 @@ impl Platform for Handle {
         let mut state = self.0.state.lock().unwrap();
         state.processes.insert(client.0, (trigger, ending));
     }
-    fn stop_client(&self, client: NodeId) {
+    fn stop_client(&self, client: HostId) {
         self.0.state.lock().unwrap().processes[&client.0].0.request();
     }
-    fn client_exit(&self, client: NodeId) -> BoxFuture<'static, MachineExit> {
+    fn client_exit(&self, client: HostId) -> BoxFuture<'static, ContainerExit> {
         let mut ending = self.0.state.lock().unwrap().processes[&client.0].1.clone();
         Box::pin(async move {
             let _ = ending.wait_for(|ended| *ended).await;
-            MachineExit::Status(0)
+            ContainerExit::Status(0)
         })
     }
-    fn run_command(&self, node: NodeId, command: ContainerCommand) -> CommandFuture {
+    fn run_command(&self, host: HostId, command: ContainerCommand) -> CommandFuture {
         let text = command.args.join(" ");
         Box::pin(async move {
             tokio::time::sleep(Duration::from_secs(1)).await;
             let status = i32::from(text.contains("false"));
-            Ok(CommandOutput::with_stdout(status, format!("{text} on host {}\n", node.0)))
+            Ok(CommandOutput::with_stdout(status, format!("{text} on host {}\n", host.0)))
         })
     }
-    fn machines_changed(&self) -> BoxFuture<'static, ()> {
+    fn hosts_changed(&self) -> BoxFuture<'static, ()> {
         Box::pin(std::future::pending())
     }
-    fn set_link(&self, from: NodeId, to: NodeId, link: Link) {
+    fn set_link(&self, from: HostId, to: HostId, link: Link) {
         self.0.state.lock().unwrap().links.push((from.0, to.0, link));
     }
-    fn reset(&self, a: NodeId, b: NodeId) {
+    fn reset(&self, a: HostId, b: HostId) {
         self.0.state.lock().unwrap().resets.push((a.0, b.0));
     }
-    fn set_power(&self, node: NodeId, on: bool) {
-        self.0.state.lock().unwrap().power.push((node.0, on));
+    fn set_power(&self, host: HostId, on: bool) {
+        self.0.state.lock().unwrap().power.push((host.0, on));
     }
-    fn set_fault(&self, node: NodeId, fault: MachineFault) {
+    fn set_fault(&self, host: HostId, fault: HostFault) {
         match fault {
-            MachineFault::Stress(stressors) => self.set(node, &stressors),
-            MachineFault::Disk(rules) => self.set(node, &rules),
-            MachineFault::Clock(skew) => self.set(node, &skew),
-            MachineFault::Http(rules) => self.set(node, &rules),
-            MachineFault::Dns(rules) => self.set(node, &rules),
+            HostFault::Stress(stressors) => self.set(host, &stressors),
+            HostFault::Disk(rules) => self.set(host, &rules),
+            HostFault::Clock(skew) => self.set(host, &skew),
+            HostFault::Http(rules) => self.set(host, &rules),
+            HostFault::Dns(rules) => self.set(host, &rules),
         }
     }
 }
@@ -167,9 +167,9 @@ impl SystemUnderTest for Handle {
     fn services(&self) -> Vec<String> {
         SERVICES.map(str::to_owned).to_vec()
     }
-    fn nodes(&self, target: &str) -> Vec<NodeId> {
+    fn hosts(&self, target: &str) -> Vec<HostId> {
         let at = SERVICES.iter().position(|name| *name == target);
-        at.map(|at| NodeId(1 + at as u32)).into_iter().collect()
+        at.map(|at| HostId(1 + at as u32)).into_iter().collect()
     }
     fn service_at(&self, _: IpAddr) -> Option<String> {
         Some("database".to_owned())
@@ -207,8 +207,8 @@ impl SystemUnderTest for Handle {
                 phase: squall_chaos::ChaosPodPhase::Running,
             },
             name: name.to_owned(),
-            node: NodeId(1 + at as u32),
-            containers: vec![(name.to_owned(), NodeId(1 + at as u32))],
+            host: HostId(1 + at as u32),
+            containers: vec![(name.to_owned(), HostId(1 + at as u32))],
         };
         SERVICES.into_iter().enumerate().map(pod).collect()
     }

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_fault::MachineFault;
+use squall_fault::HostFault;
 use squall_fault::disk::{self, ByteFilling, DiskOperation};
 use squall_yaml::{InvalidValue, MergedFields, scalar, suggestion};
 
@@ -127,7 +127,7 @@ pub(super) fn into_action(RawDiskFault { common, own }: RawDiskFault) -> StepAct
         },
         hit: Default::default(),
     };
-    StepAction::on_hosts(MachineFault::Disk(vec![rule]), common.target.0)
+    StepAction::on_hosts(HostFault::Disk(vec![rule]), common.target.0)
 }
 
 pub(super) fn to_raw(of: RawNames, rule: &disk::DiskRule) -> RawDiskFault {

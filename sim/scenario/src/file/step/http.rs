@@ -3,7 +3,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use squall_fault::MachineFault;
+use squall_fault::HostFault;
 use squall_fault::http::{self, HttpMatch, HttpRule, MessageSide};
 use squall_yaml::{InvalidValue, OrderedMap};
 
@@ -147,7 +147,7 @@ impl RawHttpFault {
             effect,
             hit: Default::default(),
         };
-        Ok(StepAction::on_hosts(MachineFault::Http(vec![rule]), self.target.0))
+        Ok(StepAction::on_hosts(HostFault::Http(vec![rule]), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, rule: &HttpRule) -> Self {

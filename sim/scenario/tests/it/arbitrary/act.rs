@@ -10,7 +10,7 @@ use squall_scenario::file::{
 use squall_scenario::file::{Fault, FaultTargets, KubectlVerb};
 use squall_yaml::{YamlNode, YamlValue};
 
-use super::fault::{link_fault, machine_fault};
+use super::fault::{host_fault, link_fault};
 use super::{loads, name, text};
 
 pub(super) fn without_lines(act: &mut StepAction) {
@@ -64,7 +64,7 @@ pub(super) fn act(clients: Vec<String>) -> impl Strategy<Value = StepAction> {
             .prop_map(|(name, replicas)| StepAction::on_hosts(Fault::Scale(replicas), vec![name])),
         kubectl(),
         (links(), link_fault()).prop_map(|(links, fault)| StepAction::on_links(fault, links)),
-        (names(), machine_fault()).prop_map(|(names, fault)| StepAction::on_hosts(fault, names)),
+        (names(), host_fault()).prop_map(|(names, fault)| StepAction::on_hosts(fault, names)),
         healed.prop_map(StepAction::Heal),
         links().prop_map(|links| StepAction::on_links(Fault::Reset, links)),
         (names(), select(vec![Fault::PowerOff, Fault::PowerOn]))

@@ -11,7 +11,7 @@ use squall_fault::http::{self, HttpMatch, MessageParts, MessageSide};
 use squall_fault::link::{
     GilbertElliott, JitterDistribution, LinkRate, PacketLoss, PacketProbability, PacketReorder,
 };
-use squall_fault::{Link, LinkDelay, LinkFault, MachineFault, dns};
+use squall_fault::{HostFault, Link, LinkDelay, LinkFault, dns};
 use squall_scenario::file::LinkBaseline;
 use squall_scenario::file::link::network;
 use squall_scenario::file::step::ERRORS;
@@ -38,17 +38,17 @@ pub(super) fn link_fault() -> impl Strategy<Value = LinkFault> {
     ]
 }
 
-pub(super) fn machine_fault() -> impl Strategy<Value = MachineFault> {
+pub(super) fn host_fault() -> impl Strategy<Value = HostFault> {
     let stress = (1..9_u32, fraction()).prop_map(|(workers, load)| CpuLoad { workers, load });
     let ppm = prop_oneof![Just(0.0), (-1000..1000_i32).prop_map(f64::from)];
     let clock = (any::<i32>(), ppm)
         .prop_map(|(ms, drift_ppm)| ClockSkew { offset_ns: i64::from(ms) * 1_000_000, drift_ppm });
     prop_oneof![
-        stress.prop_map(|one| MachineFault::Stress(vec![one])),
-        disk().prop_map(|one| MachineFault::Disk(vec![one])),
-        clock.prop_map(MachineFault::Clock),
-        http().prop_map(|one| MachineFault::Http(vec![one])),
-        dns().prop_map(|one| MachineFault::Dns(vec![one])),
+        stress.prop_map(|one| HostFault::Stress(vec![one])),
+        disk().prop_map(|one| HostFault::Disk(vec![one])),
+        clock.prop_map(HostFault::Clock),
+        http().prop_map(|one| HostFault::Http(vec![one])),
+        dns().prop_map(|one| HostFault::Dns(vec![one])),
     ]
 }
 

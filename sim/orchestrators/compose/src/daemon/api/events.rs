@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures::stream::{self, BoxStream, StreamExt};
 use serde_json::{Value, json};
-use squall_container::machine::{MachineExit, NodeId};
+use squall_container::hosts::{ContainerExit, HostId};
 use squall_fault::SeededRandom;
 use tokio::sync::broadcast;
 
@@ -23,7 +23,7 @@ const BACKLOG_MAX: usize = 1024;
 
 pub(in crate::daemon) struct EventLog {
     seed: u64,
-    pub(super) records: BTreeMap<NodeId, ContainerRecord>,
+    pub(super) records: BTreeMap<HostId, ContainerRecord>,
     history: VecDeque<Value>,
     sender: broadcast::Sender<Value>,
 }
@@ -54,10 +54,10 @@ impl ComposeState {
     /// Publishes the events for all container state changes since the last call.
     pub(in crate::daemon) fn publish_events(&mut self) {
         let Some(log) = &mut self.events else { return };
-        let is_current = |node: &NodeId, record: &ContainerRecord| {
-            self.members.iter().any(|it| it.node == *node && it.recreations == record.recreations)
+        let is_current = |host: &HostId, record: &ContainerRecord| {
+            self.members.iter().any(|it| it.host == *host && it.recreations == record.recreations)
         };
-        let removed = log.records.extract_if(.., |node, record| !is_current(node, record));
+        let removed = log.records.extract_if(.., |host, record| !is_current(host, record));
         for (_, record) in Vec::from_iter(removed) {
             log.publish_for(&record, "destroy");
         }
@@ -67,9 +67,9 @@ impl ComposeState {
 
 impl ComposeSupervisor {
     /// Publishes a container event that is not a state change, such as `kill`.
-    pub(in crate::daemon) fn publish_action(&self, node: NodeId, action: &str) {
+    pub(in crate::daemon) fn publish_action(&self, host: HostId, action: &str) {
         if let Some(log) = &mut self.lock().events
-            && let Some(record) = log.records.get(&node).cloned()
+            && let Some(record) = log.records.get(&host).cloned()
         {
             log.publish_for(&record, action);
         }
@@ -115,7 +115,7 @@ impl EventLog {
 
     fn update(&mut self, plan: &ComposePlan, member: &SupervisedContainer) {
         let now = SystemTime::now();
-        let (mut record, is_new) = match self.records.remove(&member.node) {
+        let (mut record, is_new) = match self.records.remove(&member.host) {
             Some(record) => (record, false),
             None => (self.create(plan, member), true),
         };
@@ -124,7 +124,7 @@ impl EventLog {
             ContainerPhase::Paused => ("paused", 0),
             // A new container has no exit status, even if it replaces one that has.
             _ if record.status == "created" => ("created", 0),
-            ContainerPhase::NoProcess if !member.is_detached => ("exited", MachineExit::KILLED),
+            ContainerPhase::NoProcess if !member.is_detached => ("exited", ContainerExit::KILLED),
             ContainerPhase::Restarting(code) => ("restarting", code),
             ContainerPhase::Exited(code) => ("exited", code),
             // Docker reports a start or an exit only when it is complete.
@@ -174,7 +174,7 @@ impl EventLog {
             record.health = Some(health);
             self.publish_for(&record, &format!("health_status: {health}"));
         }
-        self.records.insert(member.node, record);
+        self.records.insert(member.host, record);
     }
 
     fn create(&self, plan: &ComposePlan, member: &SupervisedContainer) -> ContainerRecord {
@@ -183,7 +183,7 @@ impl EventLog {
         attributes["image"] = image(plan, container).into();
         attributes["name"] = container.name.clone().into();
         ContainerRecord {
-            id: self.id(&format!("container {} {}", member.node.0, member.recreations)),
+            id: self.id(&format!("container {} {}", member.host.0, member.recreations)),
             status: "created",
             health: None,
             exit_code: 0,

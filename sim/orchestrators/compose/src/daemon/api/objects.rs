@@ -41,7 +41,7 @@ impl<'a> ApiView<'a> {
     /// Returns all containers, newest first.
     pub(super) fn containers(&self) -> impl Iterator<Item = Container<'a>> {
         let members = self.state.members.iter().rev();
-        members.filter_map(|member| Some((member, self.log.records.get(&member.node)?)))
+        members.filter_map(|member| Some((member, self.log.records.get(&member.host)?)))
     }
 
     /// Joins the start of a route for a message, with names in place of ids, which depend on the seed.
@@ -86,7 +86,7 @@ impl<'a> ApiView<'a> {
             "Restarting": record.status == "restarting",
             "OOMKilled": false,
             "Dead": false,
-            "Pid": if record.has_network() { 1000 + member.node.0 } else { 0 },
+            "Pid": if record.has_network() { 1000 + member.host.0 } else { 0 },
             "ExitCode": record.exit_code,
             "Error": "",
             "StartedAt": timestamp(record.started_at),
@@ -284,7 +284,7 @@ impl<'a> ApiView<'a> {
 
     fn network_mode(&self, container: &ContainerPlan) -> String {
         let owner = namespace::owner(&self.state.members, container);
-        match (owner.and_then(|it| self.log.records.get(&it.node)), network_keys(container).first())
+        match (owner.and_then(|it| self.log.records.get(&it.host)), network_keys(container).first())
         {
             (Some(owner), _) => format!("container:{}", owner.id),
             (None, Some(key)) => self.network_name(key).to_owned(),

@@ -1,7 +1,7 @@
 //! Plans Compose projects using the fake programs.
 
-#[path = "../../../../container/tests/it/common/machine.rs"]
-pub(crate) mod machine;
+#[path = "../../../../container/tests/it/common/hosts.rs"]
+pub(crate) mod hosts;
 #[path = "../../../../container/tests/it/common/programs.rs"]
 mod programs;
 

@@ -13,7 +13,7 @@ use squall_kubernetes::plan::{
 };
 use squall_kubernetes::{ClusterParameters, Kube};
 
-use crate::common::machine::Fake;
+use crate::common::hosts::Fake;
 
 pub(crate) fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)

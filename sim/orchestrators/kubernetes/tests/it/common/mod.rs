@@ -1,9 +1,9 @@
-//! Test support: plan builders, a fake machine and fake programs.
+//! Test support: plan builders, fake hosts and fake programs.
 
+#[path = "../../../../container/tests/it/common/hosts.rs"]
+pub(crate) mod hosts;
 pub(crate) mod kube;
 pub(crate) mod kubernetes;
-#[path = "../../../../container/tests/it/common/machine.rs"]
-pub(crate) mod machine;
 #[path = "../../../../container/tests/it/common/programs.rs"]
 mod programs;
 

@@ -11,12 +11,10 @@ use squall_host::command::CommandOutput;
 use squall_host::{ProcessSpec, Program};
 use squall_record::{Event, State};
 
-/// Identifies a host (a container with its own network namespace).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct NodeId(pub u32);
+pub use squall_fault::HostId;
 
 #[derive(Clone, Debug)]
-pub struct NodeSpec {
+pub struct HostConfig {
     /// The host name, also used in traces and reports.
     pub name: String,
     pub address: Ipv4Addr,
@@ -71,7 +69,7 @@ pub struct ResolverOptions {
 /// Directories that a new host inherits from a removed one, to model a reattached volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InheritedDirectories {
-    pub from: NodeId,
+    pub from: HostId,
     /// Absolute paths of the inherited directories. Nothing else is carried over.
     pub directories: Vec<String>,
 }
@@ -87,7 +85,7 @@ pub struct SharedDirectory {
 
 /// A signal sent to a host's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineSignal {
+pub enum HostSignal {
     /// SIGTERM: stop gracefully.
     Terminate,
     Kill,
@@ -99,14 +97,14 @@ pub enum MachineSignal {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MachineExit {
+pub enum ContainerExit {
     /// The process exited with this status; 0 is success.
     Status(i32),
     /// The process was killed by SIGKILL.
     Killed,
 }
 
-impl MachineExit {
+impl ContainerExit {
     /// The exit status that a shell reports after SIGKILL.
     pub const KILLED: i32 = 137;
 
@@ -119,48 +117,48 @@ impl MachineExit {
 }
 
 /// Manages hosts, their processes, network links and DNS names.
-pub trait Machine: Send + Sync + 'static {
+pub trait HostManager: Send + Sync + 'static {
     /// Adds a host that is powered on and connected but has no process.
-    fn add_node(&self, spec: NodeSpec) -> NodeId;
+    fn add_host(&self, spec: HostConfig) -> HostId;
     /// Assigns an unused address to a host. The caller must reconnect the host's network
     /// afterwards.
-    fn set_address(&self, node: NodeId, address: Ipv4Addr);
+    fn set_address(&self, host: HostId, address: Ipv4Addr);
     /// Starts a process on a host that has none. The files in `launch` also appear on the host's
     /// disk.
-    fn start(&self, node: NodeId, program: &Program, launch: &ProcessSpec);
-    /// Like [`Machine::start`], for a container of a pod other than its first main container.
-    fn start_auxiliary(&self, node: NodeId, program: &Program, spec: &ProcessSpec) {
-        self.start(node, program, spec);
+    fn start(&self, host: HostId, program: &Program, launch: &ProcessSpec);
+    /// Like [`HostManager::start`], for a container of a pod other than its first main container.
+    fn start_auxiliary(&self, host: HostId, program: &Program, spec: &ProcessSpec) {
+        self.start(host, program, spec);
     }
     /// Signals the host's process. Does nothing if there is none.
-    fn signal(&self, node: NodeId, signal: MachineSignal);
+    fn signal(&self, host: HostId, signal: HostSignal);
     /// Resolves to the exit status of the host's current or most recent process. After a power
     /// loss, the future stays pending until power is restored.
-    fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit>;
+    fn exit(&self, host: HostId) -> BoxFuture<'static, ContainerExit>;
     /// Returns the process's last output and fatal error, for diagnosing its exit.
-    fn last_output(&self, node: NodeId) -> String;
+    fn last_output(&self, host: HostId) -> String;
     /// Runs a command in the container, for a health check, probe or hook, and returns its status
     /// and output.
-    fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput>;
+    fn exec(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput>;
     /// Runs a built-in command on the host's network, like a kubelet network probe. Needs no files
     /// from the image.
-    fn probe(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        self.exec(node, command)
+    fn probe(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        self.exec(host, command)
     }
     /// Connects or disconnects the host's network link. While disconnected, packets are dropped
     /// silently.
-    fn plug(&self, node: NodeId, plugged: bool);
-    /// Adds a host that shares the address, ports and links of `node` but has its own disk, like
+    fn plug(&self, host: HostId, plugged: bool);
+    /// Adds a host that shares the address, ports and links of `host` but has its own disk, like
     /// another container in a pod.
-    fn join_node(&self, node: NodeId, name: &str, cpu_limit: Option<f64>) -> NodeId;
+    fn join_host(&self, host: HostId, name: &str, cpu_limit: Option<f64>) -> HostId;
     /// Erases a host's disk except for the directories in `keep`, as when a container is recreated.
-    fn reset_disk(&self, node: NodeId, keep: &[String]);
+    fn reset_disk(&self, host: HostId, keep: &[String]);
     /// Mounts a shared volume at `directory`. The mount lasts until the host is removed and
-    /// survives [`Machine::reset_disk`].
-    fn mount(&self, node: NodeId, directory: &str, shared: &SharedDirectory);
+    /// survives [`HostManager::reset_disk`].
+    fn mount(&self, host: HostId, directory: &str, shared: &SharedDirectory);
     /// Bind-mounts a directory of the same or another host at `directory`, as for a volume shared
     /// within a pod. The mount lasts until the host is removed.
-    fn bind(&self, node: NodeId, directory: &str, of: NodeId, inside: &str);
+    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str);
     /// Load-balances a virtual address for all hosts and clients, picking a random backend per
     /// connection like kube-proxy. With no backends, connections are refused. `None` removes the
     /// address. Open connections are unaffected.
@@ -178,7 +176,7 @@ pub trait Machine: Send + Sync + 'static {
     /// Adds a component's new state to the run record.
     fn record_state(&self, state: State);
     /// Adds a control plane event for a host to the run record.
-    fn note(&self, node: NodeId, event: Event);
+    fn note(&self, host: HostId, event: Event);
     /// Reports that the simulation of a container differs from the real platform in a way that
     /// makes the run inconclusive.
     fn report_unsupported(&self, container: &str, what: String) {

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
-use squall_fault::{MachineFault, dns};
+use squall_fault::{HostFault, dns};
 use squall_yaml::{InvalidValue, scalar};
 
 use super::StepAction;
@@ -46,7 +46,7 @@ scalar!(
 impl RawStressFault {
     pub(super) fn into_action(self) -> StepAction {
         let stressor = CpuLoad { workers: self.cpu.0, load: self.load.map_or(1.0, |load| load.0) };
-        StepAction::on_hosts(MachineFault::Stress(vec![stressor]), self.target.0)
+        StepAction::on_hosts(HostFault::Stress(vec![stressor]), self.target.0)
     }
 
     pub(super) fn new(of: RawNames, stressor: &CpuLoad) -> Self {
@@ -79,7 +79,7 @@ impl RawClockFault {
             offset_ns: self.offset.map_or(0, |offset| offset.0),
             drift_ppm: self.drift.map_or(0.0, |drift| drift.0),
         };
-        Ok(StepAction::on_hosts(MachineFault::Clock(skew), self.target.0))
+        Ok(StepAction::on_hosts(HostFault::Clock(skew), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, skew: ClockSkew) -> Self {
@@ -111,7 +111,7 @@ impl RawDnsFault {
             return Err(InvalidValue::new(message, "write for example `postgres*`"));
         }
         let rule = dns::DnsRule { patterns, effect: self.respond, hit: Default::default() };
-        Ok(StepAction::on_hosts(MachineFault::Dns(vec![rule]), self.target.0))
+        Ok(StepAction::on_hosts(HostFault::Dns(vec![rule]), self.target.0))
     }
 
     pub(super) fn new(of: RawNames, rule: &dns::DnsRule) -> Self {

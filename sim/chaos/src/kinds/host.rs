@@ -5,7 +5,7 @@ use serde::Deserialize;
 use squall_fault::clock::ClockSkew;
 use squall_fault::cpu::CpuLoad;
 use squall_fault::dns::{DnsEffect, DnsRule};
-use squall_fault::{Fault, MachineFault};
+use squall_fault::{Fault, HostFault};
 use squall_yaml::{BoundedInteger, Located, unsupported};
 
 use super::ChaosKind;
@@ -45,7 +45,7 @@ unsupported! {
 impl ChaosKind for StressChaos {
     fn fault(self, _: &PodSelection, _: &mut DocumentContext) -> Option<Fault> {
         let cpu = self.stressors.cpu;
-        Some(Fault::Machine(MachineFault::Stress(vec![CpuLoad {
+        Some(Fault::Host(HostFault::Stress(vec![CpuLoad {
             workers: cpu.workers.0,
             load: f64::from(cpu.load.map_or(100, |load| load.0)) / 100.0,
         }])))
@@ -74,7 +74,7 @@ impl ChaosKind for TimeChaos {
             let line = self.time_offset.line;
             context.error(line, "`timeOffset` must not be zero", "write for example -10m");
         }
-        Some(Fault::Machine(MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 0.0 })))
+        Some(Fault::Host(HostFault::Clock(ClockSkew { offset_ns, drift_ppm: 0.0 })))
     }
 }
 
@@ -96,7 +96,7 @@ impl ChaosKind for DnsChaos {
             }
         }
         let patterns = self.patterns.into_iter();
-        Some(Fault::Machine(MachineFault::Dns(vec![DnsRule {
+        Some(Fault::Host(HostFault::Dns(vec![DnsRule {
             patterns: patterns.map(|pattern| pattern.value).collect(),
             effect: self.action,
             hit: Default::default(),

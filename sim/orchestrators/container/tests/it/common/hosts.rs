@@ -1,4 +1,4 @@
-//! A fake `Machine` that records calls and lets tests control when processes exit. Where a test
+//! A fake `HostManager` that records calls and lets tests control when processes exit. Where a test
 //! passes a host name, `NAME*` matches all hosts with that prefix.
 
 // The Compose and Kubernetes tests include this module, and each uses only some of its helpers.
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use squall_container::Machine;
-use squall_container::machine::{
-    MachineExit, MachineSignal, NodeId, NodeSpec, ResolverOptions, SharedDirectory,
+use squall_container::HostManager;
+use squall_container::hosts::{
+    ContainerExit, HostConfig, HostId, HostSignal, ResolverOptions, SharedDirectory,
 };
 use squall_host::command::CommandOutput;
 use squall_host::{ProcessSpec, Program};
@@ -24,7 +24,7 @@ use tokio::time::Instant;
 #[derive(Default)]
 struct State {
     names: Vec<String>,
-    exits: Vec<watch::Sender<Option<MachineExit>>>,
+    exits: Vec<watch::Sender<Option<ContainerExit>>>,
     log: Vec<(Duration, String)>,
     notes: Vec<String>,
     zone: BTreeMap<String, Vec<IpAddr>>,
@@ -118,8 +118,8 @@ impl Fake {
 
     /// Powers a host on or off. Powering off kills its process, but the exit is reported only once
     /// power returns.
-    pub(crate) fn power(&self, node: NodeId, on: bool) {
-        let name = self.name(node);
+    pub(crate) fn power(&self, host: HostId, on: bool) {
+        let name = self.name(host);
         if on {
             let dark = self.state.lock().unwrap().powered_off.remove(&name);
             dark.unwrap().send_replace(false);
@@ -127,7 +127,7 @@ impl Fake {
         }
         let dark = watch::channel(true).0;
         self.state.lock().unwrap().powered_off.insert(name, dark);
-        self.end_after(node, Duration::ZERO, MachineExit::Killed);
+        self.end_after(host, Duration::ZERO, ContainerExit::Killed);
     }
 
     /// Returns the current backends of a virtual address.
@@ -150,16 +150,16 @@ impl Fake {
 
     pub(crate) fn is_plugged(&self, name: &str) -> bool {
         let state = self.state.lock().unwrap();
-        let node = state.names.iter().position(|n| n == name).unwrap();
-        state.plugged[&u32::try_from(node).unwrap()]
+        let host = state.names.iter().position(|n| n == name).unwrap();
+        state.plugged[&u32::try_from(host).unwrap()]
     }
 
-    fn name(&self, node: NodeId) -> String {
-        self.state.lock().unwrap().names[node.0 as usize].clone()
+    fn name(&self, host: HostId) -> String {
+        self.state.lock().unwrap().names[host.0 as usize].clone()
     }
 
-    fn end_after(&self, node: NodeId, after: Duration, exit: MachineExit) {
-        let sender = self.state.lock().unwrap().exits[node.0 as usize].clone();
+    fn end_after(&self, host: HostId, after: Duration, exit: ContainerExit) {
+        let sender = self.state.lock().unwrap().exits[host.0 as usize].clone();
         if after.is_zero() {
             sender.send_replace(Some(exit));
             return;
@@ -174,8 +174,8 @@ impl Fake {
     }
 }
 
-impl Machine for Fake {
-    fn add_node(&self, spec: NodeSpec) -> NodeId {
+impl HostManager for Fake {
+    fn add_host(&self, spec: HostConfig) -> HostId {
         if spec.address != Ipv4Addr::UNSPECIFIED && spec.resolver.ndots > 0 {
             let volumes = match &spec.volumes {
                 Some(of) => format!(" with {:?} of {}", of.directories, self.name(of.from)),
@@ -184,56 +184,56 @@ impl Machine for Fake {
             self.log(format!("add {} {}{volumes}", spec.name, spec.address));
         }
         let mut state = self.state.lock().unwrap();
-        let node = NodeId(u32::try_from(state.names.len()).unwrap());
+        let host = HostId(u32::try_from(state.names.len()).unwrap());
         state.names.push(spec.name);
         state.exits.push(watch::channel(None).0);
-        node
+        host
     }
 
-    fn set_address(&self, node: NodeId, address: Ipv4Addr) {
-        self.log(format!("{} has {address}", self.name(node)));
+    fn set_address(&self, host: HostId, address: Ipv4Addr) {
+        self.log(format!("{} has {address}", self.name(host)));
     }
 
-    fn last_output(&self, node: NodeId) -> String {
-        let name = self.name(node);
+    fn last_output(&self, host: HostId) -> String {
+        let name = self.name(host);
         let words = &self.state.lock().unwrap().last_words;
         words.get(&name).cloned().unwrap_or_default()
     }
 
-    fn start(&self, node: NodeId, _: &Program, _: &ProcessSpec) {
-        let name = self.name(node);
+    fn start(&self, host: HostId, _: &Program, _: &ProcessSpec) {
+        let name = self.name(host);
         let plugged = {
             let State { plugged, owners, .. } = &*self.state.lock().unwrap();
-            plugged[&node.0] || owners.get(&node.0).is_some_and(|owner| plugged[owner])
+            plugged[&host.0] || owners.get(&host.0).is_some_and(|owner| plugged[owner])
         };
         assert!(plugged, "{name} starts without a network");
         self.log(format!("start {name}"));
         let ends = {
             let mut state = self.state.lock().unwrap();
-            state.exits[node.0 as usize] = watch::channel(None).0;
+            state.exits[host.0 as usize] = watch::channel(None).0;
             lookup_by_host(&state.scheduled_exits, &name)
         };
         if let Some((after, status)) = ends {
-            self.end_after(node, after, MachineExit::Status(status));
+            self.end_after(host, after, ContainerExit::Status(status));
         }
     }
 
-    fn signal(&self, node: NodeId, signal: MachineSignal) {
-        let name = self.name(node);
+    fn signal(&self, host: HostId, signal: HostSignal) {
+        let name = self.name(host);
         self.log(format!("{signal:?} {name}"));
         let obeys = lookup_by_host(&self.state.lock().unwrap().sigterm_exits, &name);
         match (signal, obeys) {
-            (MachineSignal::Kill, _) => self.end_after(node, Duration::ZERO, MachineExit::Killed),
-            (MachineSignal::Terminate, Some((after, status))) => {
-                self.end_after(node, after, MachineExit::Status(status));
+            (HostSignal::Kill, _) => self.end_after(host, Duration::ZERO, ContainerExit::Killed),
+            (HostSignal::Terminate, Some((after, status))) => {
+                self.end_after(host, after, ContainerExit::Status(status));
             }
             _ => {}
         }
     }
 
-    fn exit(&self, node: NodeId) -> BoxFuture<'static, MachineExit> {
-        let mut receiver = self.state.lock().unwrap().exits[node.0 as usize].subscribe();
-        let (state, name) = (self.state.clone(), self.name(node));
+    fn exit(&self, host: HostId) -> BoxFuture<'static, ContainerExit> {
+        let mut receiver = self.state.lock().unwrap().exits[host.0 as usize].subscribe();
+        let (state, name) = (self.state.clone(), self.name(host));
         async move {
             let ended = receiver.wait_for(Option::is_some).await.map(|exit| *exit);
             let dark = state.lock().unwrap().powered_off.get(&name).cloned();
@@ -248,8 +248,8 @@ impl Machine for Fake {
         .boxed()
     }
 
-    fn exec(&self, node: NodeId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
-        let name = self.name(node);
+    fn exec(&self, host: HostId, command: Vec<String>) -> BoxFuture<'static, CommandOutput> {
+        let name = self.name(host);
         self.log(format!("exec {name} {}", command.join(" ")));
         let state = self.state.clone();
         async move {
@@ -262,18 +262,18 @@ impl Machine for Fake {
         .boxed()
     }
 
-    fn plug(&self, node: NodeId, plugged: bool) {
-        let name = self.name(node);
-        let before = self.state.lock().unwrap().plugged.insert(node.0, plugged);
+    fn plug(&self, host: HostId, plugged: bool) {
+        let name = self.name(host);
+        let before = self.state.lock().unwrap().plugged.insert(host.0, plugged);
         if before.is_some() {
             self.log(format!("{} {name}", if plugged { "plug" } else { "unplug" }));
         }
     }
 
-    fn join_node(&self, node: NodeId, name: &str, cpu_limit: Option<f64>) -> NodeId {
-        let host = self.name(node);
-        self.log(format!("{name} joins {host}"));
-        let joined = self.add_node(NodeSpec {
+    fn join_host(&self, host: HostId, name: &str, cpu_limit: Option<f64>) -> HostId {
+        let owner = self.name(host);
+        self.log(format!("{name} joins {owner}"));
+        let joined = self.add_host(HostConfig {
             name: name.to_owned(),
             address: Ipv4Addr::UNSPECIFIED,
             cpu_limit,
@@ -282,25 +282,25 @@ impl Machine for Fake {
             place: Default::default(),
         });
         let mut state = self.state.lock().unwrap();
-        state.owners.insert(joined.0, node.0);
-        let plugged = state.plugged.get(&node.0).copied();
+        state.owners.insert(joined.0, host.0);
+        let plugged = state.plugged.get(&host.0).copied();
         state.plugged.extend(plugged.map(|plugged| (joined.0, plugged)));
         joined
     }
 
-    fn reset_disk(&self, node: NodeId, keep: &[String]) {
-        let name = self.name(node);
+    fn reset_disk(&self, host: HostId, keep: &[String]) {
+        let name = self.name(host);
         self.log(format!("reset disk {name} but {keep:?}"));
     }
 
-    fn mount(&self, node: NodeId, directory: &str, shared: &SharedDirectory) {
-        let name = self.name(node);
+    fn mount(&self, host: HostId, directory: &str, shared: &SharedDirectory) {
+        let name = self.name(host);
         let SharedDirectory { volume, inside } = shared;
         self.log(format!("mount {volume}:{inside} at {directory} of {name}"));
     }
 
-    fn bind(&self, node: NodeId, directory: &str, of: NodeId, inside: &str) {
-        let (name, of) = (self.name(node), self.name(of));
+    fn bind(&self, host: HostId, directory: &str, of: HostId, inside: &str) {
+        let (name, of) = (self.name(host), self.name(of));
         self.log(format!("bind {directory} of {name} to {inside} of {of}"));
     }
 
@@ -346,8 +346,8 @@ impl Machine for Fake {
         }
     }
 
-    fn note(&self, node: NodeId, event: Event) {
-        self.record_message(&self.name(node), event.to_string());
+    fn note(&self, host: HostId, event: Event) {
+        self.record_message(&self.name(host), event.to_string());
     }
 
     fn record_message(&self, name: &str, message: String) {

@@ -1,6 +1,7 @@
-//! Faults that stay active on a host, and how concurrent ones combine.
+//! Host identifiers, the faults that stay active on a host, and how concurrent ones combine.
 
 use std::fmt;
+use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
@@ -8,10 +9,28 @@ use crate::clock::ClockSkew;
 use crate::cpu::CpuLoad;
 use crate::{Kind, RuleHit, disk, dns, http};
 
+/// Identifies a host within one run: a container or a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct HostId(pub u32);
+
+impl<T> Index<HostId> for Vec<T> {
+    type Output = T;
+
+    fn index(&self, id: HostId) -> &T {
+        &self[id.0 as usize]
+    }
+}
+
+impl<T> IndexMut<HostId> for Vec<T> {
+    fn index_mut(&mut self, id: HostId) -> &mut T {
+        &mut self[id.0 as usize]
+    }
+}
+
 /// A fault on a host.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum MachineFault {
+pub enum HostFault {
     Stress(Vec<CpuLoad>),
     Disk(Vec<disk::DiskRule>),
     Clock(ClockSkew),
@@ -20,7 +39,7 @@ pub enum MachineFault {
     Dns(Vec<dns::DnsRule>),
 }
 
-impl MachineFault {
+impl HostFault {
     pub fn kind(&self) -> Kind {
         match self {
             Self::Stress(_) => Kind::Stress,
@@ -72,29 +91,26 @@ impl MachineFault {
 }
 
 /// Combines all of a host's faults that have the same kind as `like`.
-pub fn combine<'a>(
-    like: &MachineFault,
-    faults: impl Iterator<Item = &'a MachineFault>,
-) -> MachineFault {
+pub fn combine<'a>(like: &HostFault, faults: impl Iterator<Item = &'a HostFault>) -> HostFault {
     let mut all = like.healed();
     for fault in faults {
         match (&mut all, fault) {
-            (MachineFault::Stress(all), MachineFault::Stress(more)) => all.extend(more),
-            (MachineFault::Disk(all), MachineFault::Disk(more)) => all.extend_from_slice(more),
-            (MachineFault::Http(all), MachineFault::Http(more)) => all.extend_from_slice(more),
-            (MachineFault::Dns(all), MachineFault::Dns(more)) => all.extend_from_slice(more),
-            (MachineFault::Clock(all), MachineFault::Clock(more)) => {
+            (HostFault::Stress(all), HostFault::Stress(more)) => all.extend(more),
+            (HostFault::Disk(all), HostFault::Disk(more)) => all.extend_from_slice(more),
+            (HostFault::Http(all), HostFault::Http(more)) => all.extend_from_slice(more),
+            (HostFault::Dns(all), HostFault::Dns(more)) => all.extend_from_slice(more),
+            (HostFault::Clock(all), HostFault::Clock(more)) => {
                 all.offset_ns = all.offset_ns.saturating_add(more.offset_ns);
                 all.drift_ppm += more.drift_ppm;
             }
             // A fault of another kind. The variants are listed so that a new one causes a compile
             // error.
             (
-                MachineFault::Stress(_)
-                | MachineFault::Disk(_)
-                | MachineFault::Clock(_)
-                | MachineFault::Http(_)
-                | MachineFault::Dns(_),
+                HostFault::Stress(_)
+                | HostFault::Disk(_)
+                | HostFault::Clock(_)
+                | HostFault::Http(_)
+                | HostFault::Dns(_),
                 _,
             ) => {}
         }
@@ -102,7 +118,7 @@ pub fn combine<'a>(
     all
 }
 
-impl fmt::Display for MachineFault {
+impl fmt::Display for HostFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.kind().name())?;
         match self {
@@ -122,18 +138,16 @@ mod tests {
 
     #[test]
     fn overlapping_clock_skews_are_summed_and_cpu_loads_are_combined() {
-        let skew = |offset_ns| MachineFault::Clock(ClockSkew { offset_ns, drift_ppm: 1.0 });
-        let one = |workers| MachineFault::Stress(vec![CpuLoad { workers, load: 1.0 }]);
+        let skew = |offset_ns| HostFault::Clock(ClockSkew { offset_ns, drift_ppm: 1.0 });
+        let one = |workers| HostFault::Stress(vec![CpuLoad { workers, load: 1.0 }]);
         let all = [skew(5), one(1), skew(-7), one(2)];
         assert_eq!(
             combine(&skew(0), all.iter()),
-            MachineFault::Clock(ClockSkew { offset_ns: -2, drift_ppm: 2.0 })
+            HostFault::Clock(ClockSkew { offset_ns: -2, drift_ppm: 2.0 })
         );
-        let MachineFault::Stress(stress) = combine(&one(3), all.iter()) else {
-            panic!("no stress")
-        };
+        let HostFault::Stress(stress) = combine(&one(3), all.iter()) else { panic!("no stress") };
         assert_eq!(stress.len(), 2);
-        let names = MachineFault::Dns(vec![]);
+        let names = HostFault::Dns(vec![]);
         assert_eq!(combine(&names, all.iter()), names);
     }
 }
