@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use squall_testbed::Selection;
+use squall_record::{Invocation, Replay, Selection};
 use squall_testbed::images::PullMode;
 
 use crate::compare::args::CompareArgs;
@@ -145,12 +145,14 @@ impl CliCommand {
     pub(crate) fn pull_mode(&self) -> PullMode {
         match self {
             _ if !self.may_build() => PullMode::Disabled,
-            Self::Run(run)
-                if run.expected.is_some() || run.expect_trace.is_some() || run.parent.is_some() =>
+            Self::Run(args)
+                if args.run.expected.is_some()
+                    || args.expect_trace.is_some()
+                    || args.parent.is_some() =>
             {
                 PullMode::MissingOnly
             }
-            Self::Why(why) if why.expected.is_some() => PullMode::MissingOnly,
+            Self::Why(why) if why.run.expected.is_some() => PullMode::MissingOnly,
             _ => PullMode::Enabled,
         }
     }
@@ -184,8 +186,7 @@ files. Virtual time is paused while you type and advances while a command blocks
 when the shell exits.";
 
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = SHELL)]
-pub(crate) struct RunArgs {
+pub(crate) struct SelectedRun {
     /// A scenario file, a Compose file, Kubernetes manifests (`-` for stdin), a Helm chart, or a
     /// directory that contains one
     #[arg(value_name = "FILE", value_parser = scenarios::resolve)]
@@ -195,6 +196,28 @@ pub(crate) struct RunArgs {
     /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
+    /// The result of the run, if it was read from a record
+    #[arg(skip)]
+    pub(crate) expected: Option<ExpectedRun>,
+}
+
+impl SelectedRun {
+    pub(crate) fn replay(&self, invocation: &Invocation, seed: Option<u64>) -> Replay {
+        invocation.replay(&self.file.path, &self.selection, seed)
+    }
+}
+
+/// Returns true for the options of [`Selection`].
+pub(crate) fn is_selection(arg: &clap::Arg) -> bool {
+    let options = <Selection as clap::Args>::augment_args(clap::Command::default());
+    options.get_arguments().any(|own| own.get_id() == arg.get_id())
+}
+
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = SHELL)]
+pub(crate) struct RunArgs {
+    #[command(flatten)]
+    pub(crate) run: SelectedRun,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
     /// The platform to run on
@@ -213,9 +236,6 @@ pub(crate) struct RunArgs {
     /// Exit with status 3 unless the run's trace hash starts with these digits
     #[arg(long, value_name = "HASH", value_parser = replay::parse_trace_hash)]
     pub(crate) expect_trace: Option<String>,
-    /// The recorded run, if this is `squall replay`
-    #[arg(skip)]
-    pub(crate) expected: Option<ExpectedRun>,
     /// Open a shell on the simulated host of this service, container or client
     #[arg(long, value_name = "HOST")]
     pub(crate) shell: Option<String>,
@@ -253,14 +273,8 @@ pub(crate) enum RunPlatform {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShrinkArgs {
-    /// The scenario file
-    #[arg(value_name = "FILE", value_parser = scenarios::file)]
-    pub(crate) file: PathBuf,
     #[command(flatten)]
-    pub(crate) selection: Selection,
-    /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
-    #[arg(long, value_name = "N")]
-    pub(crate) seed: Option<u64>,
+    pub(crate) run: SelectedRun,
     /// The output file [default: NAME-shrunk.yaml next to FILE]
     #[arg(long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,

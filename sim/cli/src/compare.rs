@@ -23,17 +23,16 @@ mod side_by_side;
 mod significance;
 mod startup;
 
-use squall_scenario::ProgramRegistry;
 use squall_view::output::OutputFormat;
 
+use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::files;
-use crate::open;
 use args::CompareArgs;
 use significance::VersionDifferences;
 
 /// Runs `squall compare`.
-pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
     if let Some(page) = &args.html {
         files::check(page, OutputFormat::HTML)?;
     }
@@ -46,11 +45,11 @@ pub(crate) fn compare(args: &CompareArgs, programs: &ProgramRegistry) -> Command
         ));
     }
     let is_same = if args.configs.is_empty() {
-        let comparison = platforms::run_both(args, programs)?;
+        let comparison = platforms::run_both(args, context)?;
         check_stdout(side_by_side::print(&comparison, args.format))?;
         comparison.is_match()
     } else {
-        let versions = configs::open(args, programs).map_err(open::reject(&args.file, programs))?;
+        let versions = configs::open(args, context).map_err(context.reject(&args.file))?;
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.testbed));
         let mut runs = runs::run_all(args, &plans)?.into_iter();

@@ -8,18 +8,18 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use squall_record::{RunRecord, Summary};
+use squall_record::{Replay, RunRecord, Summary};
 
 use crate::args::RunArgs;
 use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
-use crate::{files, origin};
+use crate::files;
 
 /// Runs the scenario twice and compares the traces: once in this process by calling `run_once` with
 /// a trace path, and once in a second process. Before it writes files, which that process could see,
 /// `run_once` must call its second argument to wait for it.
 pub(crate) fn run(
     args: &RunArgs,
-    seed: u64,
+    replay: &Replay,
     run_once: impl FnOnce(PathBuf, &mut dyn FnMut()) -> Result<RunRecord, CommandExit>,
 ) -> CommandResult {
     // Unnamed files are removed even if this process is killed.
@@ -28,7 +28,7 @@ pub(crate) fn run(
     let path = |file: &File| PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
     let (first_trace, second_trace) = (path(&first_file), path(&second_file));
     // Run both concurrently.
-    let child = start(args, seed, &second_file).map_err(simulator_error)?;
+    let child = start(args, replay, &second_file).map_err(simulator_error)?;
     let output = LazyCell::new(|| child.wait_with_output().map_err(|error| error.to_string()));
     let first = run_once(first_trace.clone(), &mut || _ = LazyCell::force(&output));
     let output = LazyCell::force(&output).clone();
@@ -64,11 +64,11 @@ pub(crate) fn run(
     Ok(first.verdict.into())
 }
 
-fn start(args: &RunArgs, seed: u64, trace: &File) -> io::Result<Child> {
+fn start(args: &RunArgs, replay: &Replay, trace: &File) -> io::Result<Child> {
     Command::new(std::env::current_exe()?)
         .arg("run")
-        .arg(&args.file.path)
-        .args(origin::options(&args.selection, Some(seed)))
+        .arg(&args.run.file.path)
+        .args(replay.invocation.options(&replay.selection, replay.seed))
         .args(["--parent", &std::process::id().to_string()])
         // The child gets the trace file as its stdin, which it does not otherwise use.
         .args(["--format", "json", "--trace", "/proc/self/fd/0"])

@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use anstyle::{AnsiColor, Style};
 use squall_host::Diagnostics;
 use squall_record::Verdict;
+use squall_record::sweep::SweepVerdict;
 use squall_record::untrusted::printable;
 use squall_scenario::Secrets;
 
@@ -33,6 +34,17 @@ impl From<Verdict> for CommandExit {
             Verdict::Passed => Self::Passed,
             Verdict::Failed => Self::Failed,
             Verdict::Inconclusive => Self::Inconclusive,
+        }
+    }
+}
+
+impl From<SweepVerdict> for CommandExit {
+    fn from(verdict: SweepVerdict) -> Self {
+        match verdict {
+            SweepVerdict::Passed | SweepVerdict::NoEffect => Self::Passed,
+            SweepVerdict::Failed => Self::Failed,
+            SweepVerdict::Inconclusive => Self::Inconclusive,
+            _ => Self::SimulatorError,
         }
     }
 }

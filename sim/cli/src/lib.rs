@@ -14,9 +14,9 @@
 //! | `clean` | `squall clean` |
 //! | `compare` | `squall compare` |
 //! | `parallel` | parallel runs in child processes |
-//! | `origin` | replay commands, and the details that reports add to a record |
+//! | `origin` | the details that reports add to a record |
 //! | `init` | `squall init` |
-//! | `open` | opens a testbed, and prints the errors |
+//! | `context` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
 //! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
@@ -45,6 +45,7 @@
 mod args;
 mod clean;
 mod compare;
+mod context;
 mod determinism;
 #[cfg(feature = "docker")]
 mod docker;
@@ -60,7 +61,6 @@ mod input;
 mod interrupt;
 mod kubernetes;
 mod manual;
-mod open;
 mod options;
 mod origin;
 mod outages;
@@ -93,6 +93,7 @@ use squall_view::ProjectView;
 use squall_view::output::{mark_as_complete_output, mark_as_output};
 
 use crate::args::{CliCommand, RunArgs};
+use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, check_stdout};
 use crate::usage::parse;
 
@@ -159,11 +160,16 @@ impl Cli {
                 *path = stdin::path("-").map_err(exit::bad_input)?;
             }
         }
-        self.programs.permissions = args.permissions.into();
+        let invocation = args.permissions.invocation();
+        self.programs.permissions =
+            args.permissions.into_permissions().map_err(exit::reject_input)?;
         self.programs.permissions.forbids_builds |= !args.command.may_build();
         let (permissions, pulls) = (self.programs.permissions.clone(), args.command.pull_mode());
-        self.programs.images =
-            Some(ImageLookup::new(images::lookup(permissions, pulls, terminal::frontend())));
+        self.programs.images = Some(ImageLookup::new(images::lookup(
+            permissions,
+            pulls,
+            terminal::frontend(&invocation),
+        )));
         let is_simulation = args.command.has_containers();
         if is_simulation {
             squall_platform_simulated::become_root();
@@ -174,29 +180,29 @@ impl Cli {
             interrupt::exit_with_parent(pid).map_err(exit::setup_error)?;
         }
         self.programs.view = Some(ProjectView::default());
-        let programs = &self.programs;
+        let context = &Context { programs: self.programs, invocation };
         let result = match args.command {
-            CliCommand::Run(args) => run::run(&args, programs),
+            CliCommand::Run(args) => run::run(&args, context),
             CliCommand::Replay(_) => unreachable!("a replay is converted to a run above"),
-            CliCommand::Sweep(args) if args.merge => sweep::merge(&args),
-            CliCommand::Sweep(args) => sweep::sweep(&args, programs),
-            CliCommand::Compare(args) => compare::compare(&args, programs),
-            CliCommand::Init(args) => init::init(&args, programs),
-            CliCommand::Shrink(args) => shrink::shrink(&args, programs),
-            CliCommand::Why(args) => why::why(&args, programs),
+            CliCommand::Sweep(args) if args.merge => sweep::merge(&args, &context.invocation),
+            CliCommand::Sweep(args) => sweep::sweep(&args, context),
+            CliCommand::Compare(args) => compare::compare(&args, context),
+            CliCommand::Init(args) => init::init(&args, context),
+            CliCommand::Shrink(args) => shrink::shrink(&args, context),
+            CliCommand::Why(args) => why::why(&args, context),
             CliCommand::Report(args) => report::report(&args),
             CliCommand::Clean { images: true, .. } => clean::images(),
             CliCommand::Clean { images: false, context } => clean::clean(context.as_deref()),
             CliCommand::List { directory } => scenarios::list(&directory),
             CliCommand::Outages { .. } => outages::list(),
             CliCommand::Validate { supported: Some(program), .. } => validate::supported(&program),
-            CliCommand::Validate { files, .. } => validate::validate(&files, programs),
+            CliCommand::Validate { files, .. } => validate::validate(&files, context),
             CliCommand::Completions { shell } => manual::completions(shell),
             CliCommand::Man { directory } => manual::pages(&directory),
             CliCommand::Schema => {
                 let mut settings = squall_service::settings();
                 settings.insert("run", squall_platform_simulated::settings_of_real_programs());
-                let schema = file::schema(&settings, &programs.invariants);
+                let schema = file::schema(&settings, &context.programs.invariants);
                 check_stdout(writeln!(std::io::stdout().lock(), "{schema:#}"))?;
                 Ok(CommandExit::Passed)
             }

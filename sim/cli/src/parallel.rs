@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_explore::isolated::{ChildLimits, ChildOutcome, ChildPool, PoolEvent};
-use squall_sweep::{SweepOutcome, VerdictCounts};
+use squall_record::sweep::{SweepOutcome, VerdictCounts};
 
 use crate::exit::{CommandExit, print_stderr, simulator_error};
 use crate::interrupt::InterruptSignal;

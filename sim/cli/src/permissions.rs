@@ -1,11 +1,14 @@
 //! The options that permit a project to use more than its own files: `--allow-path`, `--allow-env`,
 //! `--allow-writes`, `--no-build` and `--pull`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use squall_container::PullPolicy;
+use squall_host::Diagnostic;
+use squall_record::{Invocation, option_words};
 use squall_scenario::ProjectPermissions;
+use squall_testbed::images;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Permissions")]
@@ -21,11 +24,11 @@ pub(crate) struct PermissionArgs {
     allow_writes: bool,
     /// Never build the project's Dockerfiles
     #[arg(long, global = true)]
-    pub(crate) no_build: bool,
-    /// When to pull images, except on a Kubernetes cluster. Default: as the manifests specify, or
-    /// `never` with `--no-build`
-    #[arg(long, global = true, env = "SQUALL_PULL", value_name = "WHEN", value_parser = pull_parser())]
-    pub(crate) pull: Option<PullPolicy>,
+    no_build: bool,
+    /// When to pull images, except on a Kubernetes cluster. Default: `SQUALL_PULL`, or as the
+    /// manifests specify, or `never` with `--no-build`
+    #[arg(long, global = true, value_name = "WHEN", value_parser = pull_parser())]
+    pull: Option<PullPolicy>,
 }
 
 fn pull_parser() -> impl TypedValueParser<Value = PullPolicy> {
@@ -34,37 +37,38 @@ fn pull_parser() -> impl TypedValueParser<Value = PullPolicy> {
     })
 }
 
-impl From<PermissionArgs> for ProjectPermissions {
-    fn from(args: PermissionArgs) -> Self {
-        Self {
-            paths: args.allow_path,
-            variables: args.allow_env,
-            forbids_builds: args.no_build,
-            allows_writes: args.allow_writes,
-            pull: args.pull,
+impl PermissionArgs {
+    /// Returns this process's name and these options, for the commands that repeat its runs.
+    pub(crate) fn invocation(&self) -> Invocation {
+        let path = std::env::args_os().next().map(PathBuf::from);
+        let name = path.as_deref().and_then(Path::file_name);
+        let paths = self.allow_path.iter().map(|path| ("--allow-path", path.display().to_string()));
+        let variables = self.allow_env.iter().map(|name| ("--allow-env", name.clone()));
+        let grants = paths.chain(variables).flat_map(|(name, value)| option_words(name, &value));
+        Invocation {
+            program: name.map_or("squall".into(), |name| name.to_string_lossy().into_owned()),
+            grants: grants.chain(self.allow_writes.then(|| "--allow-writes".to_owned())).collect(),
+            no_build: self.no_build,
+            allows_pulls: self.pull.map(|policy| policy != PullPolicy::Never),
         }
     }
-}
 
-/// Returns these options as this process received them, for commands that repeat one of its runs.
-pub(crate) fn options() -> Vec<String> {
-    let args = std::env::args_os().skip(1).map(|arg| arg.to_string_lossy().into_owned());
-    let mut args = args.take_while(|arg| arg != "--");
-    let mut options = Vec::new();
-    while let Some(arg) = args.next() {
-        let name = arg.split('=').next().unwrap_or_default();
-        if name == "--allow-writes" {
-            options.push(arg);
-        } else if ["--allow-path", "--allow-env", "--no-build"].contains(&name) {
-            let has_separate_value = name == arg && name != "--no-build";
-            options.push(arg);
-            options.extend(has_separate_value.then(|| args.next()).flatten());
-        } else if name == "--pull" {
-            let value = arg.strip_prefix("--pull=").map(str::to_owned).or_else(|| args.next());
-            // A repeated run needs the same images, although their tags may have moved.
-            let value = if value.as_deref() == Some("never") { "never" } else { "missing" };
-            options.push(format!("--pull={value}"));
+    /// Adds the restrictions of a recorded command line.
+    pub(crate) fn restrict(&mut self, recorded: &Invocation) {
+        self.no_build |= recorded.no_build;
+        if recorded.allows_pulls == Some(false) {
+            self.pull.get_or_insert(PullPolicy::Never);
         }
     }
-    options
+
+    /// Fails if `SQUALL_PULL` applies and is invalid.
+    pub(crate) fn into_permissions(self) -> Result<ProjectPermissions, Diagnostic> {
+        Ok(ProjectPermissions {
+            paths: self.allow_path,
+            variables: self.allow_env,
+            forbids_builds: self.no_build,
+            allows_writes: self.allow_writes,
+            pull: if self.pull.is_some() { self.pull } else { images::pull_policy_from_env()? },
+        })
+    }
 }

@@ -3,12 +3,10 @@
 use std::path::{Component, Path, PathBuf};
 
 use squall_container::{ProjectBoundary, RUN};
+use squall_record::{Invocation, Selection, option_words};
 use squall_scenario::Scenario;
 use squall_scenario::file::{DocumentSource, StepAction};
-use squall_testbed::Selection;
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
-
-use crate::origin;
 
 /// Rewrites the paths in a scenario from the file `from`, so that they resolve from the file `to`.
 pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
@@ -43,14 +41,12 @@ pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
 }
 
 /// Returns the command that runs the file `to`, whose scenario is from the file `from`.
-pub(crate) fn run_command(from: &Path, to: &Path) -> String {
-    let command = origin::command("run", to, &Selection::default(), None);
-    match required_permission(from, to) {
-        Some(root) => {
-            format!("{command} --allow-path {}", origin::quote(root.display().to_string()))
-        }
-        None => command,
+pub(crate) fn run_command(invocation: &Invocation, from: &Path, to: &Path) -> String {
+    let mut replay = invocation.replay(to, &Selection::default(), None);
+    if let Some(root) = required_permission(from, to) {
+        replay.invocation.grants.extend(option_words("--allow-path", &root.display().to_string()));
     }
+    replay.command("run")
 }
 
 /// Rewrites a path in the file `from` so that it resolves from the file `to`. The result is

@@ -8,16 +8,14 @@ mod recorded;
 
 use std::path::{Path, PathBuf};
 
-use squall_container::PullPolicy;
-use squall_record::Summary;
+use squall_record::Selection;
+use squall_record::{Replay, Summary};
 use squall_report::untrusted::one_line;
 use squall_scenario::ScenarioPlan;
-use squall_testbed::Selection;
 use squall_testbed::fingerprint::{self, Fingerprint};
 
-use crate::args::{RunArgs, RunPlatform};
+use crate::args::{RunArgs, RunPlatform, SelectedRun, is_selection};
 use crate::exit::{CommandExit, bad_input, print_stderr};
-use crate::origin;
 use crate::permissions::PermissionArgs;
 use crate::scenarios::ResolvedFile;
 
@@ -48,8 +46,9 @@ Exit status:
     mut_arg("seed", |arg| arg.help("The seed of the run in a sweep's results")),
     mut_arg("variant", |arg| arg.help("The variant of the run in a sweep's results")),
     mut_args(|arg| {
-        let hidden = ["implementations", "explore", "test", "files", "profiles", "on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
-        let is_hidden = hidden.contains(&arg.get_id().as_str());
+        let hidden = ["on", "context", "check_determinism", "shell", "at", "expect_trace", "parent"];
+        let id = arg.get_id().as_str();
+        let is_hidden = hidden.contains(&id) || (is_selection(&arg) && id != "variant");
         arg.hide(is_hidden)
     }),
 )]
@@ -65,7 +64,6 @@ pub(crate) struct ReplayArgs {
 /// What a record says about the run that is replayed.
 #[derive(Clone, Debug)]
 pub(crate) struct ExpectedRun {
-    pub(crate) seed: u64,
     trace_hash: String,
     /// The verdict, as [`Verdict::as_str`](squall_record::Verdict::as_str) returns it.
     verdict: &'static str,
@@ -77,42 +75,39 @@ pub(crate) struct ExpectedRun {
 /// Reads the record and returns the arguments of the equivalent `squall run`. Prints any error.
 /// Adds a recorded `--no-build` or `--pull never` to `permissions`.
 pub(crate) fn run_args(
-    args: ReplayArgs,
+    ReplayArgs { run: args, scenario }: ReplayArgs,
     permissions: &mut PermissionArgs,
 ) -> Result<RunArgs, CommandExit> {
-    let ReplayArgs { run, scenario } = args;
-    if run.on != RunPlatform::Simulation
-        || run.shell.is_some()
-        || run.check_determinism
-        || run.expect_trace.is_some()
+    if args.on != RunPlatform::Simulation
+        || args.shell.is_some()
+        || args.check_determinism
+        || args.expect_trace.is_some()
     {
         return Err(bad_input(RECORDED_OPTIONS));
     }
-    let (path, selection, expected) =
-        open(&run.file.path, &run.selection, run.seed, scenario, permissions)?;
-    let seed = Some(expected.seed);
-    let command = one_line(&origin::command("run", &path, &selection, seed), TEXT_CHARS_MAX);
-    let file = ResolvedFile { path, note: Some(format!("replaying: {command}")) };
-    Ok(RunArgs { file, selection, seed, expected: Some(expected), ..run })
+    let mut recorded = open(&args.run, scenario, permissions)?;
+    let command = recorded.replay(&permissions.invocation(), recorded.seed).command("run");
+    recorded.file.note = Some(format!("replaying: {}", one_line(&command, TEXT_CHARS_MAX)));
+    Ok(RunArgs { run: recorded, ..args })
 }
 
-/// Returns the scenario file, the options and the result of a recorded run. Prints any error.
-/// Adds a recorded `--no-build` to `permissions`.
+/// Reads the run in the record that `given` names, and adds its restrictions to `permissions`.
+/// Prints any error.
 pub(crate) fn open(
-    record: &Path,
-    given: &Selection,
-    seed: Option<u64>,
+    given: &SelectedRun,
     scenario: Option<PathBuf>,
     permissions: &mut PermissionArgs,
-) -> Result<(PathBuf, Selection, ExpectedRun), CommandExit> {
+) -> Result<SelectedRun, CommandExit> {
+    let (record, wanted) = (&given.file.path, &given.selection);
     // Only the variant and the seed select a run in a sweep's results.
-    if *given != Selection::from_variant(given.variant.as_deref()) {
+    if *wanted != Selection::from_variant(wanted.variant.as_deref()) {
         return Err(bad_input(RECORDED_OPTIONS));
     }
     let reject = |message: String| bad_input(format_args!("{}: {message}", record.display()));
-    let recorded = recorded::read(record, given, seed, scenario.as_deref()).map_err(reject)?;
-    let path = scenario.map_or_else(|| locate(&recorded.file, record), Ok).map_err(reject)?;
-    let files = recorded.selection.files.iter().map(|file| match locate(file, record) {
+    let (replay, expected) =
+        recorded::read(record, wanted, given.seed, scenario.as_deref()).map_err(reject)?;
+    let path = scenario.map_or_else(|| locate(&replay.file, record), Ok).map_err(reject)?;
+    let files = replay.selection.files.iter().map(|file| match locate(file, record) {
         Ok(path) => Ok(path.display().to_string()),
         Err(_) => Err(reject(format!(
             "the file `{}` is not below the current directory or the record's",
@@ -120,9 +115,13 @@ pub(crate) fn open(
         ))),
     });
     let files = files.collect::<Result<_, _>>()?;
-    permissions.no_build |= recorded.forbids_builds;
-    permissions.pull = permissions.pull.or(recorded.forbids_pulls.then_some(PullPolicy::Never));
-    Ok((path, Selection { files, ..recorded.selection }, recorded.expected))
+    permissions.restrict(&replay.invocation);
+    Ok(SelectedRun {
+        file: ResolvedFile { path, note: None },
+        selection: Selection { files, ..replay.selection },
+        seed: replay.seed,
+        expected: Some(expected),
+    })
 }
 
 /// Validates the value of `--expect-trace`.
@@ -137,11 +136,11 @@ pub(crate) fn parse_trace_hash(text: &str) -> Result<String, String> {
 /// recorded one; this precedes the run, which may not finish.
 pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerprint {
     let is_saved = args.record.is_some() || args.format == crate::options::Format::Json;
-    if args.on != RunPlatform::Simulation || (!is_saved && args.expected.is_none()) {
+    if args.on != RunPlatform::Simulation || (!is_saved && args.run.expected.is_none()) {
         return Fingerprint::new();
     }
     let current = fingerprint::compute(plan, crate::VERSION);
-    for difference in args.expected.iter().flat_map(|expected| expected.differences(&current)) {
+    for difference in args.run.expected.iter().flat_map(|expected| expected.differences(&current)) {
         print_stderr(format_args!("warning: {difference}"));
     }
     current
@@ -150,11 +149,12 @@ pub(crate) fn check_fingerprint(args: &RunArgs, plan: &ScenarioPlan) -> Fingerpr
 /// Compares a run with the expected one, if there is one. Prints the result.
 pub(crate) fn check_run(
     args: &RunArgs,
+    replay: &Replay,
     summary: &Summary,
     current: &Fingerprint,
 ) -> Result<(), CommandExit> {
     let (trace, verdict) = (&summary.trace_hash, summary.verdict.as_str());
-    let Some(expected) = &args.expected else {
+    let Some(expected) = &args.run.expected else {
         let Some(prefix) = &args.expect_trace else { return Ok(()) };
         if trace.starts_with(prefix) {
             args.output.print_note(format_args!("reproduced: trace {trace}"));
@@ -184,7 +184,7 @@ pub(crate) fn check_run(
         for (name, _) in current.iter().filter(|(_, value)| *value == fingerprint::NOT_HASHED) {
             print_stderr(format_args!("  may have changed: {}", one_line(name, TEXT_CHARS_MAX)));
         }
-        let command = origin::command("run", &args.file.path, &args.selection, args.seed);
+        let command = replay.command("run");
         print_stderr(format_args!(
             "  the fingerprint is unchanged, but a change to a secret or a short file can go \
              undetected, because its hash has 8 bits\n  help: look for nondeterminism with `{} --check-determinism`",

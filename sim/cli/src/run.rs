@@ -9,33 +9,34 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use squall_record::{PlatformKind, RunRecord, Verdict};
+use squall_record::Selection;
+use squall_record::{PlatformKind, Replay, RunRecord, Verdict, option_words};
 use squall_report::text::{self, TextReport, Verbosity};
 use squall_report::untrusted::printable;
-use squall_report::{json, page};
+use squall_report::{json, page, request_trace};
 use squall_runner::{ProgressListener, RunError, RunOptions};
-use squall_scenario::ProgramRegistry;
 use squall_testbed::fingerprint::Fingerprint;
-use squall_testbed::{OpenError, PlannedRun, Selection};
+use squall_testbed::{OpenError, PlannedRun};
 use squall_view::output::OutputFormat;
 
 use crate::args::{RunArgs, RunPlatform};
+use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_error, print_stderr, reject_input,
     setup_error,
 };
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{determinism, docker, files, kubernetes, open, origin, replay, shell, why};
+use crate::{determinism, docker, files, kubernetes, origin, replay, shell};
 use live::{Header, LiveReport};
 use log_filter::LogFilter;
 use partial_log::PartialLog;
 use status::StatusLine;
 
 /// Runs `squall run`.
-pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
-    let (file, output) = (&args.file.path, args.output);
-    if let Some(note) = &args.file.note {
+pub(crate) fn run(args: &RunArgs, context: &Context) -> CommandResult {
+    let (file, output) = (&args.run.file.path, args.output);
+    if let Some(note) = &args.run.file.note {
         output.print_note(note);
     }
     args.reports.check(args.record.as_deref())?;
@@ -44,22 +45,20 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     }
     shell::check(args)?;
     let testbed = match args.on {
-        RunPlatform::Simulation => open::simulated(file, &args.selection, programs),
+        RunPlatform::Simulation => context.simulated(file, &args.run.selection),
         _ if args.check_determinism || args.trace.is_some() || args.expect_trace.is_some() => {
             let why = "`--check-determinism`, `--expect-trace` and `--trace` require the simulation, because real runs are not deterministic";
             return Err(bad_input(why));
         }
-        RunPlatform::Docker | RunPlatform::Kubernetes => {
-            open::real(file, &args.selection, programs)
-        }
+        RunPlatform::Docker | RunPlatform::Kubernetes => context.real(file, &args.run.selection),
     };
     let testbed = match testbed {
         Err(OpenError::NoWorkingRequest(record)) => {
-            return print_discovery_run(args, programs, *record);
+            return print_discovery_run(args, context, *record);
         }
-        testbed => testbed.map_err(open::reject(file, programs))?,
+        testbed => testbed.map_err(context.reject(file))?,
     };
-    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let run = testbed.plan(args.run.seed).map_err(reject_input)?;
     let (plan, seed) = (&run.plan, run.seed);
     if let Some(host) = &args.shell {
         plan.check_host(host).map_err(reject_input)?;
@@ -73,7 +72,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
         output.print_note(format_args!("warning: {warning}"));
     }
     let is_generated = plan.scenario.is_generated();
-    if args.selection.explore {
+    if args.run.selection.explore {
         testbed.notes().iter().for_each(|note| output.print_note(format_args!("note: {note}")));
     } else if testbed.has_budget() {
         // Default phases have no line in the file.
@@ -90,18 +89,21 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
             "note: no service publishes a port for HTTP, so only the containers' exits are checked; \
              run your tests with `--test 'SERVICE: COMMAND'`",
         );
-    } else if is_generated && args.selection.test.is_none() {
-        let init = init_command(args);
+    } else if is_generated && args.run.selection.test.is_none() {
+        let init = init_command(args, context);
         output.print_note(format_args!(
             "note: this is a generated scenario; to edit it, run `{init}`"
         ));
     }
     let fingerprint = replay::check_fingerprint(args, plan);
-    let run = |trace, wait: &mut dyn FnMut()| run_once(args, &run, trace, &fingerprint, wait);
-    let check = |record: &RunRecord| replay::check_run(args, &record.summary, &fingerprint);
+    let replay = args.run.replay(&context.invocation, Some(seed));
+    let run =
+        |trace, wait: &mut dyn FnMut()| run_once(args, &run, &replay, trace, &fingerprint, wait);
+    let check =
+        |record: &RunRecord| replay::check_run(args, &replay, &record.summary, &fingerprint);
     if args.check_determinism {
         let mut checked = Ok(());
-        let exit = determinism::run(args, seed, |trace, wait| {
+        let exit = determinism::run(args, &replay, |trace, wait| {
             run(Some(trace), wait).inspect(|record| checked = check(record))
         })?;
         return checked.map(|()| exit);
@@ -110,7 +112,7 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
     check(&record)?;
     let summary = record.summary;
     // Point out an outdated `expected`, for example after the failure has been fixed.
-    let is_as_is = args.seed.is_none() && !args.selection.explore;
+    let is_as_is = args.run.seed.is_none() && !args.run.selection.explore;
     if is_as_is
         && plan.scenario.verdict != Verdict::Passed
         && let Some(contradiction) = plan.scenario.expected_mismatch(&summary)
@@ -122,32 +124,28 @@ pub(crate) fn run(args: &RunArgs, programs: &ProgramRegistry) -> CommandResult {
 }
 
 /// Returns the command that saves the default scenario of the selected system.
-fn init_command(args: &RunArgs) -> String {
-    let selection = Selection { explore: false, ..args.selection.clone() };
-    origin::command("init", &args.file.path, &selection, None)
+fn init_command(args: &RunArgs, context: &Context) -> String {
+    let selection = Selection { explore: false, ..args.run.selection.clone() };
+    context.invocation.replay(&args.run.file.path, &selection, None).command("init")
 }
 
 /// Reports a discovery run in which no request worked, in place of the scenario's run.
-fn print_discovery_run(
-    args: &RunArgs,
-    programs: &ProgramRegistry,
-    mut record: RunRecord,
-) -> CommandResult {
-    record.origin.replay = Some(origin::replay(&args.file.path, &args.selection, args.seed));
+fn print_discovery_run(args: &RunArgs, context: &Context, mut record: RunRecord) -> CommandResult {
+    record.origin.replay = Some(args.run.replay(&context.invocation, args.run.seed));
     record.origin.build = Some(origin::build_info());
     let printed = check_stdout(match args.format {
         Format::Json => json::write(&mut io::stdout().lock(), &record),
         Format::Text => args.output.report().record(&record),
     });
     if let Some(names) = &args.logs {
-        let planned = open::project(&args.file.path, &args.selection, programs);
+        let planned = context.project(&args.run.file.path, &args.run.selection);
         let filter = planned.and_then(|planned| LogFilter::new(names, planned.base()));
         filter.map_err(reject_input)?.print(&record.log);
     }
     args.output.print_note(format_args!(
         "help: no fault was injected; `--logs` prints all logs, and `{}` writes a \
          scenario in which you can set the requests",
-        init_command(args)
+        init_command(args, context)
     ));
     if let Some(file) = &args.record {
         files::write(file, |out| json::record(out, &record))?;
@@ -160,6 +158,7 @@ fn print_discovery_run(
 fn run_once(
     args: &RunArgs,
     run: &PlannedRun,
+    replay: &Replay,
     trace: Option<PathBuf>,
     fingerprint: &Fingerprint,
     before_writing: &mut dyn FnMut(),
@@ -167,11 +166,10 @@ fn run_once(
     let (plan, seed) = (&run.plan, run.seed);
     let records_exchanges = args.record.is_some() || args.reports.need_traces();
     let options = RunOptions { trace, records_exchanges, ..run.options() };
-    let mut replay = origin::replay(&args.file.path, &args.selection, Some(seed));
+    let mut replay = Replay { run_options: shell::replay_options(args), ..replay.clone() };
     if args.on != RunPlatform::Simulation {
-        replay.arguments += &format!(" --on {}", format!("{:?}", args.on).to_lowercase());
+        replay.run_options.extend(option_words("--on", &format!("{:?}", args.on).to_lowercase()));
     }
-    replay.arguments += &shell::replay_options(args);
     let (platform, containers) = match args.on {
         RunPlatform::Simulation => (
             PlatformKind::Simulation,
@@ -244,7 +242,7 @@ fn run_once(
     }
     record.origin.fingerprint.clone_from(fingerprint);
     record.origin.build = Some(origin::build_info());
-    let request = why::suggested_request(&record);
+    let request = request_trace::suggested_request(&record);
     let request = request.filter(|_| is_repeatable && verbosity != Some(Verbosity::Quiet));
     let suggest_why = |text: &mut TextReport<TextStdout>| match request {
         Some(request) => {

@@ -3,6 +3,7 @@
 use std::os::fd::{AsFd, BorrowedFd};
 
 use squall_platform_simulated::ShellSession;
+use squall_record::option_words;
 
 use crate::args::{RunArgs, RunPlatform};
 use crate::exit::{CommandExit, bad_input, setup_error};
@@ -40,9 +41,8 @@ pub(crate) fn session(args: &RunArgs) -> Result<Option<ShellSession>, CommandExi
 }
 
 /// Returns the options that reopen the same shell, for the replay command.
-pub(crate) fn replay_options(args: &RunArgs) -> String {
-    let host = args.shell.iter().map(|host| format!(" --shell {host}"));
-    let at = args.at.iter();
-    let at = at.map(|at| format!(" --at {}s", at.as_secs_f64()));
-    host.chain(at).collect()
+pub(crate) fn replay_options(args: &RunArgs) -> Vec<String> {
+    let host = args.shell.iter().map(|host| option_words("--shell", host));
+    let at = args.at.map(|at| option_words("--at", &format!("{}s", at.as_secs_f64())));
+    host.chain(at).flatten().collect()
 }

@@ -14,12 +14,13 @@ use std::time::{Duration, Instant};
 
 use squall_explore::SystemLayout;
 use squall_explore::shrink::{RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario};
-use squall_scenario::{ProgramRegistry, Scenario};
+use squall_scenario::Scenario;
 use squall_testbed::Testbed;
 
 use crate::args::ShrinkArgs;
-use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
-use crate::{open, parallel};
+use crate::context::Context;
+use crate::exit::{CommandExit, CommandResult, print_stderr};
+use crate::parallel;
 use output::ShrunkFile;
 use runs::{RunPool, RunResult, Stop};
 
@@ -35,12 +36,10 @@ const REPLAY_FACTOR: f64 = 1.25;
 const REPLAY_MARGIN: Duration = Duration::from_millis(200);
 
 /// Runs `squall shrink`.
-pub(crate) fn shrink(args: &ShrinkArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let deadline = Instant::now().checked_add(args.max_time);
-    let file = ShrunkFile::new(args, programs)?;
-    let testbed = open::simulated(&args.file, &args.selection, programs)
-        .map_err(open::reject(&args.file, programs))?;
-    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let file = ShrunkFile::new(args, context)?;
+    let (testbed, run) = context.plan(&args.run)?;
     let (plan, seed) = (&run.plan, run.seed);
     // Clear the expected failures, which would stop the search from removing the checks that they
     // name.

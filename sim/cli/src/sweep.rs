@@ -7,24 +7,16 @@
 //! | `cluster` | `--cluster` |
 //! | `progress` | progress output |
 //! | `page` | the HTML report |
-//! | `junit` | JUnit XML |
-//! | `print` | text and JSON output |
-//! | `properties` | the table of properties |
-//! | `replay` | the runs that were not reproduced |
 //! | `merge` | `squall sweep --merge`: combines the outputs of shards |
 //! | `table` | `--table` and `--update`: one row per scenario or variant |
 //!
-//! Out of scope: executing the runs (`squall_sweep`).
+//! Out of scope: executing the runs (`squall_sweep`), and formatting (`squall_report::sweep`).
 
 pub(crate) mod args;
 mod cluster;
-pub(crate) mod junit;
 mod merge;
 mod page;
-mod print;
 pub(crate) mod progress;
-mod properties;
-mod replay;
 mod table;
 
 use std::fs::File;
@@ -35,18 +27,22 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_record::Implementation;
+use squall_record::sweep::{
+    SampledReplays, SweepEnding, SweepOutcome, SweepSummary, SweepTally, VerdictCounts,
+};
+use squall_report::sweep::{SweepReport, write_outcome};
 use squall_scenario::file::{StartMode, SystemManifests};
-use squall_scenario::{ProgramRegistry, ScenarioPlan, file};
+use squall_scenario::{ScenarioPlan, file};
 use squall_sweep::cluster::{ClusterPool, ClusterSweep, ImageTable};
 use squall_sweep::{
-    LocalPool, ReplaySample, RunPool, SampledReplays, SweepEnding, SweepGrid, SweepOutcome,
-    SweepScenario, SweepSettings, SweepSummary, SweepTally, SweepUpdate, VerdictCounts,
+    LocalPool, ReplaySample, RunPool, SweepGrid, SweepScenario, SweepSettings, SweepUpdate, repeat,
 };
 use squall_testbed::fingerprint::{self, Fingerprint};
 use squall_testbed::{OpenError, Testbed};
 use squall_view::output::{OutputFormat, mark_as_output};
 
-use crate::args::{SHRINK_RUNS, SHRINK_TIME, ShrinkArgs};
+use crate::args::{SHRINK_RUNS, SHRINK_TIME, SelectedRun, ShrinkArgs};
+use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, ignore_broken_pipe, print_stderr, reject_input,
@@ -54,8 +50,9 @@ use crate::exit::{
 };
 use crate::interrupt::InterruptSignal;
 use crate::options::Format;
+use crate::scenarios::ResolvedFile;
 use crate::text_stdout::TextStdout;
-use crate::{files, open, origin, parallel, scenarios, shrink};
+use crate::{files, origin, parallel, scenarios, shrink};
 use args::SweepArgs;
 use progress::SweepProgress;
 
@@ -65,9 +62,9 @@ pub(crate) use merge::merge;
 const PRINTED_MAX: u64 = 20;
 
 /// Runs `squall sweep`.
-pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn sweep(args: &SweepArgs, context: &Context) -> CommandResult {
     if let Some(file) = &args.update {
-        return table::update(file, args, programs);
+        return table::update(file, args, context);
     }
     if args.check {
         return Err(bad_input(
@@ -75,10 +72,10 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
         ));
     }
     if let Some(format) = args.table {
-        return table::run(args, format, programs);
+        return table::run(args, format, context);
     }
     if let Some(images) = &args.cluster.serve {
-        return cluster::serve(args, images, programs);
+        return cluster::serve(args, images, context);
     }
     if let Some(page) = &args.html {
         files::check(page, OutputFormat::HTML)?;
@@ -87,9 +84,9 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
         files::check(path, OutputFormat::JUNIT)?;
     }
     let images = ImageTable::default();
-    let recording = args.cluster.context.as_ref().map(|_| images.recording(programs));
-    let programs = recording.as_ref().unwrap_or(programs);
-    let mut scenarios = open(args, programs)?;
+    let recording = args.cluster.context.as_ref().map(|_| images.recording(&context.programs));
+    let context = &recording.map_or_else(|| context.clone(), |it| context.with_programs(it));
+    let mut scenarios = open(args, context)?;
     // Write results line by line, so that they survive if the sweep is killed.
     let create = |path: &PathBuf| {
         files::check(path, OutputFormat::SWEEP_RESULTS)?;
@@ -104,9 +101,9 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
             "note: running only seed {seed}; use `--seeds 0..{seed}` for {seed} seeds"
         ));
     }
-    let context = args.cluster.context.as_deref().unwrap_or_default();
-    let on_cluster = |error: String| bad_input(format_args!("cluster `{context}`: {error}"));
-    let cluster = cluster::options(args, &scenarios)
+    let name = args.cluster.context.as_deref().unwrap_or_default();
+    let on_cluster = |error: String| bad_input(format_args!("cluster `{name}`: {error}"));
+    let cluster = cluster::options(args, &scenarios, context)
         .map(|options| ClusterSweep::prepare(options, &scenarios, &images));
     let cluster = cluster.transpose().map_err(on_cluster)?;
     // From here on, a signal must not prevent the removal of the children or the Job.
@@ -119,11 +116,11 @@ pub(crate) fn sweep(args: &SweepArgs, programs: &ProgramRegistry) -> CommandResu
     let mut sweep = SweepRunner::new(args, &scenarios, output);
     let result = sweep.run(pool, interrupt.as_fd());
     interrupt.release();
-    sweep.end(result, programs).map_err(simulator_error)
+    sweep.end(result, context).map_err(simulator_error)
 }
 
 /// Opens all scenarios and prints all their errors.
-fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<SweepScenario>, CommandExit> {
+fn open(args: &SweepArgs, context: &Context) -> Result<Vec<SweepScenario>, CommandExit> {
     let is_table = args.table.is_some();
     // Each file, and whether it was named explicitly. Files found in a directory may be skipped.
     let mut files: Vec<(PathBuf, bool)> = Vec::new();
@@ -161,14 +158,14 @@ fn open(args: &SweepArgs, programs: &ProgramRegistry) -> Result<Vec<SweepScenari
         if scenarios.iter().any(|other| other.file == file && other.selection == selection) {
             continue;
         }
-        let testbed = match open::simulated(&path, &selection, programs) {
+        let testbed = match context.simulated(&path, &selection) {
             Ok(testbed) => testbed,
             Err(OpenError::Invalid(problems)) => {
-                reject_project(&path, programs)(problems);
+                reject_project(&path, &context.programs)(problems);
                 is_good = false;
                 continue;
             }
-            Err(error) => return Err(open::reject(&path, programs)(error)),
+            Err(error) => return Err(context.reject(&path)(error)),
         };
         if is_table {
             // A table includes expected failures, and prints no warnings.
@@ -245,16 +242,19 @@ fn exclusion_reason(args: &SweepArgs, testbed: &Testbed, is_named: bool) -> Opti
 }
 
 /// Shrinks the first run of each distinct failure, and writes the result next to its scenario.
-fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegistry) {
+fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, context: &Context) {
     for failure in &summary.failures {
         let (file, seed) = (Path::new(&failure.file), failure.first_seed);
         let name = origin::file_stem(&failure.scenario, failure.selection.variant.as_deref());
         let name = format!("{name}-seed-{seed}-shrunk.yaml");
         let output = Some(file.with_file_name(name));
         let args = ShrinkArgs {
-            file: file.to_owned(),
-            selection: failure.selection.clone(),
-            seed: Some(seed),
+            run: SelectedRun {
+                file: ResolvedFile { path: file.to_owned(), note: None },
+                selection: failure.selection.clone(),
+                seed: Some(seed),
+                expected: None,
+            },
             output,
             max_runs: SHRINK_RUNS,
             max_time: SHRINK_TIME,
@@ -263,7 +263,7 @@ fn shrink_all(sweep: &SweepArgs, summary: &SweepSummary, programs: &ProgramRegis
         };
         print_stderr(format_args!("shrinking: {}", failure.name));
         // It prints its own result.
-        if shrink::shrink(&args, programs) == Err(shrink::INTERRUPTED) {
+        if shrink::shrink(&args, context) == Err(shrink::INTERRUPTED) {
             return;
         }
     }
@@ -366,7 +366,7 @@ impl<'a> SweepRunner<'a> {
         }
         let sample = self.sample.runs();
         let mut progress = SweepProgress::new(sample.len() as u64, None);
-        let replays = SampledReplays::run(pool, scenarios, sample, interrupt, |count| {
+        let replays = repeat(pool, scenarios, sample, interrupt, |count| {
             let runs = count as u64;
             progress.show(&VerdictCounts { runs, passed: runs, ..VerdictCounts::default() });
         });
@@ -379,7 +379,7 @@ impl<'a> SweepRunner<'a> {
     fn check_local_replay(&self, pool: &mut LocalPool<'_>, interrupt: BorrowedFd<'_>) {
         let first_run = |it: &SweepScenario| self.sample.runs().iter().find(|run| it.has_run(run));
         let runs = Vec::from_iter(self.scenarios.iter().filter_map(first_run).cloned());
-        let replays = SampledReplays::run(pool, self.scenarios, &runs, interrupt, |_| {});
+        let replays = repeat(pool, self.scenarios, &runs, interrupt, |_| {});
         let replays = replays.inspect_err(|error| print_stderr(format_args!("warning: {error}")));
         for run in replays.unwrap_or_default().unwrap_or_default().diverged {
             print_stderr(format_args!(
@@ -401,10 +401,10 @@ impl<'a> SweepRunner<'a> {
         let is_shown = self.args.format == Format::Text
             && !outcome.verdict.has_passed_checks()
             && counts.not_passed() <= PRINTED_MAX;
-        let result = self.line(&print::line(outcome)).and_then(|()| {
+        let result = self.line(&format!("{}\n", serde_json::json!(outcome))).and_then(|()| {
             if is_shown {
                 let out = &mut TextStdout::default();
-                self.progress.suspend(|| print::not_passed(out, outcome))
+                self.progress.suspend(|| write_outcome(out, outcome))
             } else {
                 Ok(())
             }
@@ -436,7 +436,7 @@ impl<'a> SweepRunner<'a> {
     fn end(
         mut self,
         (ended, replays): SweepResult,
-        programs: &ProgramRegistry,
+        context: &Context,
     ) -> Result<CommandExit, Box<dyn std::error::Error>> {
         let (scenarios, wall, shard) = (self.scenarios, self.wall, self.args.shard.to_string());
         let wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
@@ -445,39 +445,36 @@ impl<'a> SweepRunner<'a> {
             replays,
             ..self.tally.summary(shard, run_count(&self.range), ended, wall_ms)
         };
+        let report = SweepReport { summary: &summary, invocation: &context.invocation };
         let result = match self.error.take() {
             Some(error) => Err(error),
-            None => self.line(&print::summary_line(&summary)),
+            None => self.line(&report.json_line()),
         };
         match result {
             // The reader closed the pipe, as in `squall … | head`.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-                return Ok(print::exit(&summary));
+                return Ok(summary.verdict().into());
             }
             result => result?,
         }
         if self.args.format == Format::Text {
             let out = &mut TextStdout::default();
-            let summary_is_out = print::summary(out, &summary, Some(wall));
-            ignore_broken_pipe(
-                summary_is_out
-                    .and_then(|()| print::distributions(out, &summary, &self.args.metric)),
-            )?;
+            ignore_broken_pipe(report.write_text(out, Some(wall), &self.args.metric))?;
         }
         if let Some(path) = &self.args.junit
-            && let Err(exit) = files::write(path, |out| junit::write(out, &summary))
+            && let Err(exit) = files::write(path, |out| report.write_junit(out))
         {
             return Ok(exit);
         }
         if let Some(page) = &self.args.html {
-            let page = page::write(page, self.args, scenarios, &summary, &self.not_passed);
+            let page = page::write(page, self.args, scenarios, report, &self.not_passed);
             if let Err(exit) = page {
                 return Ok(exit);
             }
         }
         if self.args.shrink && ended != SweepEnding::Interrupted {
-            shrink_all(self.args, &summary, programs);
+            shrink_all(self.args, &summary, context);
         }
-        Ok(print::exit(&summary))
+        Ok(summary.verdict().into())
     }
 }

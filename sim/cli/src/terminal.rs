@@ -6,17 +6,18 @@ use std::sync::Arc;
 
 use indicatif::ProgressBar;
 use squall_host::Mutex;
-use squall_testbed::{Frontend, Selection};
+use squall_record::{Invocation, Selection};
+use squall_testbed::Frontend;
 
 use crate::exit::print_stderr;
-use crate::origin;
 use crate::sweep::progress::bar;
 
-pub(crate) fn frontend() -> Arc<dyn Frontend> {
-    Arc::new(Terminal { download: Mutex::default() })
+pub(crate) fn frontend(invocation: &Invocation) -> Arc<dyn Frontend> {
+    Arc::new(Terminal { invocation: invocation.clone(), download: Mutex::default() })
 }
 
 struct Terminal {
+    invocation: Invocation,
     download: Mutex<Option<ProgressBar>>,
 }
 
@@ -36,7 +37,7 @@ impl Frontend for Terminal {
     }
 
     fn replay_command(&self, file: &Path, selection: &Selection, seed: u64) -> Option<String> {
-        Some(origin::command("run", file, selection, Some(seed)))
+        Some(self.invocation.run_command(file, selection, seed))
     }
 
     fn show_download(&self, progress: Option<(u64, u64)>) {

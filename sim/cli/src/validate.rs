@@ -10,15 +10,16 @@ use squall_compose::{self as compose, plan};
 use squall_host::launch::MountedFile;
 use squall_host::{Diagnostic, Diagnostics, Files, Origin, ProcessSpec};
 use squall_kubernetes as kubernetes;
+use squall_record::Selection;
 use squall_record::untrusted::one_line;
 use squall_scenario::{ImageLookup, ProgramRegistry, ScenarioPlan, Secrets, file};
-use squall_testbed::{Project, Selection};
+use squall_testbed::Project;
 
 use self::input_kind::{InputKind, ProgramConfig, WHOLE};
+use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout, print_stderr};
-use crate::terminal::frontend;
-use crate::{open, scenarios};
+use crate::scenarios;
 
 struct FileReport {
     what: String,
@@ -28,14 +29,14 @@ struct FileReport {
 }
 
 /// Runs `squall validate`.
-pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> CommandResult {
-    let mut programs = programs.clone();
+pub(crate) fn validate(files: &[PathBuf], context: &Context) -> CommandResult {
+    let mut programs = context.programs.clone();
     programs.images = programs.images.map(ImageLookup::deferring_pulls);
-    let (programs, mut exit) = (&programs, CommandExit::Passed);
+    let (context, mut exit) = (&context.with_programs(programs), CommandExit::Passed);
     // Scenarios often share a Compose file, so report each diagnostic only once.
     let (mut reported, mut reported_effects) = (Vec::new(), Vec::new());
     for path in files {
-        match validate_and_mask(path, programs) {
+        match validate_and_mask(path, context) {
             Ok(mut good) => {
                 good.without_effect = take_unreported(good.without_effect, &mut reported_effects);
                 for warning in &good.warnings {
@@ -44,7 +45,7 @@ pub(crate) fn validate(files: &[PathBuf], programs: &ProgramRegistry) -> Command
                 check_stdout(print(path, &good))?;
             }
             Err(Diagnostics(problems)) => {
-                exit = reject_project(path, programs)(Diagnostics(take_unreported(
+                exit = reject_project(path, &context.programs)(Diagnostics(take_unreported(
                     problems,
                     &mut reported,
                 )))
@@ -88,25 +89,25 @@ fn print(path: &Path, good: &FileReport) -> io::Result<()> {
     out.flush()
 }
 
-fn validate_and_mask(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
+fn validate_and_mask(path: &Path, context: &Context) -> Result<FileReport, Diagnostics> {
     if path.is_dir() {
         // Select the same file as `squall run`.
         let name = path.display().to_string();
         let found =
             scenarios::resolve(&name).map_err(|it| Diagnostic::at(Origin::new(name, 0), it))?;
-        return validate_and_mask(&found.path, programs);
+        return validate_and_mask(&found.path, context);
     }
-    let secrets = Secrets::of_file(path, &programs.permissions.source_for_file(path));
+    let secrets = Secrets::of_file(path, &context.programs.permissions.source_for_file(path));
     let mut report =
-        validate_file(path, programs).map_err(|errors| secrets.masked_errors(errors))?;
+        validate_file(path, context).map_err(|errors| secrets.masked_errors(errors))?;
     secrets.mask(&mut report.what);
     secrets.mask_diagnostics(&mut report.warnings);
     report.without_effect.iter_mut().for_each(|(setting, _)| secrets.mask(setting));
     Ok(report)
 }
 
-fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
-    let shown = path.display().to_string();
+fn validate_file(path: &Path, context: &Context) -> Result<FileReport, Diagnostics> {
+    let (shown, programs) = (path.display().to_string(), &context.programs);
     let about_file = |message: String| Diagnostic::at(Origin::new(shown.as_str(), 0), message);
     programs.permissions.source_for_file(path).check_named(path).map_err(about_file)?;
     if kubernetes::represents_directory(path) {
@@ -117,11 +118,11 @@ fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, 
     match InputKind::detect(path, &text) {
         Some(InputKind::Scenario) => {
             let title = file::title(&shown.as_str().into(), &text)?;
-            scenario(path, &title.variants, programs)
+            scenario(path, &title.variants, context)
         }
         Some(InputKind::Faults) => chaos(&shown, &text),
         Some(InputKind::Manifests) => manifests(&shown, programs),
-        Some(InputKind::Compose) => compose_file(&shown, programs),
+        Some(InputKind::Compose) => compose_file(&shown, context),
         Some(InputKind::Config(sort)) => config(&shown, &text, &sort, programs),
         Some(InputKind::Foreign(command)) => {
             let problem = about_file("Squall has no emulator for the program that reads this file".to_owned());
@@ -137,9 +138,9 @@ fn validate_file(path: &Path, programs: &ProgramRegistry) -> Result<FileReport, 
 fn scenario(
     path: &Path,
     variants: &[String],
-    programs: &ProgramRegistry,
+    context: &Context,
 ) -> Result<FileReport, Diagnostics> {
-    let open = |variant| open::project(path, &Selection::from_variant(variant), programs);
+    let open = |variant| context.project(path, &Selection::from_variant(variant));
     let project = open(None)?;
     let plan = project.base();
     let scenario = &plan.scenario;
@@ -232,9 +233,9 @@ fn manifests(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagn
     })
 }
 
-fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Diagnostics> {
-    let source = programs.permissions.source_for_file(Path::new(path));
-    let programs = &programs.confined_to(&source);
+fn compose_file(path: &str, context: &Context) -> Result<FileReport, Diagnostics> {
+    let source = context.programs.permissions.source_for_file(Path::new(path));
+    let programs = &context.programs.confined_to(&source);
     let project = compose::read(path, &compose::ComposeOptions { source, ..Default::default() })?;
     let cluster =
         programs.with_context(programs.own(), &[], |around| plan::plan(&project, around))?;
@@ -244,7 +245,7 @@ fn compose_file(path: &str, programs: &ProgramRegistry) -> Result<FileReport, Di
             plan,
             &Selection::default(),
             programs,
-            frontend(),
+            context.frontend(),
         )?),
         Err(_) => String::new(),
     };

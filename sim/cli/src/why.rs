@@ -6,33 +6,24 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use squall_record::{PlatformKind, RequestRecord, RequestTrace, RunRecord, Summary, Verdict};
+use squall_record::{RequestTrace, RunRecord};
 use squall_report::operation::is_reported;
-use squall_report::request_trace;
-use squall_scenario::ProgramRegistry;
-use squall_testbed::Selection;
+use squall_report::request_trace::{self, blamed, first_failed, slowest};
 use squall_view::output::OutputFormat;
 
-use crate::exit::{
-    CommandExit, CommandResult, check_stdout, print_stderr, reject_input, simulator_error,
-};
+use crate::args::SelectedRun;
+use crate::context::Context;
+use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, simulator_error};
 use crate::options::Format;
 use crate::permissions::PermissionArgs;
-use crate::replay::{self, ExpectedRun};
-use crate::{files, open, record, scenarios};
+use crate::{files, record, replay};
 
 /// Arguments of `squall why`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, mut_arg("file", |arg| arg.help("The scenario file, or a record from `squall run --record`")))]
 pub(crate) struct WhyArgs {
-    /// The scenario file, or a record from `squall run --record`
-    #[arg(value_name = "FILE", value_parser = scenarios::file)]
-    file: PathBuf,
     #[command(flatten)]
-    selection: Selection,
-    /// The random seed; the same seed gives the same run [default: the scenario's `seed`, or 1]
-    #[arg(long, value_name = "N")]
-    seed: Option<u64>,
+    pub(crate) run: SelectedRun,
     /// The request to trace: its 0-based number in send order, `first-failed` or `slowest`
     /// [default: a request involved in a failed check, otherwise the first failed or the slowest]
     #[arg(long, value_name = "WHICH")]
@@ -43,9 +34,6 @@ pub(crate) struct WhyArgs {
     /// Write the trace to this file as a space-time diagram
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// The recorded run, if FILE was a record
-    #[arg(skip)]
-    pub(crate) expected: Option<ExpectedRun>,
 }
 
 const EXAMPLES: &str = "\
@@ -86,15 +74,13 @@ impl std::str::FromStr for RequestSelector {
 }
 
 /// Runs `squall why`.
-pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn why(args: &WhyArgs, context: &Context) -> CommandResult {
     if let Some(file) = &args.svg {
         files::check(file, OutputFormat::REQUEST_TRACE)?;
     }
-    let testbed = open::simulated(&args.file, &args.selection, programs)
-        .map_err(open::reject(&args.file, programs))?;
-    let run = testbed.plan(args.seed).map_err(reject_input)?;
+    let (_, run) = context.plan(&args.run)?;
     let record = run.simulate().map_err(simulator_error)?;
-    if args.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
+    if args.run.expected.as_ref().is_some_and(|expected| !expected.has_trace_of(&record.summary)) {
         print_stderr(
             "not reproduced: the run differs from the record, so its requests may differ too\n  \
              help: `squall replay RECORD` names what has changed",
@@ -117,60 +103,14 @@ pub(crate) fn why(args: &WhyArgs, programs: &ProgramRegistry) -> CommandResult {
     Ok(CommandExit::Passed)
 }
 
-/// Returns the request to suggest after a failed run. Runs on real platforms cannot be replayed, so
-/// they have none.
-pub(crate) fn suggested_request(record: &RunRecord) -> Option<usize> {
-    let Summary { verdict, platform: harness, .. } = record.summary;
-    let can_be_asked = verdict == Verdict::Failed && harness == PlatformKind::Simulation;
-    blamed(record).filter(|_| can_be_asked)
-}
-
-/// Returns a request involved in a failed check, or else the first failed request. Reported
-/// operations are skipped, because they cannot be traced.
-fn blamed(record: &RunRecord) -> Option<usize> {
-    let mut broken = record.summary.invariants.iter().filter(|one| one.passed == Some(false));
-    let by_invariant = || {
-        broken.find_map(|one| {
-            one.blames
-                .iter()
-                .copied()
-                .find(|index| record.requests.get(*index).is_some_and(|one| !is_reported(one)))
-        })
-    };
-    in_failed_phase(record).or_else(by_invariant).or_else(|| first_failed(&record.requests))
-}
-
-/// Finds the first phase with a failed expectation, and returns its first failed request, or its
-/// slowest request if none failed.
-fn in_failed_phase(record: &RunRecord) -> Option<usize> {
-    let mut phases = record.summary.phases.iter();
-    let phase =
-        phases.find(|phase| phase.expectations.iter().any(|one| one.passed == Some(false)))?;
-    let counted = record.phase_requests(phase);
-    let requests = || counted.iter().map(|(_, request)| *request);
-    first_failed(requests()).or_else(|| slowest(requests())).map(|place| counted[place].0)
-}
-
-fn first_failed<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
-    requests.into_iter().position(|one| !one.is_ok() && !is_reported(one))
-}
-
-fn slowest<'a>(requests: impl IntoIterator<Item = &'a RequestRecord>) -> Option<usize> {
-    let sent = requests.into_iter().enumerate().filter(|(_, one)| !is_reported(one));
-    sent.max_by_key(|(_, one)| one.latency_us).map(|(index, _)| index)
-}
-
 impl WhyArgs {
     /// If FILE is a record, replaces it with the recorded scenario and options. Prints any error.
     pub(crate) fn resolve_record(
         &mut self,
         permissions: &mut PermissionArgs,
     ) -> Result<(), CommandExit> {
-        if record::is_record(&self.file) {
-            let (file, selection, expected) =
-                replay::open(&self.file, &self.selection, self.seed, None, permissions)?;
-            self.seed = Some(expected.seed);
-            (self.file, self.selection, self.expected) = (file, selection, Some(expected));
+        if record::is_record(&self.run.file.path) {
+            self.run = replay::open(&self.run, None, permissions)?;
         }
         Ok(())
     }
@@ -210,20 +150,4 @@ fn print(format: Format, request: usize, trace: &RequestTrace) -> Result<(), Com
             .map_err(Into::into)
             .and_then(|()| writeln!(out)),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use squall_record::HttpResult;
-
-    use super::*;
-
-    #[test]
-    fn operation_logged_by_a_workload_is_not_suggested_as_a_request_to_trace() {
-        let record = include_str!("../../report/tests/it/workload.json");
-        let mut record: RunRecord = serde_json::from_str(record).unwrap();
-        assert_eq!(suggested_request(&record), None);
-        record.requests[1].outcome = HttpResult::Status(200);
-        assert_eq!(suggested_request(&record), Some(1));
-    }
 }

@@ -1,4 +1,4 @@
-//! The record of a run, as plain data. It is the only input to reports.
+//! The record of a run and the results of a sweep, as plain data. They are the only input to reports.
 //!
 //! | module | contents |
 //! |---|---|
@@ -15,7 +15,10 @@
 //! | [`log`] | process output |
 //! | [`change`] | changes to pods and endpoints |
 //! | [`request_trace`] | the path of one request through the system |
-//! | [`origin`] | the scenario's description and the replay command |
+//! | [`origin`] | the scenario's description, its containers and its fingerprint |
+//! | `selection` | the options that select a variant, the system and the workload |
+//! | `replay` | the command lines that repeat a run |
+//! | [`sweep`] | the outcomes and the summary of a sweep |
 //! | [`view`] | the requests, events and log lines of one phase |
 //! | [`name`] | shared strings |
 //! | [`text`] | visits the strings of a record, to mask them |
@@ -35,9 +38,12 @@ pub mod name;
 pub mod operation;
 pub mod origin;
 pub mod property;
+mod replay;
 pub mod request;
 pub mod request_trace;
+mod selection;
 pub mod summary;
+pub mod sweep;
 pub mod text;
 pub mod timed_event;
 pub mod untrusted;
@@ -56,10 +62,12 @@ pub use fault_interval::FaultInterval;
 pub use log::{Line, Log};
 pub use name::Name;
 pub use operation::{Dependency, Operation};
-pub use origin::{BuildInfo, Origin, Replay};
+pub use origin::{BuildInfo, Origin};
 pub use property::{Property, PropertyExample, PropertyKind, UnmetProperty};
+pub use replay::{Invocation, Replay};
 pub use request::{Failure, HttpResult, Outcome, RequestRecord};
 pub use request_trace::RequestTrace;
+pub use selection::{Selection, option_words};
 pub use squall_fault::{Fault, FaultClass, KubectlVerb, LinkFault, ProcessAction, ProcessSignal};
 pub use summary::{
     Expectation, IgnoredSetting, IneffectiveFault, Invariant, Latency, MovedRequests, Phase,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::container::ContainerInfo;
+use crate::{ContainerInfo, Replay};
 
 /// Run metadata that a report shows before the results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,21 +33,4 @@ pub struct BuildInfo {
     pub squall: String,
     /// Real date and time of the run: `2026-12-24 18:00 UTC`.
     pub date: String,
-}
-
-/// A command line that selects a run. It omits the subcommand, because several subcommands accept
-/// the same arguments.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replay {
-    /// `squall`, or the name of a custom binary.
-    pub program: String,
-    /// The scenario file and options: `kill-follower.yaml --seed 1`.
-    pub arguments: String,
-}
-
-impl Replay {
-    /// Returns the full command line for a subcommand such as `run`.
-    pub fn command(&self, what: &str) -> String {
-        format!("{} {what} {}", self.program, self.arguments)
-    }
 }

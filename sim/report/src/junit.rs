@@ -33,7 +33,7 @@ pub fn write(out: &mut impl Write, record: &RunRecord) -> io::Result<()> {
 
 /// Writes suites, each given as its name, duration in milliseconds and test cases. `replay` is
 /// appended to every case that did not pass, and `properties` is XML for the first suite.
-pub fn write_suites(
+pub(crate) fn write_suites(
     out: &mut impl Write,
     name: &str,
     suites: &[(&str, u64, Vec<JunitCase<'_>>)],
@@ -69,12 +69,12 @@ pub fn write_suites(
 }
 
 /// A test case.
-pub struct JunitCase<'a> {
-    pub name: &'a str,
+pub(crate) struct JunitCase<'a> {
+    pub(crate) name: &'a str,
     /// The child element: `failure`, `error` or `skipped`. `None` if the check passed.
-    pub element: Option<&'static str>,
-    pub message: String,
-    pub evidence: Vec<String>,
+    pub(crate) element: Option<&'static str>,
+    pub(crate) message: String,
+    pub(crate) evidence: Vec<String>,
 }
 
 impl<'a> JunitCase<'a> {
@@ -164,7 +164,7 @@ fn properties(record: &RunRecord) -> String {
 }
 
 /// Formats names and values as a suite's `properties` element, which is omitted if it is empty.
-pub fn properties_element(properties: impl IntoIterator<Item = (String, String)>) -> String {
+pub(crate) fn properties_element(properties: impl IntoIterator<Item = (String, String)>) -> String {
     let lines = properties.into_iter().map(|(name, value)| {
         let (name, value) = (HtmlEscaped(&name), HtmlEscaped(&value));
         format!("      <property name=\"{name}\" value=\"{value}\"/>\n")

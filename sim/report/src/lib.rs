@@ -1,4 +1,5 @@
-//! Builds human- and machine-readable reports from the record of a run, which is their only input.
+//! Builds human- and machine-readable reports from the record of a run or the results of a sweep,
+//! which are their only input.
 //!
 //! | module | contents |
 //! |---|---|
@@ -8,6 +9,7 @@
 //! | [`json`] | the summary and the full record as JSON |
 //! | [`page`] | one or more runs as an HTML page with charts |
 //! | [`comparison`] | differences between two runs |
+//! | [`sweep`] | the summary of a sweep |
 //! | [`junit`] | checks as JUnit test cases |
 //! | [`markdown`] | a summary for a pull request |
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
@@ -44,6 +46,7 @@ mod reasons;
 pub mod replay;
 pub mod request_trace;
 pub mod sparkline;
+pub mod sweep;
 pub mod text;
 mod time;
 mod timeline;

@@ -3,12 +3,14 @@
 //! [`text()`] is for terminals and [`svg()`] is a space-time diagram. Both use only the
 //! [`RequestTrace`].
 
+mod select;
 mod svg;
 
 use std::fmt::Write;
 
 use squall_record::RequestTrace;
 
+pub use select::{blamed, first_failed, slowest, suggested_request};
 pub use svg::svg;
 
 pub fn text(trace: &RequestTrace) -> String {

@@ -20,11 +20,11 @@ use wrap::WrappingWriter;
 pub use wrap::wrap;
 
 pub(crate) const PLAIN: Style = Style::new();
-const GOOD: Style = AnsiColor::Green.on_default();
-const BAD: Style = AnsiColor::Red.on_default().bold();
-const OPEN: Style = AnsiColor::Yellow.on_default();
+pub(crate) const GOOD: Style = AnsiColor::Green.on_default();
+pub(crate) const BAD: Style = AnsiColor::Red.on_default().bold();
+pub(crate) const OPEN: Style = AnsiColor::Yellow.on_default();
 pub(crate) const QUIET: Style = Style::new().dimmed();
-const STRONG: Style = Style::new().bold();
+pub(crate) const STRONG: Style = Style::new().bold();
 const VALUE: Style = AnsiColor::Cyan.on_default();
 
 /// How much of a run the text report shows.

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_container::{ImageUnavailable, PullPolicy};
+use squall_container::ImageUnavailable;
 use squall_explore::isolated::{self, ChildLimits};
 use squall_host::{Diagnostic, Mutex};
 use squall_record::untrusted::printable;
@@ -15,20 +15,12 @@ use squall_testbed::images::{self, PullMode};
 
 use crate::seeds;
 
-/// Environment variable with the pull policy, like `--pull`.
-const PULL: &str = "SQUALL_PULL";
-
 /// Real-time limit for building or pulling one image.
 const OBTAIN_TIME_MAX: Duration = Duration::from_secs(3_600);
 
-/// Returns the lookup. Fails if [`PULL`] is invalid.
+/// Returns the lookup. Fails if `SQUALL_PULL` is invalid.
 pub(crate) fn lookup(mut permissions: ProjectPermissions) -> Result<ImageLookup, Diagnostic> {
-    if let Ok(name) = std::env::var(PULL) {
-        let policy = PullPolicy::ALL.into_iter().find(|policy| policy.as_str() == name);
-        let invalid = Diagnostic::new(format!("invalid pull policy in {PULL}={name}"));
-        permissions.pull =
-            Some(policy.ok_or(invalid.help("write `missing`, `never` or `always`"))?);
-    }
+    permissions.pull = images::pull_policy_from_env()?;
     let is_replay = std::env::var_os(seeds::TRACE).is_some();
     let mode = if is_replay { PullMode::MissingOnly } else { PullMode::Enabled };
     let obtain = images::lookup(permissions.clone(), mode, Arc::new(Stderr));

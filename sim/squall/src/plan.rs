@@ -7,9 +7,10 @@ use std::time::Duration;
 use squall_compose::ComposeProject;
 use squall_container::FileSource;
 use squall_host::{Diagnostic, Diagnostics, Origin};
+use squall_record::Selection;
 use squall_scenario::file::{Scenario, ScenarioStep};
 use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
-use squall_testbed::{OpenError, Project, Selection, Testbed};
+use squall_testbed::{OpenError, Project, Testbed};
 
 use crate::failure::Failure;
 use crate::fault::Fault;

@@ -6,31 +6,21 @@
 //! | `grid` | the set and order of runs, and sharding |
 //! | `pool` | the interface of executors, and the local one |
 //! | [`cluster`] | the executor on Kubernetes |
-//! | `outcome` | the result of one run, as a line of JSON |
-//! | `distribution` | the distribution of a metric over runs |
-//! | `tally` | aggregated results from one or more shards |
-//! | `property` | the results of properties |
+//! | `outcome` | converts a child's result to the outcome of a run |
 //! | `replay` | the runs that are repeated to detect nondeterminism |
-//! | `confidence` | confidence intervals for the failure rate |
-//! | `allowance` | failures permitted by `allow_failure` |
 //!
 //! Outcomes are reported in [`SweepGrid`] order regardless of completion order, so a sweep's result
 //! does not depend on the number of jobs. A hung run delays the reporting of later runs, but not
 //! their execution.
 //!
-//! Out of scope: opening scenarios, result files and terminal output.
+//! Out of scope: opening scenarios, aggregating outcomes (`squall_record::sweep`), and output.
 
-mod allowance;
 pub mod cluster;
-mod confidence;
-mod distribution;
 mod grid;
 mod outcome;
 mod pool;
-mod property;
 mod replay;
 mod scenario;
-mod tally;
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -38,19 +28,13 @@ use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
 use squall_explore::isolated::PoolEvent;
+use squall_record::sweep::{SweepEnding, SweepOutcome};
 
-pub use allowance::{AllowedRuns, FailureAllowance};
-pub use confidence::FailureRateInterval;
-pub use distribution::{HistogramBin, MetricDistribution, metric_matches};
 pub use grid::{GridError, SeedRange, SweepGrid, SweepRun, SweepShard};
-pub use outcome::{ChildRunResult, FindingKind, SweepFinding, SweepOutcome, SweepVerdict, label};
+pub use outcome::{ChildRunResult, outcome};
 pub use pool::{LocalPool, RunEvent, RunPool};
-pub use property::{ExampleSeed, PropertyTally, SweepProperty, SweepPropertyStatus};
-pub use replay::{DivergedRun, ReplaySample, SampledReplays};
+pub use replay::{ReplaySample, repeat};
 pub use scenario::SweepScenario;
-pub use tally::{
-    DistinctFailure, SweepEnding, SweepRunKey, SweepSummary, SweepTally, VerdictCounts,
-};
 
 /// Interval between [`SweepUpdate::Tick`] updates.
 const TICK: Duration = Duration::from_millis(500);

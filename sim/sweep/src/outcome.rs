@@ -1,17 +1,16 @@
-//! The result of one run as a line of JSON. Its field names are a public interface.
+//! Converts the result of a child process to the outcome of a run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{FailedCheck, ReplacedContainers, RunRecord, Summary};
-use squall_runner::RunError;
-use squall_testbed::{Selection, Testbed};
-
-use crate::allowance::FailureAllowance;
-use crate::distribution::run_metrics;
-use crate::property::{SweepProperty, run_properties};
 use squall_explore::isolated::{ChildFailure, ChildOutcome};
+use squall_record::sweep::{
+    FindingKind, SweepFinding, SweepOutcome, SweepProperty, SweepPropertyStatus, SweepVerdict,
+};
+use squall_record::{FailedCheck, ReplacedContainers, RunRecord, Selection, Summary};
+use squall_runner::RunError;
+use squall_testbed::Testbed;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -60,186 +59,48 @@ impl From<Result<Summary, RunError>> for ChildRunResult {
     }
 }
 
-/// The verdict of a run in a sweep, or the reason why it has none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum SweepVerdict {
-    /// All expectations and invariants passed.
-    Passed,
-    /// The run passed, but none of its faults had an effect, so it did not test fault tolerance.
-    #[serde(rename = "no_effect")]
-    NoEffect,
-    Failed,
-    Inconclusive,
-    /// The simulator reported an error.
-    Error,
-    /// The run exceeded its time limit.
-    Hung,
-    /// The process was killed by a signal or exited without a result.
-    Aborted,
-    /// The run exceeded its memory limit.
-    Memory,
-}
-
-impl SweepVerdict {
-    /// All verdicts, in the order that summaries list them.
-    pub const ALL: [Self; 8] = [
-        Self::Passed,
-        Self::NoEffect,
-        Self::Failed,
-        Self::Inconclusive,
-        Self::Error,
-        Self::Hung,
-        Self::Aborted,
-        Self::Memory,
-    ];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Passed => "passed",
-            Self::NoEffect => "no effect",
-            Self::Failed => "failed",
-            Self::Inconclusive => "inconclusive",
-            Self::Error => "error",
-            Self::Hung => "hung",
-            Self::Aborted => "aborted",
-            Self::Memory => "memory",
+/// Builds the outcome from the child process's result and its real duration.
+pub fn outcome(
+    scenario: &str,
+    file: &str,
+    seed: u64,
+    ended: &ChildOutcome<ChildRunResult>,
+    wall: Duration,
+) -> SweepOutcome {
+    let simulator_error = |name, text| SweepFinding { kind: FindingKind::Simulator, name, text };
+    let (summary, verdict, findings) = match ended {
+        ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
+            (Some(summary), sweep_verdict(summary), findings(summary))
         }
-    }
-
-    /// Returns true if all checks of the run passed, whether or not its faults had an effect.
-    pub fn has_passed_checks(self) -> bool {
-        matches!(self, Self::Passed | Self::NoEffect)
-    }
-
-    /// Returns true if the simulator failed, so the run gives no information about the system under
-    /// test.
-    pub fn is_simulator_error(self) -> bool {
-        matches!(self, Self::Error | Self::Hung | Self::Aborted | Self::Memory)
-    }
-}
-
-/// A reason why a run did not pass: a failed check, an inconclusive check or a simulator error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweepFinding {
-    pub kind: FindingKind,
-    /// The invariant, the expectation with its phase, or the kind of simulator error. Identical for
-    /// all seeds with the same finding.
-    pub name: String,
-    pub text: String,
-}
-
-impl SweepFinding {
-    fn simulator_error(name: String, text: String) -> Self {
-        let kind = FindingKind::Simulator;
-        Self { kind, name, text }
-    }
-}
-
-/// The source of a [`SweepFinding`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum FindingKind {
-    Invariant,
-    Property,
-    Expectation,
-    /// Behaviour that the simulation does not support.
-    Unsupported,
-    Simulator,
-}
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct SweepOutcome {
-    pub scenario: String,
-    /// The scenario's path, as passed to the sweep.
-    pub file: String,
-    pub seed: u64,
-    #[serde(flatten)]
-    pub selection: Selection,
-    pub verdict: SweepVerdict,
-    /// Duration of the run in virtual time, if it completed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub virtual_ms: Option<u64>,
-    /// Real time since the run's process started. The only field that differs between identical
-    /// sweeps.
-    pub wall_ms: u64,
-    /// Number of events that the engine processed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub events: Option<u64>,
-    /// Hash of the event trace, the same as from `squall run` with this seed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trace_hash: Option<String>,
-    /// The sources of nondeterminism that the run used.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub nondeterminism: Vec<String>,
-    /// The run's metrics by name, if it completed.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub metrics: BTreeMap<String, f64>,
-    /// The run's properties by name, if it completed.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub properties: BTreeMap<String, SweepProperty>,
-    /// The reasons why the run did not pass. Empty if it passed.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<SweepFinding>,
-    /// The scenario's `allow_failure` setting, if it covers this failure.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub allow_failure: Option<FailureAllowance>,
-    /// The stubs and skipped containers of the run.
-    #[serde(flatten)]
-    pub containers: ReplacedContainers,
-}
-
-impl SweepOutcome {
-    /// Builds the outcome from the child process's result and its real duration.
-    pub fn new(
-        scenario: &str,
-        file: &str,
-        seed: u64,
-        ended: &ChildOutcome<ChildRunResult>,
-        wall: Duration,
-    ) -> Self {
-        let (summary, verdict, findings) = match ended {
-            ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
-                (Some(summary), sweep_verdict(summary), findings(summary))
-            }
-            ChildOutcome::Value(ChildRunResult::SimulatorError { what, text }) => {
-                let finding = SweepFinding::simulator_error(what.clone(), text.clone());
-                (None, SweepVerdict::Error, vec![finding])
-            }
-            ChildOutcome::Failed(why, output) => {
-                let (verdict, name) = without_result(why);
-                let text = match output.trim_end() {
-                    "" => name.clone(),
-                    output => format!("{name}; output: {output}"),
-                };
-                (None, verdict, vec![SweepFinding::simulator_error(name, text)])
-            }
-        };
-        Self {
-            scenario: scenario.to_owned(),
-            file: file.to_owned(),
-            seed,
-            selection: Selection::default(),
-            verdict,
-            virtual_ms: summary.map(|summary| summary.virtual_ms),
-            wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
-            events: summary.map(|summary| summary.events),
-            trace_hash: summary.map(|summary| summary.trace_hash.clone()),
-            nondeterminism: summary.map(|it| it.nondeterminism.clone()).unwrap_or_default(),
-            metrics: summary.map(run_metrics).unwrap_or_default(),
-            properties: summary.map(run_properties).unwrap_or_default(),
-            findings,
-            allow_failure: None,
-            containers: ReplacedContainers::default(),
+        ChildOutcome::Value(ChildRunResult::SimulatorError { what, text }) => {
+            let finding = simulator_error(what.clone(), text.clone());
+            (None, SweepVerdict::Error, vec![finding])
         }
-    }
-}
-
-/// Returns the label of a file or one of its variants: `web.yaml (kvstore)`.
-pub fn label(file: &str, variant: Option<&str>) -> String {
-    match variant {
-        Some(variant) => format!("{file} ({variant})"),
-        None => file.to_owned(),
+        ChildOutcome::Failed(why, output) => {
+            let (verdict, name) = without_result(why);
+            let text = match output.trim_end() {
+                "" => name.clone(),
+                output => format!("{name}; output: {output}"),
+            };
+            (None, verdict, vec![simulator_error(name, text)])
+        }
+    };
+    SweepOutcome {
+        scenario: scenario.to_owned(),
+        file: file.to_owned(),
+        seed,
+        selection: Selection::default(),
+        verdict,
+        virtual_ms: summary.map(|summary| summary.virtual_ms),
+        wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
+        events: summary.map(|summary| summary.events),
+        trace_hash: summary.map(|summary| summary.trace_hash.clone()),
+        nondeterminism: summary.map(|it| it.nondeterminism.clone()).unwrap_or_default(),
+        metrics: summary.map(run_metrics).unwrap_or_default(),
+        properties: summary.map(run_properties).unwrap_or_default(),
+        findings,
+        allow_failure: None,
+        containers: ReplacedContainers::default(),
     }
 }
 
@@ -290,6 +151,44 @@ fn findings(summary: &Summary) -> Vec<SweepFinding> {
     invariants.chain(expectations).collect()
 }
 
+/// Returns a run's metrics: invariant counters as `INVARIANT.METRIC`, and `longest_outage_ms.PHASE`
+/// for each phase with requests.
+fn run_metrics(summary: &Summary) -> BTreeMap<String, f64> {
+    let invariants = summary.invariants.iter().flat_map(|invariant| {
+        let metrics = invariant.metrics.iter();
+        metrics.map(|(name, value)| (format!("{}.{name}", invariant.name), *value as f64))
+    });
+    let outages = summary.phases.iter().filter_map(|phase| {
+        let name = format!("longest_outage_ms.{}", phase.name);
+        Some((name, phase.longest_outage_ms?))
+    });
+    invariants.chain(outages).collect()
+}
+
+/// Returns the properties of a run by name.
+fn run_properties(summary: &Summary) -> BTreeMap<String, SweepProperty> {
+    let checked = summary.invariants.iter().filter_map(|one| {
+        let property = one.property.as_ref()?;
+        let result = match one.passed.filter(|_| summary.unsupported.is_empty()) {
+            Some(true) => SweepPropertyStatus::Passed,
+            Some(false) => SweepPropertyStatus::Failed,
+            None => SweepPropertyStatus::Inconclusive,
+        };
+        let location = property.location.clone().filter(|_| one.passed != Some(true));
+        Some((one.name.clone(), SweepProperty { kind: property.kind, result, location }))
+    });
+    let unmet = summary.unmet.iter().map(|one| {
+        let (result, location) = (SweepPropertyStatus::Unmet, one.location.clone());
+        (one.name.clone(), SweepProperty { kind: one.kind, result, location })
+    });
+    let mut all: Vec<_> = checked.chain(unmet).collect();
+    all.sort_by_key(|(_, property)| property.result);
+    let mut by_name = BTreeMap::new();
+    // A later entry replaces an earlier one with the same name.
+    by_name.extend(all);
+    by_name
+}
+
 /// Returns the verdict and error name for a child that produced no result.
 fn without_result(why: &ChildFailure) -> (SweepVerdict, String) {
     match *why {
@@ -329,7 +228,7 @@ mod tests {
     use super::*;
 
     fn outcome_for(ended: &ChildOutcome<ChildRunResult>) -> SweepOutcome {
-        SweepOutcome::new("s", "dir/s.yaml", 7, ended, Duration::from_millis(12))
+        outcome("s", "dir/s.yaml", 7, ended, Duration::from_millis(12))
     }
 
     #[test]

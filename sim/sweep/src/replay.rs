@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 use std::os::fd::BorrowedFd;
 use std::time::Instant;
 
-use serde::{Deserialize, Serialize};
 use squall_explore::isolated::PoolEvent;
-use squall_testbed::Selection;
+use squall_record::sweep::{DivergedRun, SampledReplays, SweepOutcome, SweepVerdict};
 
-use crate::outcome::{SweepOutcome, SweepVerdict};
 use crate::{RunPool, SweepRun, SweepScenario, TICK};
 
 /// The number of the first repeated run. It exceeds that of any run in a sweep.
@@ -65,86 +63,62 @@ impl ReplaySample {
     }
 }
 
-/// The results of repeating a [`ReplaySample`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SampledReplays {
-    /// Number of runs that were repeated.
-    pub runs: u64,
-    pub diverged: Vec<DivergedRun>,
-}
-
-/// A run that had another result when it was repeated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DivergedRun {
-    pub file: String,
-    pub seed: u64,
-    #[serde(flatten)]
-    pub selection: Selection,
-    /// The verdict and trace hash of the first run: `passed with trace 7067f1ccfcf4a31b`.
-    pub first: String,
-    pub second: String,
-}
-
-impl SampledReplays {
-    /// Repeats the runs of `sample` in `pool`. Calls `on_progress` with the number of completed runs.
-    /// Returns `None` if `interrupt` becomes readable.
-    ///
-    /// # Errors
-    ///
-    /// Returns the first error of the pool.
-    pub fn run(
-        pool: &mut dyn RunPool,
-        scenarios: &[SweepScenario],
-        sample: &[SweepOutcome],
-        interrupt: BorrowedFd<'_>,
-        mut on_progress: impl FnMut(usize),
-    ) -> Result<Option<Self>, String> {
-        let runs = sample.iter().filter_map(|first| {
-            Some((first, scenarios.iter().position(|scenario| scenario.has_run(first))?))
-        });
-        let runs = BTreeMap::from_iter((FIRST_NUMBER..).zip(runs));
-        let (mut pending, mut results) = (runs.iter(), BTreeMap::new());
-        loop {
-            while pool.has_capacity()
-                && let Some((number, &(first, scenario))) = pending.next()
-            {
-                pool.start(*number, SweepRun { scenario, seed: first.seed })?;
-            }
-            match pool.wait(Instant::now() + TICK, Some(interrupt))? {
-                PoolEvent::Ended((number, wall), ended) => {
-                    drop(results.insert(number, (ended, wall)))
-                }
-                PoolEvent::Timeout => {}
-                PoolEvent::Interrupt => return Ok(None),
-                PoolEvent::Empty => break,
-            }
-            on_progress(results.len());
+/// Repeats the runs of `sample` in `pool`. Calls `on_progress` with the number of completed runs.
+/// Returns `None` if `interrupt` becomes readable.
+///
+/// # Errors
+///
+/// Returns the first error of the pool.
+pub fn repeat(
+    pool: &mut dyn RunPool,
+    scenarios: &[SweepScenario],
+    sample: &[SweepOutcome],
+    interrupt: BorrowedFd<'_>,
+    mut on_progress: impl FnMut(usize),
+) -> Result<Option<SampledReplays>, String> {
+    let runs = sample.iter().filter_map(|first| {
+        Some((first, scenarios.iter().position(|scenario| scenario.has_run(first))?))
+    });
+    let runs = BTreeMap::from_iter((FIRST_NUMBER..).zip(runs));
+    let (mut pending, mut results) = (runs.iter(), BTreeMap::new());
+    loop {
+        while pool.has_capacity()
+            && let Some((number, &(first, scenario))) = pending.next()
+        {
+            pool.start(*number, SweepRun { scenario, seed: first.seed })?;
         }
-        let mut replays = Self::default();
-        for (number, (first, scenario)) in runs {
-            if let Some((ended, wall)) = results.get(&number) {
-                replays.add(first, &scenarios[scenario].outcome(first.seed, ended, *wall));
-            }
+        match pool.wait(Instant::now() + TICK, Some(interrupt))? {
+            PoolEvent::Ended((number, wall), ended) => drop(results.insert(number, (ended, wall))),
+            PoolEvent::Timeout => {}
+            PoolEvent::Interrupt => return Ok(None),
+            PoolEvent::Empty => break,
         }
-        Ok(Some(replays))
+        on_progress(results.len());
     }
+    let mut replays = SampledReplays::default();
+    for (number, (first, scenario)) in runs {
+        if let Some((ended, wall)) = results.get(&number) {
+            compare(&mut replays, first, &scenarios[scenario].outcome(first.seed, ended, *wall));
+        }
+    }
+    Ok(Some(replays))
+}
 
-    /// Compares a run with its repetition. A repetition that exceeded the time limit is ignored,
-    /// because that depends on the local machine's load.
-    fn add(&mut self, first: &SweepOutcome, second: &SweepOutcome) {
-        if second.verdict == SweepVerdict::Hung {
-            return;
-        }
-        self.runs += 1;
-        let results = [first, second].map(|outcome| {
-            let trace = outcome.trace_hash.as_ref().map(|hash| format!(" with trace {hash}"));
-            format!("{}{}", outcome.verdict.as_str(), trace.unwrap_or_default())
-        });
-        if results[0] != results[1] {
-            let SweepOutcome { file, seed, selection, .. } = first.clone();
-            let [first, second] = results;
-            self.diverged.push(DivergedRun { file, seed, selection, first, second });
-        }
+/// Compares a run with its repetition. A repetition that exceeded the time limit is ignored,
+/// because that depends on the local machine's load.
+fn compare(replays: &mut SampledReplays, first: &SweepOutcome, second: &SweepOutcome) {
+    if second.verdict == SweepVerdict::Hung {
+        return;
+    }
+    replays.runs += 1;
+    let results = [first, second].map(|outcome| {
+        let trace = outcome.trace_hash.as_ref().map(|hash| format!(" with trace {hash}"));
+        format!("{}{}", outcome.verdict.as_str(), trace.unwrap_or_default())
+    });
+    if results[0] != results[1] {
+        let SweepOutcome { file, seed, selection, .. } = first.clone();
+        let [first, second] = results;
+        replays.diverged.push(DivergedRun { file, seed, selection, first, second });
     }
 }
 

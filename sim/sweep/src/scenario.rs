@@ -4,11 +4,14 @@ use std::time::Duration;
 
 use squall_explore::isolated::ChildOutcome;
 use squall_record::ReplacedContainers;
+use squall_record::Selection;
 use squall_record::untrusted::printable;
+use squall_testbed::Testbed;
 use squall_testbed::fingerprint::Fingerprint;
-use squall_testbed::{Selection, Testbed};
 
-use crate::{ChildRunResult, FailureAllowance, SweepOutcome, label};
+use squall_record::sweep::{FailureAllowance, SweepOutcome, label};
+
+use crate::{ChildRunResult, outcome};
 
 /// An opened scenario, with the file and the options that select it.
 pub struct SweepScenario {
@@ -39,12 +42,16 @@ impl SweepScenario {
         wall: Duration,
     ) -> SweepOutcome {
         let plan = self.testbed.base();
-        let known = plan.scenario.allow_failure.as_ref();
+        let known = plan.scenario.allow_failure.as_ref().filter(|known| match ended {
+            ChildOutcome::Value(ChildRunResult::Completed(summary)) => known.explains(summary),
+            _ => false,
+        });
         let mut outcome = SweepOutcome {
             selection: self.selection.clone(),
             containers: ReplacedContainers::new(&plan.outline.containers),
-            allow_failure: known.and_then(|known| FailureAllowance::for_run(known, ended)),
-            ..SweepOutcome::new(&printable(&plan.scenario.name), &self.file, seed, ended, wall)
+            allow_failure: known
+                .map(|it| FailureAllowance { rate: it.rate.0, reason: it.reason.clone() }),
+            ..outcome(&printable(&plan.scenario.name), &self.file, seed, ended, wall)
         };
         // A child that crashed reports its raw output.
         outcome.findings.iter_mut().for_each(|finding| plan.secrets.mask(&mut finding.text));

@@ -9,7 +9,8 @@ use squall_record::{FailedCheck, RunRecord, Verdict};
 use squall_runner::RunOptions;
 use squall_runner::event_counts::{EventCounts, EventCountsSink};
 
-use crate::{PlannedRun, Project, Selection, child};
+use crate::{PlannedRun, Project, child};
+use squall_record::Selection;
 
 /// Runs the baseline, and prints a note if it does not pass.
 pub(crate) fn run(project: &Project) -> Result<(RunRecord, EventCounts), Diagnostics> {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::Selection;
+use squall_record::Selection;
 
 /// The command line or the test library. A testbed prints nothing itself.
 pub trait Frontend: Send + Sync {

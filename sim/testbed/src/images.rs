@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use squall_container::{ComposeBuild, ImageUnavailable, LocalImage, PullPolicy, WantedImage};
-use squall_host::Mutex;
+use squall_host::{Diagnostic, Mutex};
 use squall_image::{ImageError, ImageFinder, ImageStore};
 use squall_scenario::ProjectPermissions;
 
@@ -50,6 +50,18 @@ pub fn lookup(
         let found = find(&finder, image, &permissions, mode, warn);
         found.map_err(unavailable)?.map_err(ImageUnavailable::Absent)
     }
+}
+
+/// Returns the pull policy in the environment variable `SQUALL_PULL`, if it is set.
+///
+/// # Errors
+///
+/// Fails if the value is invalid.
+pub fn pull_policy_from_env() -> Result<Option<PullPolicy>, Diagnostic> {
+    let Ok(name) = std::env::var("SQUALL_PULL") else { return Ok(None) };
+    let policy = PullPolicy::ALL.into_iter().find(|policy| policy.as_str() == name);
+    let invalid = Diagnostic::new(format!("invalid pull policy in SQUALL_PULL={name}"));
+    policy.map(Some).ok_or(invalid.help("write `missing`, `never` or `always`"))
 }
 
 /// Opens the cache of unpacked images.

@@ -7,7 +7,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `selection` | the options that select a variant, the system and the workload |
 //! | `project` | reads and plans a scenario, without running it |
 //! | `testbed` | runs discovery and the baseline, and plans each seed |
 //! | `discovery` | the run that generates a default scenario |
@@ -28,12 +27,10 @@ mod frontend;
 pub mod images;
 mod project;
 mod run;
-mod selection;
 mod testbed;
 
 pub use discovery::DefaultScenario;
 pub use frontend::Frontend;
 pub use project::Project;
 pub use run::PlannedRun;
-pub use selection::Selection;
 pub use testbed::{OpenError, Testbed};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use squall_explore::RunGenerator;
 use squall_host::{Diagnostic, Diagnostics};
-use squall_scenario::file::{ComposeSelection, ScenarioProgram};
+use squall_scenario::file::{ComposeSelection, ExecStep, ScenarioProgram, parse_command};
 use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan, TestHarness};
 
-use crate::selection::{test_workload, use_entry};
-use crate::{Frontend, Selection};
+use crate::Frontend;
+use squall_record::Selection;
 
 /// A validated scenario with its system and test harness. [`Testbed`](crate::Testbed) runs it.
 #[derive(Clone)]
@@ -105,11 +105,11 @@ pub(crate) fn read_scenario(
     let compose = ComposeSelection { files: files.clone(), profiles: profiles.clone() };
     let mut scenario = programs.open_scenario_with(file, variant.as_deref(), &compose)?;
     for entry in implementations {
-        let (name, program) = use_entry(entry).map_err(Diagnostic::new)?;
+        let (name, program) = use_entry(entry).map_err(|error| invalid("--use", entry, error))?;
         scenario.system.programs.insert(name.to_owned(), ScenarioProgram::named(0, program));
     }
     if let Some(test) = test {
-        let workload = test_workload(test).map_err(Diagnostic::new)?;
+        let workload = test_workload(test).map_err(|error| invalid("--test", test, &error))?;
         let (service, directory) = (workload.target.value.clone(), directory(file));
         if scenario.use_test(workload, directory, &programs.source(directory))? {
             frontend.print(&format!(
@@ -135,4 +135,24 @@ pub(crate) fn harness(plan: &ScenarioPlan) -> Result<TestHarness, Diagnostics> {
 
 fn directory(file: &Path) -> &Path {
     file.parent().unwrap_or(Path::new(""))
+}
+
+/// Parses `NAME=IMPLEMENTATION`.
+fn use_entry(text: &str) -> Result<(&str, &str), &'static str> {
+    let entry = text.split_once('=').filter(|(name, value)| !name.is_empty() && !value.is_empty());
+    entry.ok_or("expected a service or image and its implementation, such as db=emulator")
+}
+
+/// Parses `SERVICE: COMMAND`. The command is split as in Compose.
+fn test_workload(text: &str) -> Result<ExecStep, String> {
+    let (service, command) = text.split_once(':').unwrap_or_default();
+    let (service, command) = (service.trim(), parse_command(command)?);
+    if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {
+        return Err("expected a service and a command, such as 'tests: pytest -x'".to_owned());
+    }
+    Ok(ExecStep::new(service.to_owned().into(), command))
+}
+
+fn invalid(option: &str, value: &str, error: &str) -> Diagnostic {
+    Diagnostic::new(format!("invalid value `{value}` for `{option}`: {error}"))
 }

@@ -11,7 +11,8 @@ use squall_scenario::{ImageLookup, ProgramRegistry, Scenario, ScenarioPlan};
 
 use crate::images::{self, PullMode};
 use crate::project::{harness, plan, read_scenario};
-use crate::{DefaultScenario, Frontend, PlannedRun, Project, Selection, baseline, discovery};
+use crate::{DefaultScenario, Frontend, PlannedRun, Project, baseline, discovery};
+use squall_record::Selection;
 
 /// The seed of a run if neither the user nor the scenario sets one.
 const DEFAULT_SEED: u64 = 1;

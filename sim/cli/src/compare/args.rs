@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use squall_record::Selection;
 use squall_report::metrics::MetricTolerance;
 use squall_scenario::Scenario;
 use squall_sweep::SeedRange;
-use squall_testbed::Selection;
 
 use super::significance::SEEDS_MIN;
 use crate::options::duration;

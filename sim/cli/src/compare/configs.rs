@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use squall_container::{ContainerImplementation, FileSource, ProjectBoundary};
 use squall_host::{Diagnostic, Diagnostics, Origin};
 use squall_report::page::NamedRun;
-use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
+use squall_scenario::{ManifestSource, ScenarioPlan};
 use squall_testbed::{OpenError, Project, Testbed};
 
 use super::args::CompareArgs;
+use crate::context::Context;
 use crate::exit::{CommandExit, reject_input, simulator_error};
-use crate::terminal::frontend;
 use crate::{origin, record};
 
 /// Maximum number of paths listed in an error message.
@@ -32,20 +32,21 @@ pub(super) struct ScenarioVersion {
 /// Plans the scenario with both versions. Errors refer to the path of the invalid version.
 pub(super) fn open(
     args: &CompareArgs,
-    programs: &ProgramRegistry,
+    context: &Context,
 ) -> Result<[ScenarioVersion; 2], OpenError> {
     let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
     record::reject_as_scenario(&args.file).map_err(Diagnostics::from)?;
-    let scenario = Testbed::read_scenario(&args.file, &args.selection, programs, frontend())?;
+    let scenario =
+        Testbed::read_scenario(&args.file, &args.selection, &context.programs, context.frontend())?;
     let directory = args.file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
-        let source = &source.clone().with_view(programs.source(directory).view().clone());
+        let source = &source.clone().with_view(context.programs.source(directory).view().clone());
         let manifest = ManifestSource::In(directory, source);
-        ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
+        ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), &context.programs)
     };
     // The current files may be invalid; planning only needs to reveal which files are read.
-    let boundary = ProjectBoundary::new(directory, &programs.permissions.paths);
+    let boundary = ProjectBoundary::new(directory, &context.programs.permissions.paths);
     let now = FileSource::default().confined(boundary.clone());
     let planned = plan(&now);
     let place = match place(now.files_read().keys(), old, new) {
@@ -61,7 +62,8 @@ pub(super) fn open(
             origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
-        let project = Project::from_plan(plan, &args.selection, programs, frontend())?;
+        let project =
+            Project::from_plan(plan, &args.selection, &context.programs, context.frontend())?;
         if project.needs_discovery() {
             let error = at(
                 path,

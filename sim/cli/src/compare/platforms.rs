@@ -12,14 +12,15 @@ use squall_record::{FailedCheck, PlatformKind, Summary};
 use squall_report::metrics::{self, MetricRow, MetricTolerance, MetricUnit};
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
-use squall_scenario::{PlannedSystem, ProgramRegistry, Scenario};
+use squall_scenario::{PlannedSystem, Scenario};
 use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
 use super::{records, runs, startup};
+use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
-use crate::{docker, kubernetes, open, origin};
+use crate::{docker, kubernetes, origin};
 
 #[derive(Serialize)]
 pub(super) struct PlatformComparison {
@@ -61,12 +62,13 @@ pub(super) struct MetricRange {
 /// manifests.
 pub(super) fn run_both(
     args: &CompareArgs,
-    programs: &ProgramRegistry,
+    context: &Context,
 ) -> Result<PlatformComparison, CommandExit> {
-    let reject = open::reject(&args.file, programs);
-    let mut project = open::project(&args.file, &args.selection, programs)
-        .map_err(reject_project(&args.file, programs))?;
-    let real = open::real(&args.file, &args.selection, programs).map_err(reject)?;
+    let reject = context.reject(&args.file);
+    let mut project = context
+        .project(&args.file, &args.selection)
+        .map_err(reject_project(&args.file, &context.programs))?;
+    let real = context.real(&args.file, &args.selection).map_err(reject)?;
     if project.needs_discovery() {
         // The default scenario of a real platform may omit writes.
         project =
@@ -96,7 +98,7 @@ pub(super) fn run_both(
         (&simulated.plan.scenario.name, args.tolerance(&simulated.plan.scenario));
     if let Some(mut real) = first.filter(|_| args.html.is_some()) {
         real.origin.build = Some(origin::build_info());
-        let replay = origin::replay(&args.file, &args.selection, Some(seed));
+        let replay = context.invocation.replay(&args.file, &args.selection, Some(seed));
         let simulated =
             origin::simulate_with_traces(&simulated, Some(replay)).map_err(simulator_error)?;
         let runs = [simulated, real]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_explore::isolated::{ChildLimits, ChildOutcome};
 use squall_record::Summary;
-use squall_sweep::{ChildRunResult, SweepOutcome};
+use squall_sweep::ChildRunResult;
 use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
@@ -33,7 +33,7 @@ pub(super) fn run_all(
         match ended {
             ChildOutcome::Value(ChildRunResult::Completed(summary)) => runs[plan].push(summary),
             ended => {
-                let outcome = SweepOutcome::new("", "", seed, &ended, Duration::ZERO);
+                let outcome = squall_sweep::outcome("", "", seed, &ended, Duration::ZERO);
                 let (name, why) = (plans[plan].0, parallel::error_message(&outcome));
                 return Err(simulator_error(format!(
                     "seed {seed} with {name}: {}",

@@ -4,24 +4,16 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use serde::Deserialize;
-use squall_container::values::split_args;
-use squall_record::{Origin, PlatformKind, Summary};
+use squall_record::Selection;
+use squall_record::sweep::{SweepOutcome, SweepSummary, SweepVerdict};
+use squall_record::{Invocation, Origin, PlatformKind, Replay, Summary};
 use squall_report::untrusted::one_line;
-use squall_sweep::{SweepOutcome, SweepSummary, SweepVerdict, label};
-use squall_testbed::Selection;
 use squall_testbed::fingerprint::Fingerprint;
 
 use super::{ExpectedRun, TEXT_CHARS_MAX};
 use crate::input;
 
-/// A run that can be replayed. These are the only options that a record can set.
-pub(super) struct RecordedRun {
-    pub(super) file: String,
-    pub(super) selection: Selection,
-    pub(super) forbids_builds: bool,
-    pub(super) forbids_pulls: bool,
-    pub(super) expected: ExpectedRun,
-}
+type RecordedRun = (Replay, ExpectedRun);
 
 /// The parts of a record that a replay needs.
 #[derive(Deserialize)]
@@ -44,7 +36,7 @@ pub(super) fn read(
     scenario: Option<&Path>,
 ) -> Result<RecordedRun, String> {
     let bytes = input::read(path).map_err(|error| format!("cannot read the record: {error}"))?;
-    let run = match serde_json::from_slice::<RecordHeader>(&bytes) {
+    let (replay, expected) = match serde_json::from_slice::<RecordHeader>(&bytes) {
         Ok(record) => from_record(record)?,
         Err(error) => from_sweep(&bytes, wanted, seed, scenario)?.ok_or_else(|| {
             format!(
@@ -54,12 +46,12 @@ pub(super) fn read(
             )
         })?,
     };
-    if seed.is_some_and(|seed| seed != run.expected.seed)
-        || (wanted.variant.is_some() && wanted.variant != run.selection.variant)
+    if (seed.is_some() && seed != replay.seed)
+        || (wanted.variant.is_some() && wanted.variant != replay.selection.variant)
     {
         return Err("the recorded run has another seed or variant".to_owned());
     }
-    Ok(run)
+    Ok((replay, expected))
 }
 
 fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<RecordedRun, String> {
@@ -67,44 +59,17 @@ fn from_record(RecordHeader { summary, origin }: RecordHeader) -> Result<Recorde
         return Err(format!("a run {} cannot be replayed", summary.platform));
     }
     let replay = origin.replay.ok_or("the record does not name its scenario file")?;
-    let words = split_args(&replay.arguments).map_err(|_| "the record's arguments are invalid")?;
-    let mut words = words.into_iter();
-    let mut run = RecordedRun {
-        file: words.next().unwrap_or_default(),
-        selection: Selection::default(),
-        forbids_builds: false,
-        forbids_pulls: false,
-        expected: ExpectedRun {
-            seed: summary.seed,
-            trace_hash: summary.trace_hash,
-            verdict: summary.verdict.as_str(),
-            nondeterminism: summary.nondeterminism,
-            fingerprint: origin.fingerprint,
-        },
-    };
-    while let Some(option) = words.next() {
-        let (name, attached) = option.split_once('=').unzip();
-        let mut value = || attached.map(str::to_owned).or_else(|| words.next());
-        match name.unwrap_or(&option) {
-            "--variant" => run.selection.variant = value(),
-            "--use" => run.selection.implementations.extend(value()),
-            "--test" => run.selection.test = value(),
-            "-f" => run.selection.files.extend(value()),
-            "--profile" => run.selection.profiles.extend(value()),
-            "--explore" => run.selection.explore = true,
-            "--no-build" => run.forbids_builds = true,
-            "--pull" if attached == Some("never") => run.forbids_pulls = true,
-            "--pull" if attached == Some("missing") => {}
-            "--seed" => drop(value()),
-            // A record cannot grant a permission. The user must repeat it on the command line.
-            "--allow-path" | "--allow-env" => drop(value()),
-            _ => {
-                let option = one_line(&option, TEXT_CHARS_MAX);
-                return Err(format!("a replay does not take the option `{option}` from a record"));
-            }
-        }
+    if let Some(option) = replay.run_options.first() {
+        let option = one_line(option, TEXT_CHARS_MAX);
+        return Err(format!("a replay does not take the option `{option}` from a record"));
     }
-    Ok(run)
+    let expected = ExpectedRun {
+        trace_hash: summary.trace_hash,
+        verdict: summary.verdict.as_str(),
+        nondeterminism: summary.nondeterminism,
+        fingerprint: origin.fingerprint,
+    };
+    Ok((Replay { seed: Some(summary.seed), ..replay }, expected))
 }
 
 /// Returns `None` if `bytes` contain no run.
@@ -114,7 +79,6 @@ fn from_sweep(
     seed: Option<u64>,
     scenario: Option<&Path>,
 ) -> Result<Option<RecordedRun>, String> {
-    let label_of = |run: &SweepOutcome| label(&run.file, run.selection.variant.as_deref());
     let mut runs: Vec<(SweepOutcome, Fingerprint)> = Vec::new();
     let mut has_runs = false;
     for line in input::lines(bytes).map_while(Result::ok) {
@@ -126,7 +90,7 @@ fn from_sweep(
         } else if let Ok(SummaryLine { mut summary }) = serde_json::from_str(&line) {
             // In concatenated shards, each summary follows its runs.
             for (run, fingerprint) in runs.iter_mut().filter(|(_, known)| known.is_empty()) {
-                *fingerprint = summary.fingerprints.remove(&label_of(run)).unwrap_or_default();
+                *fingerprint = summary.fingerprints.remove(&run.label()).unwrap_or_default();
             }
         }
     }
@@ -134,7 +98,7 @@ fn from_sweep(
         return Ok(None);
     }
     let seed = seed.ok_or("select one of the sweep's runs with `--seed N`")?;
-    runs.dedup_by_key(|(run, _)| label_of(run));
+    runs.dedup_by_key(|(run, _)| run.label());
     // Prefer the same path. In a moved checkout, only the file name may match.
     let parts: [fn(&Path) -> Option<&OsStr>; 2] = [|path| Some(path.as_os_str()), Path::file_name];
     for part in parts {
@@ -146,7 +110,7 @@ fn from_sweep(
         }
     }
     if runs.len() > 1 {
-        let labels: Vec<String> = runs.iter().map(|(run, _)| label_of(run)).collect();
+        let labels: Vec<String> = runs.iter().map(|(run, _)| run.label()).collect();
         return Err(format!(
             "several runs have seed {seed}: {}\n  help: select one with `--scenario FILE` or `--variant NAME`",
             one_line(&labels.join(", "), TEXT_CHARS_MAX)
@@ -158,12 +122,7 @@ fn from_sweep(
     ))?;
     let is_passed = run.verdict.has_passed_checks();
     let verdict = if is_passed { SweepVerdict::Passed } else { run.verdict }.as_str();
+    let replay = Invocation::default().replay(&run.file, &run.selection, Some(seed));
     let nondeterminism = run.nondeterminism;
-    Ok(Some(RecordedRun {
-        file: run.file,
-        selection: run.selection,
-        forbids_builds: false,
-        forbids_pulls: false,
-        expected: ExpectedRun { seed, trace_hash, verdict, nondeterminism, fingerprint },
-    }))
+    Ok(Some((replay, ExpectedRun { trace_hash, verdict, nondeterminism, fingerprint })))
 }

@@ -5,18 +5,19 @@ use std::path::{Path, PathBuf};
 
 use squall_explore::FailedCheck;
 use squall_explore::shrink::ShrunkScenario;
+use squall_record::Selection;
 use squall_record::Verdict;
 use squall_scenario::file::Located;
 use squall_scenario::file::write::write;
-use squall_scenario::{ProgramRegistry, Scenario, ScenarioPlan};
-use squall_testbed::Selection;
+use squall_scenario::{Scenario, ScenarioPlan};
 use squall_view::output::OutputFormat;
 
 use super::INTERRUPTED;
 use super::runs::{RunResult, Stop};
 use crate::args::ShrinkArgs;
+use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
-use crate::{files, open, origin, relocate};
+use crate::{files, origin, relocate};
 
 /// The output file.
 pub(super) struct ShrunkFile<'a> {
@@ -24,36 +25,37 @@ pub(super) struct ShrunkFile<'a> {
     path: PathBuf,
     /// The command line that runs the file.
     command: String,
-    /// The registry with the permissions of `command`.
-    programs: ProgramRegistry,
+    /// The context with the permissions of `command`.
+    context: Context,
 }
 
 impl<'a> ShrunkFile<'a> {
     /// Selects the path, and checks that it can be written.
-    pub(super) fn new(
-        args: &'a ShrinkArgs,
-        programs: &ProgramRegistry,
-    ) -> Result<Self, CommandExit> {
+    pub(super) fn new(args: &'a ShrinkArgs, context: &Context) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
-        let command = relocate::run_command(&args.file, &path);
-        let mut programs = programs.clone();
-        programs.permissions.paths.extend(relocate::required_permission(&args.file, &path));
-        Ok(Self { args, path, command, programs })
+        let command = relocate::run_command(&context.invocation, &args.run.file.path, &path);
+        let mut context = context.clone();
+        context
+            .programs
+            .permissions
+            .paths
+            .extend(relocate::required_permission(&args.run.file.path, &path));
+        Ok(Self { args, path, command, context })
     }
 
     /// Checks that the scenario's files can be found from the output directory.
     pub(super) fn check_paths(&self, scenario: &Scenario) -> Result<(), CommandExit> {
-        if self.path.parent() == self.args.file.parent() {
+        if self.path.parent() == self.args.run.file.path.parent() {
             return Ok(());
         }
         let (shown, text) = (self.path.display().to_string(), self.text(scenario.clone(), ""));
-        Scenario::read_as(shown.as_str().into(), &text, None, &self.programs.invariants)
+        Scenario::read_as(shown.as_str().into(), &text, None, &self.context.programs.invariants)
             .and_then(|scenario| {
                 ScenarioPlan::new(
                     scenario,
                     self.path.parent().unwrap_or(Path::new("")),
-                    &self.programs,
+                    &self.context.programs,
                 )
             })
             .map(drop)
@@ -61,7 +63,7 @@ impl<'a> ShrunkFile<'a> {
                 bad_input(format_args!(
                     "{shown}: the scenario cannot run from this directory: {errors}\n  help: omit \
                      `--output`, or choose a path next to {}",
-                    self.args.file.display()
+                    self.args.run.file.path.display()
                 ))
             })
     }
@@ -74,12 +76,13 @@ impl<'a> ShrunkFile<'a> {
         seed: u64,
         result: &RunResult,
     ) -> Result<(), CommandExit> {
-        let ShrinkArgs { file, selection, .. } = self.args;
+        let run = &self.args.run;
         let (statistics, trace_hash) = (&shrunk.statistics, &result.trace_hash);
         let mut scenario = shrunk.scenario.clone();
         scenario.description =
             Some(format!("Shrunk from {} at seed {seed}: {check} fails.", scenario.name));
-        scenario.name = origin::file_stem(&scenario.name, selection.variant.as_deref()) + "-shrunk";
+        scenario.name =
+            origin::file_stem(&scenario.name, run.selection.variant.as_deref()) + "-shrunk";
         scenario.verdict = Verdict::Failed;
         // A simulator error is not a check, so it cannot be listed as an expected failure.
         let checked = result.failures.iter().filter(|_| !trace_hash.is_empty());
@@ -88,7 +91,7 @@ impl<'a> ShrunkFile<'a> {
         let comment = format!(
             "Written by: {}\nFailed check: {check}\nBefore: {}\nAfter {} runs: {}\n\
              Replay: {}\nTrace when this was written: {trace_hash}",
-            origin::command("shrink", file, selection, Some(seed)),
+            run.replay(&self.context.invocation, Some(seed)).command("shrink"),
             statistics.size_before,
             statistics.runs,
             statistics.size,
@@ -100,7 +103,8 @@ impl<'a> ShrunkFile<'a> {
 
     /// Runs the file as `squall run` does.
     pub(super) fn replay(&self) -> RunResult {
-        open::simulated(&self.path, &Selection::default(), &self.programs)
+        self.context
+            .simulated(&self.path, &Selection::default())
             .and_then(|testbed| Ok(testbed.plan(None)?))
             .map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
     }
@@ -140,7 +144,7 @@ impl<'a> ShrunkFile<'a> {
     }
 
     fn text(&self, mut scenario: Scenario, comment: &str) -> String {
-        relocate::relocate(&mut scenario, &self.args.file, &self.path);
+        relocate::relocate(&mut scenario, &self.args.run.file.path, &self.path);
         write(&scenario, comment)
     }
 }
@@ -148,9 +152,9 @@ impl<'a> ShrunkFile<'a> {
 /// Returns the default output path: `a/b-shrunk.yaml` for `a/b.yaml`, or `a/b-c-shrunk.yaml` for
 /// its variant `c`.
 fn default_output(args: &ShrinkArgs) -> PathBuf {
-    let stem = args.file.file_stem().unwrap_or_default().to_string_lossy();
-    let variant = args.selection.variant.iter().map(|name| format!("-{name}"));
+    let stem = args.run.file.path.file_stem().unwrap_or_default().to_string_lossy();
+    let variant = args.run.selection.variant.iter().map(|name| format!("-{name}"));
     let variant: String = variant.collect();
     let name = format!("{stem}{variant}-shrunk.yaml");
-    args.file.with_file_name(name)
+    args.run.file.path.with_file_name(name)
 }

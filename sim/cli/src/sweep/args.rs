@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use squall_explore::isolated::ChildLimits;
+use squall_record::Selection;
 use squall_sweep::{SeedRange, SweepShard};
-use squall_testbed::Selection;
 
 use super::cluster::ClusterArgs;
+use crate::args::is_selection;
 use crate::options::Format;
 
 const EXAMPLES: &str = "\
@@ -163,8 +164,9 @@ fn add_conflicts(arg: clap::Arg) -> clap::Arg {
         "paths" => arg.conflicts_with("update"),
         "update" | "check" | "jobs" | "run_timeout" | "memory_limit" => arg.conflicts_with("merge"),
         "merge" | "metric" | "format" => arg.conflicts_with("update").conflicts_with_all(TABLE),
-        "table" | "columns" | "client" | "base" | "seeds" | "variant" | "implementations"
-        | "test" | "files" | "profiles" => arg.conflicts_with_all(["merge", "update"]),
+        id if TABLE.contains(&id) || id == "seeds" || (is_selection(&arg) && id != "explore") => {
+            arg.conflicts_with_all(["merge", "update"])
+        }
         _ => arg.conflicts_with_all(["merge", "update"]).conflicts_with_all(TABLE),
     }
 }

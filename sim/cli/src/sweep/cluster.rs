@@ -4,13 +4,12 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use squall_scenario::ProgramRegistry;
 use squall_sweep::SweepScenario;
 use squall_sweep::cluster::{self, ClusterOptions, IMAGE_TABLE, ImageTable};
 
 use super::args::SweepArgs;
+use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, setup_error, simulator_error};
-use crate::{origin, terminal};
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Kubernetes")]
@@ -47,14 +46,18 @@ impl ClusterArgs {
 }
 
 /// Returns `None` without `--cluster`.
-pub(super) fn options(args: &SweepArgs, scenarios: &[SweepScenario]) -> Option<ClusterOptions> {
+pub(super) fn options(
+    args: &SweepArgs,
+    scenarios: &[SweepScenario],
+    context: &Context,
+) -> Option<ClusterOptions> {
     let mut worker_args = vec![
         "sweep".to_owned(),
         format!("--serve={IMAGE_TABLE}"),
         format!("--run-timeout={}ms", args.run_timeout.as_millis().max(1)),
         format!("--memory-limit={}", args.memory_limit),
     ];
-    worker_args.extend(origin::options(&args.selection, None));
+    worker_args.extend(context.invocation.options(&args.selection, None));
     worker_args.push("--".to_owned());
     worker_args.extend(scenarios.iter().map(|scenario| scenario.file.clone()));
     Some(ClusterOptions {
@@ -65,13 +68,14 @@ pub(super) fn options(args: &SweepArgs, scenarios: &[SweepScenario]) -> Option<C
         limits: args.limits(),
         timeout: args.cluster.worker_timeout,
         worker_args,
-        frontend: terminal::frontend(),
+        frontend: context.frontend(),
     })
 }
 
 /// Runs a worker. `images` is the file of the client's [`ImageTable`].
-pub(super) fn serve(args: &SweepArgs, images: &Path, programs: &ProgramRegistry) -> CommandResult {
-    let programs = ImageTable::read(images).map_err(setup_error)?.replaying(programs);
-    cluster::serve(&super::open(args, &programs)?, args.limits()).map_err(simulator_error)?;
+pub(super) fn serve(args: &SweepArgs, images: &Path, context: &Context) -> CommandResult {
+    let programs = ImageTable::read(images).map_err(setup_error)?.replaying(&context.programs);
+    let context = context.with_programs(programs);
+    cluster::serve(&super::open(args, &context)?, args.limits()).map_err(simulator_error)?;
     Ok(CommandExit::Passed)
 }

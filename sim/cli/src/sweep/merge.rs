@@ -6,19 +6,21 @@ use std::path::Path;
 
 use serde_json::Value;
 use squall_host::{Diagnostic, Origin};
+use squall_record::Invocation;
+use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_report::sweep::SweepReport;
 use squall_report::untrusted::printable;
-use squall_sweep::{SweepEnding, SweepOutcome, SweepShard, SweepSummary, SweepTally};
+use squall_sweep::SweepShard;
 use squall_testbed::fingerprint;
 
 use super::args::SweepArgs;
-use super::print;
 use crate::exit::{CommandExit, CommandResult, check_stdout, print_stderr, reject_input};
+use crate::input;
 use crate::options::Format;
 use crate::text_stdout::TextStdout;
-use crate::{input, origin};
 
 /// Runs `squall sweep --merge`.
-pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
+pub(crate) fn merge(args: &SweepArgs, invocation: &Invocation) -> CommandResult {
     let (mut tally, mut parts) = (SweepTally::default(), BTreeMap::new());
     for path in &args.paths {
         read(path, &mut tally, &mut parts).map_err(reject_input)?;
@@ -38,22 +40,21 @@ pub(crate) fn merge(args: &SweepArgs) -> CommandResult {
     let ended = ended.unwrap_or(SweepEnding::Complete);
     let mut summary = tally.summary("0/1".to_owned(), planned, ended, wall_ms);
     merge_summaries(&parts, &mut summary);
-    let out = &mut TextStdout::default();
+    let report = SweepReport { summary: &summary, invocation };
     check_stdout(match args.format {
-        Format::Text => print::summary(out, &summary, None)
-            .and_then(|()| print::distributions(out, &summary, &args.metric)),
-        Format::Json => std::io::stdout().write_all(print::summary_line(&summary).as_bytes()),
+        Format::Text => report.write_text(&mut TextStdout::default(), None, &args.metric),
+        Format::Json => std::io::stdout().write_all(report.json_line().as_bytes()),
     })?;
     let mut is_repeatable = true;
     for (run, a, b) in tally.trace_mismatches() {
         is_repeatable = false;
         let (file, seed) = (&run.file, run.seed);
-        let replay = origin::command("run", Path::new(file), &run.selection, Some(seed));
+        let replay = invocation.run_command(file, &run.selection, seed);
         print_stderr(format_args!(
             "error: {file} with seed {seed} has two traces, {a} and {b}\n    help: if all shards used the same build and files, try `{replay} --check-determinism`"
         ));
     }
-    match print::exit(&summary) {
+    match summary.verdict().into() {
         exit if is_repeatable || exit == CommandExit::Failed => Ok(exit),
         _ => Err(CommandExit::SimulatorError),
     }

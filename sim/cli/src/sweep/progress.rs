@@ -5,7 +5,8 @@ use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use squall_sweep::VerdictCounts;
+use squall_record::sweep::VerdictCounts;
+use squall_report::sweep::per_minute;
 
 use crate::exit::print_stderr;
 
@@ -74,10 +75,6 @@ impl SweepProgress {
             bar.finish_and_clear();
         }
     }
-}
-
-pub(crate) fn per_minute(runs: u64, elapsed: Duration) -> f64 {
-    runs as f64 * 60.0 / elapsed.as_secs_f64().max(0.001)
 }
 
 fn sentence(

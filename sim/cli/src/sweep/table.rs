@@ -17,41 +17,35 @@ mod update;
 use std::io::Write;
 use std::path::Path;
 
-use squall_scenario::{ProgramRegistry, file};
-use squall_testbed::Selection;
+use squall_record::Selection;
+use squall_scenario::file;
 
 use super::args::{SweepArgs, TableFormat};
+use crate::context::Context;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
+use crate::options;
 use crate::text_stdout::TextStdout;
-use crate::{options, origin};
 use cells::ResultTable;
 use runs::TableRow;
 
 pub(super) use update::update;
 
 /// Runs `squall sweep --table`.
-pub(super) fn run(
-    args: &SweepArgs,
-    format: TableFormat,
-    programs: &ProgramRegistry,
-) -> CommandResult {
-    let (rows, table) = make(args, programs)?;
+pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> CommandResult {
+    let (rows, table) = make(args, context)?;
     let text = print::text(&rows, &table, format);
     check_stdout(match format {
         TableFormat::Json => std::io::stdout().write_all(text.as_bytes()),
         _ => TextStdout::default().write_all(text.as_bytes()),
     })?;
-    Ok(check_expected(&rows))
+    Ok(check_expected(&rows, context))
 }
 
-fn make(
-    args: &SweepArgs,
-    programs: &ProgramRegistry,
-) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
+fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
-    let rows = runs::run_all(args, &super::open(args, programs)?)?;
+    let rows = runs::run_all(args, &super::open(args, context)?)?;
     let table = ResultTable::new(&rows, &args.columns).map_err(reject_input)?;
     Ok((rows, table))
 }
@@ -75,7 +69,7 @@ fn title(path: &Path) -> Option<file::Title> {
 
 /// Prints the runs whose result differs from their scenario's `expected`, and returns the exit
 /// status.
-fn check_expected(rows: &[TableRow]) -> CommandExit {
+fn check_expected(rows: &[TableRow], context: &Context) -> CommandExit {
     let mut exit = CommandExit::Passed;
     for row in rows {
         for run in &row.runs {
@@ -85,8 +79,8 @@ fn check_expected(rows: &[TableRow]) -> CommandExit {
             exit = CommandExit::Failed;
             print_stderr(format_args!(
                 "unexpected result: {}: {contradiction}\n  replay: {}",
-                squall_sweep::label(&row.file, row.selection.variant.as_deref()),
-                origin::command("run", Path::new(&row.file), &row.selection, Some(run.seed))
+                squall_record::sweep::label(&row.file, row.selection.variant.as_deref()),
+                context.invocation.run_command(&row.file, &row.selection, run.seed)
             ));
         }
     }

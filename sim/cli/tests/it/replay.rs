@@ -127,16 +127,14 @@ fn record_cannot_set_other_options_or_name_a_scenario_elsewhere() {
     let directory = project("replay-untrusted");
     run(&directory, "run s.yaml --record run.json", 0);
     fs::write(directory.with_file_name("other.yaml"), SCENARIO).unwrap();
-    for (arguments, message) in [
-        ("s.yaml --on docker", "does not take the option `--on`"),
-        ("s.yaml --seed 1 --html=written", "does not take the option `--html=written`"),
-        ("--trace=written", "is not below the current directory"),
-        ("../other.yaml", "is not below the current directory"),
-        ("/etc/passwd", "is not below the current directory"),
+    for (key, value, message) in [
+        ("run_options", json!(["--on", "docker"]), "does not take the option `--on`"),
+        ("run_options", json!(["--html=written"]), "does not take the option `--html=written`"),
+        ("file", json!("--trace=written"), "is not below the current directory"),
+        ("file", json!("../other.yaml"), "is not below the current directory"),
+        ("file", json!("/etc/passwd"), "is not below the current directory"),
     ] {
-        edit_record(&directory, |record| {
-            record["origin"]["replay"]["arguments"] = arguments.into()
-        });
+        edit_record(&directory, |record| record["origin"]["replay"][key] = value.clone());
         assert_contains(&run(&directory, "replay edited.json", 254), message);
     }
     assert!(!directory.join("written").exists());

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_explore::isolated::ChildOutcome;
-use squall_sweep::{ChildRunResult, SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_record::sweep::{SweepEnding, SweepOutcome, SweepSummary, SweepTally};
+use squall_sweep::ChildRunResult;
 
 use crate::common::{self, out, squall};
 
@@ -27,7 +28,7 @@ fn run(seed: u64, has_failover: bool, is_paid: bool, has_effect: bool) -> SweepO
     });
     let ended =
         ChildOutcome::Value(ChildRunResult::Completed(serde_json::from_value(summary).unwrap()));
-    SweepOutcome::new("s", "s.yaml", seed, &ended, Duration::ZERO)
+    squall_sweep::outcome("s", "s.yaml", seed, &ended, Duration::ZERO)
 }
 
 fn summarize(runs: &[SweepOutcome], shard: &str, ended: SweepEnding) -> SweepSummary {

@@ -1,99 +1,79 @@
 //! The HTML page of a sweep: the failures, their seeds, the properties, and reports of some failed runs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
-use squall_record::{BuildInfo, PropertyKind, ReplacedContainers};
+use squall_record::BuildInfo;
+use squall_record::sweep::{FindingKind, PropertyTally, SweepEnding, SweepOutcome, VerdictCounts};
 
 use super::{NamedRun, anchor, sections, with_overview};
-use crate::containers;
 use crate::escape::{HtmlEscaped, HtmlWithCode};
+use crate::replay::checked;
+use crate::sweep::{SweepReport, replay, run_count, share};
+use crate::{containers, request_trace};
 
-/// The results of a sweep.
+/// Maximum number of runs included in the page. The others only get a replay command.
+const RUNS_MAX: usize = 20;
+
+/// The contents of a sweep's page.
 #[derive(Debug)]
-pub struct SweepOverview {
+pub struct SweepPage<'a> {
+    pub report: SweepReport<'a>,
     pub build: BuildInfo,
     /// The seed range for display: `seeds 0..200`.
     pub seeds: String,
-    pub scenarios: Vec<ScenarioRow>,
-    pub causes: Vec<FailureCause>,
-    /// The reason why the sweep is inconclusive even if all checks of its runs passed.
-    pub inconclusive: Option<String>,
-    /// Warnings about runs that are not deterministic.
-    pub warnings: Vec<String>,
-    pub replaced: ReplacedContainers,
-    /// Whether any run failed or had a simulator error.
-    pub has_failures: bool,
+    pub not_passed: &'a [SweepOutcome],
+    /// The runs whose reports are included.
+    pub runs: Vec<NamedRun>,
+    /// The index in `runs` for each index in `not_passed` that has a report.
+    pub run_indices: BTreeMap<usize, usize>,
 }
 
-/// The runs of one scenario.
-#[derive(Debug)]
-pub struct ScenarioRow {
-    pub name: String,
-    pub runs: u64,
-    pub passed: u64,
-    /// Runs that passed, but whose faults had no effect. `passed` excludes them.
-    pub no_effect: u64,
-    /// The scenario's properties, worst first.
-    pub properties: Vec<PropertyRow>,
+/// A finding's scenario label, kind and name.
+type Finding<'a> = (String, FindingKind, &'a str);
+
+/// Returns the indices of the outcomes whose runs the page should include, taking one from each
+/// group of findings in turn. Skips simulator errors, which would only recur.
+pub fn select_runs(not_passed: &[SweepOutcome]) -> Vec<usize> {
+    let causes = causes(not_passed);
+    let mut chosen = BTreeSet::new();
+    let most = causes.iter().map(|(runs, _)| runs.len()).max().unwrap_or(0);
+    for number in 0..most {
+        for place in causes.iter().filter_map(|(runs, _)| runs.get(number)) {
+            if chosen.len() < RUNS_MAX && !not_passed[*place].verdict.is_simulator_error() {
+                chosen.insert(*place);
+            }
+        }
+    }
+    chosen.into_iter().collect()
 }
 
-/// The results of one property over all runs of its scenario.
-#[derive(Debug)]
-pub struct PropertyRow {
-    pub name: String,
-    pub kind: PropertyKind,
-    pub location: Option<String>,
-    /// The number of runs in which it passed, failed, was inconclusive and was unmet.
-    pub counts: [u64; 4],
-    /// Whether it makes the sweep inconclusive.
-    pub is_never_satisfied: bool,
-    pub passing: Option<SeedLink>,
-    pub failing: Option<SeedLink>,
-}
-
-/// A group of runs that fail the same checks.
-#[derive(Debug)]
-pub struct FailureCause {
-    pub scenario: String,
-    /// Names of the invariants and expectations that fail in exactly these runs.
-    pub what: Vec<String>,
-    /// The failure message from one example run in this group.
-    pub message: String,
-    /// An explanation of the outcome of one affected request in the example run.
-    pub why: Option<String>,
-    pub seeds: Vec<SeedLink>,
-}
-
-#[derive(Debug)]
-pub struct SeedLink {
-    pub seed: u64,
-    /// Index of the example run among the runs on the page, if it is included.
-    pub run: Option<usize>,
-    /// The command that replays the example run.
-    pub replay: String,
-}
-
-pub fn write(out: &mut impl Write, sweep: &SweepOverview, runs: &[NamedRun]) -> io::Result<()> {
-    let sum = |count: fn(&ScenarioRow) -> u64| sweep.scenarios.iter().map(count).sum::<u64>();
-    let (all, passed, no_effect) = (sum(|it| it.runs), sum(|it| it.passed), sum(|it| it.no_effect));
-    let name = match &sweep.scenarios[..] {
-        [one] => one.name.clone(),
-        several => format!("{} scenarios", several.len()),
+pub fn write(out: &mut impl Write, sweep: &SweepPage<'_>) -> io::Result<()> {
+    let (summary, runs) = (sweep.report.summary, &sweep.runs);
+    let VerdictCounts { runs: all, passed, no_effect, .. } = summary.counts;
+    let is_interrupted = summary.ended == SweepEnding::Interrupted;
+    let interrupted = is_interrupted.then(|| "the sweep was interrupted".to_owned());
+    let has_diverged = !summary.replays.diverged.is_empty();
+    let diverged = has_diverged.then(|| "a repeated run was not reproduced".to_owned());
+    let inconclusive = diverged.or(summary.coverage_gap()).or(interrupted);
+    let name = match Vec::from_iter(summary.scenarios.keys())[..] {
+        [one] => one.clone(),
+        ref several => format!("{} scenarios", several.len()),
     };
     with_overview(out, &format!("{name}: {passed} of {all} runs passed"), runs, |out| {
-        let (class, verdict) = match (all - passed - no_effect, &sweep.inconclusive) {
+        let (class, verdict) = match (all - passed - no_effect, &inconclusive) {
             (0, Some(_)) => ("inconclusive", "? inconclusive".to_owned()),
             (0, None) if no_effect > 0 => ("passed", format!("✓ {passed} of {all} runs passed")),
             (0, None) => ("passed", format!("✓ all {all} runs passed")),
-            (others, _) if !sweep.has_failures => {
+            (others, _) if others == summary.counts.inconclusive => {
                 ("inconclusive", format!("? {others} of {all} runs were inconclusive"))
             }
             (others, _) => ("failed", format!("✗ {others} of {all} runs did not pass")),
         };
         let no_effect =
             (no_effect > 0).then(|| format!("faults had no effect in {}", run_count(no_effect)));
-        let detail = sweep.inconclusive.clone().or(no_effect).unwrap_or_default()
-            + &sweep.replaced.verdict_suffix();
+        let detail = inconclusive.clone().or(no_effect).unwrap_or_default()
+            + &summary.containers.verdict_suffix();
         writeln!(
             out,
             "<header>\n<p class=\"brand\">Squall</p>\n<h1>{}</h1>\n\
@@ -104,16 +84,15 @@ pub fn write(out: &mut impl Write, sweep: &SweepOverview, runs: &[NamedRun]) -> 
             HtmlEscaped(&sweep.seeds),
             HtmlEscaped(&containers::describe_build(&sweep.build))
         )?;
-        for warning in &sweep.warnings {
+        for warning in &replay::warnings(sweep.report) {
             writeln!(out, "<p class=\"open\">Warning: {}</p>", HtmlEscaped(warning))?;
         }
-        for one in &sweep.causes {
-            let of = sweep.scenarios.iter().find(|scenario| scenario.name == one.scenario);
-            cause(out, one, of.map_or(0, |scenario| scenario.runs))?;
+        for (runs, findings) in causes(sweep.not_passed) {
+            write_cause(out, sweep, &runs, &findings)?;
         }
-        if sweep.scenarios.len() > 1 {
+        if summary.scenarios.len() > 1 {
             sections::section(out, "Scenarios", &["scenario", "runs", "passed", "no effect"])?;
-            for ScenarioRow { name, runs, passed, no_effect, .. } in &sweep.scenarios {
+            for (name, VerdictCounts { runs, passed, no_effect, .. }) in &summary.scenarios {
                 let class = if passed + no_effect == *runs { "" } else { " class=\"bad\"" };
                 let name = HtmlEscaped(name);
                 writeln!(
@@ -123,31 +102,22 @@ pub fn write(out: &mut impl Write, sweep: &SweepOverview, runs: &[NamedRun]) -> 
             }
             sections::end_section(out)?;
         }
-        for scenario in sweep.scenarios.iter().filter(|one| !one.properties.is_empty()) {
-            write_properties(out, scenario)?;
+        for scenario in summary.scenarios.keys() {
+            write_properties(out, sweep, scenario)?;
         }
         writeln!(out, "</div>\n</main>")
     })
 }
 
-/// Formats a number of runs: `1 run`, `2 runs`.
-pub fn run_count(runs: u64) -> String {
-    format!("{runs} run{}", if runs == 1 { "" } else { "s" })
-}
-
-/// Formats a share of the runs as `37%`, without rounding to 0% or 100%. Zero is `-`.
-pub fn share(count: u64, runs: u64) -> String {
-    match (100.0 * count as f64 / runs as f64).round() {
-        _ if count == 0 => "-".to_owned(),
-        0.0 => "<1%".to_owned(),
-        100.0 if count < runs => ">99%".to_owned(),
-        percent => format!("{percent}%"),
-    }
-}
-
 /// Writes the table of a scenario's properties.
-fn write_properties(out: &mut impl Write, scenario: &ScenarioRow) -> io::Result<()> {
-    let (name, runs) = (HtmlEscaped(&scenario.name), scenario.runs);
+fn write_properties(out: &mut impl Write, sweep: &SweepPage<'_>, scenario: &str) -> io::Result<()> {
+    let summary = sweep.report.summary;
+    let all: Vec<&PropertyTally> =
+        summary.properties.iter().filter(|one| one.scenario() == scenario).collect();
+    if all.is_empty() {
+        return Ok(());
+    }
+    let (name, runs) = (HtmlEscaped(scenario), summary.runs_of(scenario));
     let columns = [
         "property",
         "(share of runs)",
@@ -159,7 +129,7 @@ fn write_properties(out: &mut impl Write, scenario: &ScenarioRow) -> io::Result<
         "failing example",
     ];
     sections::section(out, &format!("Properties in {} of {name}", run_count(runs)), &columns)?;
-    for one in &scenario.properties {
+    for one in all {
         let location = one.location.as_ref().map(|location| format!(", {location}"));
         let (name, location) = (HtmlEscaped(&one.name), location.unwrap_or_default());
         write!(
@@ -168,13 +138,14 @@ fn write_properties(out: &mut impl Write, scenario: &ScenarioRow) -> io::Result<
             one.kind,
             HtmlEscaped(&location)
         )?;
-        if one.is_never_satisfied {
+        if one.is_never_satisfied() && !summary.is_partial() {
             write!(
                 out,
                 "<small class=\"open\">never satisfied: the test did not reach what it claims to test</small>"
             )?;
         }
-        let counts = || one.counts.iter().zip(["good", "bad", "open", "note"]);
+        let counts = [one.passed, one.failed, one.inconclusive, one.unmet];
+        let counts = || counts.iter().zip(["good", "bad", "open", "note"]);
         write!(out, "</th><td class=\"less\"><span class=\"share\">")?;
         for (count, class) in counts().filter(|(count, _)| **count > 0) {
             let percent = 100.0 * *count as f64 / runs as f64;
@@ -191,13 +162,18 @@ fn write_properties(out: &mut impl Write, scenario: &ScenarioRow) -> io::Result<
         }
         for example in [&one.passing, &one.failing] {
             write!(out, "<td>")?;
-            if let Some(SeedLink { seed, run, replay }) = example {
+            if let Some(example) = example {
+                let (seed, replay) = (example.seed, &sweep.report.example_command(one, example));
+                let index = sweep
+                    .not_passed
+                    .iter()
+                    .position(|run| run.label() == scenario && run.seed == seed);
                 write!(
                     out,
                     "<details><summary>seed {seed}</summary><code>{}</code>",
                     HtmlEscaped(replay)
                 )?;
-                if let Some(index) = run {
+                if let Some(index) = index.and_then(|index| sweep.run_indices.get(&index)) {
                     write!(out, "<a href=\"#{}\">open the report</a>", anchor(*index))?;
                 }
                 write!(out, "</details>")?;
@@ -209,34 +185,75 @@ fn write_properties(out: &mut impl Write, scenario: &ScenarioRow) -> io::Result<
     sections::end_section(out)
 }
 
-/// Writes one failure: the failed checks, an example message and the seeds.
-fn cause(out: &mut impl Write, cause: &FailureCause, all: u64) -> io::Result<()> {
+/// Writes one failure: the failed checks, an example message and the seeds. `runs` are indices in
+/// `not_passed`.
+fn write_cause(
+    out: &mut impl Write,
+    sweep: &SweepPage<'_>,
+    runs: &[usize],
+    findings: &[Finding<'_>],
+) -> io::Result<()> {
+    // Prefer an example run that has no other findings.
+    let pure = runs.iter().find(|index| sweep.not_passed[**index].findings.len() == findings.len());
+    let (scenario, kind, name) = &findings[0];
+    let mut own = sweep.not_passed[*pure.unwrap_or(&runs[0])].findings.iter();
+    let example = own.find(|one| one.kind == *kind && one.name == *name);
     writeln!(
         out,
         "<section class=\"cause\">\n<h2><span class=\"bad\">✗</span> {}</h2>\n\
-         <p class=\"note\">{} of {all} runs of {}</p>\n<p>{}</p>",
-        HtmlWithCode(&cause.what.join(", ")),
-        cause.seeds.len(),
-        HtmlEscaped(&cause.scenario),
-        HtmlEscaped(&cause.message)
+         <p class=\"note\">{} of {} runs of {}</p>\n<p>{}</p>",
+        HtmlWithCode(&Vec::from_iter(findings.iter().map(|(.., name)| *name)).join(", ")),
+        runs.len(),
+        sweep.report.summary.runs_of(scenario),
+        HtmlEscaped(scenario),
+        HtmlEscaped(example.map_or("", |one| &one.text))
     )?;
-    if let Some(why) = &cause.why {
-        writeln!(out, "<p class=\"note\">{}</p>", HtmlEscaped(why))?;
+    if let Some(run) = pure.and_then(|index| sweep.runs.get(*sweep.run_indices.get(index)?))
+        && let Some(request) = request_trace::suggested_request(&run.record)
+        && let Some(trace) = run.record.request_traces.get(&request)
+    {
+        writeln!(
+            out,
+            "<p class=\"note\">{}: {}</p>",
+            HtmlEscaped(&run.name),
+            HtmlEscaped(&trace.why)
+        )?;
     }
     writeln!(out, "<ul class=\"seeds\">")?;
-    for one in &cause.seeds {
-        let seed = one.seed;
-        match one.run {
-            Some(place) => {
-                let anchor = anchor(place);
+    for index in runs {
+        let seed = sweep.not_passed[*index].seed;
+        match sweep.run_indices.get(index).map(|run| anchor(*run)) {
+            Some(anchor) => {
                 writeln!(out, "<li><a class=\"button\" href=\"#{anchor}\">seed {seed}</a></li>")?
             }
             None => writeln!(out, "<li>{seed}</li>")?,
         }
     }
     writeln!(out, "</ul>")?;
-    if let Some(one) = cause.seeds.iter().find(|one| one.run.is_none()) {
-        sections::command(out, "Replay a seed that is not on this page", &one.replay)?;
+    if let Some(index) = runs.iter().find(|index| !sweep.run_indices.contains_key(index)) {
+        let SweepOutcome { file, selection, seed, trace_hash, .. } = &sweep.not_passed[*index];
+        let command = sweep.report.invocation.run_command(file, selection, *seed);
+        let command = checked(command, trace_hash.as_deref());
+        sections::command(out, "Replay a seed that is not on this page", &command)?;
     }
     writeln!(out, "</section>")
+}
+
+/// Groups findings that occur in exactly the same runs, because they probably share a cause.
+/// Returns each group's run indices and findings, largest group first.
+fn causes(not_passed: &[SweepOutcome]) -> Vec<(Vec<usize>, Vec<Finding<'_>>)> {
+    let mut runs: BTreeMap<Finding<'_>, BTreeSet<usize>> = BTreeMap::new();
+    for (place, outcome) in not_passed.iter().enumerate() {
+        for finding in &outcome.findings {
+            runs.entry((outcome.label(), finding.kind, &finding.name)).or_default().insert(place);
+        }
+    }
+    let mut causes: BTreeMap<BTreeSet<usize>, Vec<Finding<'_>>> = BTreeMap::new();
+    for (finding, runs) in runs {
+        causes.entry(runs).or_default().push(finding);
+    }
+    let causes = causes.into_iter().map(|(runs, findings)| (runs.into_iter().collect(), findings));
+    let mut causes: Vec<(Vec<usize>, _)> = causes.collect();
+    causes.sort_by_key(|(runs, _)| std::cmp::Reverse(runs.len()));
+    causes
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use squall_record::{
-    BuildInfo, ContainerInfo, Event, Fault, Implementation, Replay, RunRecord, Verdict,
+    BuildInfo, ContainerInfo, Event, Fault, Implementation, Invocation, RunRecord, Verdict,
 };
 use squall_report::text::TextReport;
 use squall_report::{json, junit, markdown, page, perfetto};
@@ -24,7 +24,11 @@ fn hostile() -> RunRecord {
         Event::Fault { fault: Fault::Command(String::new()), description: HOSTILE.to_owned() };
     record.origin.description = Some(HOSTILE.to_owned());
     record.origin.replay =
-        Some(Replay { program: "squall".to_owned(), arguments: "a<b>.yaml --seed 7".to_owned() });
+        Some(Invocation { program: "squall".to_owned(), ..Invocation::default() }.replay(
+            "a<b>.yaml",
+            &Default::default(),
+            Some(7),
+        ));
     record
 }
 
@@ -76,7 +80,7 @@ fn html_page_escapes_all_record_text() {
     assert_eq!(data["details"]["6"]["request"], HOSTILE);
     assert_eq!(data["ok"].as_array().unwrap().len(), 6);
     assert_eq!(data["failed"].as_array().unwrap().len(), 1);
-    assert_eq!(data["why"], "squall why a<b>.yaml --seed 7");
+    assert_eq!(data["why"], "squall why 'a<b>.yaml' --seed 7");
 }
 
 #[test]
@@ -100,7 +104,7 @@ fn junit_has_one_case_per_check() {
     // An inconclusive check counts as an error.
     assert_eq!(root.attribute("errors"), Some("1"));
     let failure = all("failure").next().unwrap();
-    assert!(failure.text().unwrap().contains("squall run a<b>.yaml --seed 7"));
+    assert!(failure.text().unwrap().contains("squall run 'a<b>.yaml' --seed 7"));
 }
 
 #[test]
@@ -154,7 +158,7 @@ fn markdown_lists_failed_checks_first() {
         assert_eq!(row.replace("\\|", "").matches('|').count(), 8, "{row}");
     }
     assert!(
-        text.ends_with("```sh\nsquall run a<b>.yaml --seed 7 --expect-trace 00c0ffee\n```\n"),
+        text.ends_with("```sh\nsquall run 'a<b>.yaml' --seed 7 --expect-trace 00c0ffee\n```\n"),
         "{text}"
     );
 }

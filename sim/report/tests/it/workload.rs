@@ -1,10 +1,12 @@
 //! Tests of properties and reported operations in every format.
 
 use serde_json::{Value, json};
-use squall_record::{BuildInfo, Invariant, PropertyKind, RequestRecord, RunRecord, Verdict};
+use squall_record::sweep::{SweepEnding, SweepTally};
+use squall_record::{BuildInfo, Invariant, RequestRecord, RunRecord, Verdict};
 use squall_report::history::draw::{self, violation};
 use squall_report::history::{edn, operations};
-use squall_report::page::sweep::{self, PropertyRow, ScenarioRow, SeedLink, SweepOverview};
+use squall_report::page::sweep::{self, SweepPage};
+use squall_report::sweep::SweepReport;
 use squall_report::text::{TextReport, Verbosity};
 use squall_report::{junit, markdown, page};
 
@@ -59,11 +61,6 @@ fn reasons_for_unexpected_responses_are_shown() {
     for text in [terminal(&record, Verbosity::Normal), page_body(&record)] {
         assert!(text.contains("unexpected response: POST /login: redirected to /login"), "{text}");
     }
-}
-
-#[test]
-fn single_run_is_not_plural() {
-    assert_eq!([1, 2].map(sweep::run_count), ["1 run", "2 runs"]);
 }
 
 #[test]
@@ -194,37 +191,27 @@ fn exported_history_keeps_the_fields_that_the_workload_logged() {
 
 #[test]
 fn sweep_page_is_inconclusive_if_a_property_was_never_satisfied() {
-    let row = |name: &str, counts: [u64; 4]| PropertyRow {
-        name: name.to_owned(),
-        kind: PropertyKind::Sometimes,
-        location: Some("app.py:31".to_owned()),
-        counts,
-        is_never_satisfied: counts[0] == 0,
-        passing: (counts[0] > 0).then(|| SeedLink {
-            seed: 7,
-            run: None,
-            replay: "squall run shop.yaml --seed 7".to_owned(),
-        }),
-        failing: None,
-    };
-    let properties = vec![row("<img>", [0, 0, 0, 300]), row("a retry", [1, 0, 0, 299])];
-    let overview = SweepOverview {
-        warnings: Vec::new(),
+    let mut tally = SweepTally::default();
+    for seed in 0..300 {
+        let property =
+            |result| json!({"kind": "sometimes", "result": result, "location": "app.py:31"});
+        let retry = property(if seed == 7 { "passed" } else { "unmet" });
+        let outcome = json!({
+            "scenario": "shop", "file": "shop.yaml", "seed": seed, "verdict": "passed", "wall_ms": 0,
+            "properties": {"<img>": property("unmet"), "a retry": retry},
+        });
+        tally.add(&serde_json::from_value(outcome).unwrap());
+    }
+    let summary = &tally.summary("0/1".to_owned(), 300, SweepEnding::Complete, 0);
+    let sweep = SweepPage {
+        report: SweepReport { summary, invocation: &Default::default() },
         build: BuildInfo { squall: "0.1.0".to_owned(), date: "today".to_owned() },
         seeds: "seeds 0..300".to_owned(),
-        scenarios: vec![ScenarioRow {
-            name: "shop.yaml".to_owned(),
-            runs: 300,
-            passed: 290,
-            no_effect: 10,
-            properties,
-        }],
-        causes: Vec::new(),
-        inconclusive: Some("1 property was never satisfied".to_owned()),
-        replaced: Default::default(),
-        has_failures: true,
+        not_passed: &[],
+        runs: Vec::new(),
+        run_indices: Default::default(),
     };
-    let page = written(|out| sweep::write(out, &overview, &[]));
+    let page = written(|out| sweep::write(out, &sweep));
     for part in ["? inconclusive", "never satisfied: the test", "&lt;1%", "shop.yaml --seed 7"] {
         assert!(page.contains(part), "no `{part}`");
     }

@@ -102,7 +102,7 @@ fn range<'a>(values: impl Iterator<Item = &'a i64> + Clone) -> String {
 
 #[cfg(test)]
 mod tests {
-    use squall_sweep::SweepVerdict;
+    use squall_record::sweep::SweepVerdict;
 
     use super::*;
 
@@ -121,7 +121,7 @@ mod tests {
         TableRow {
             file: "s.yaml".into(),
             scenario: "s".to_owned(),
-            selection: squall_testbed::Selection::from_variant(variant),
+            selection: squall_record::Selection::from_variant(variant),
             runs,
         }
     }

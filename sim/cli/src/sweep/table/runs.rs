@@ -7,9 +7,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
 use squall_explore::isolated::ChildOutcome;
+use squall_record::Selection;
+use squall_record::sweep::SweepVerdict;
 use squall_record::{RunRecord, Summary};
-use squall_sweep::{ChildRunResult, SweepOutcome, SweepScenario, SweepVerdict};
-use squall_testbed::{Selection, Testbed};
+use squall_sweep::{ChildRunResult, SweepScenario};
+use squall_testbed::Testbed;
 
 use super::cells::{FIRST, LONGEST};
 use crate::exit::CommandExit;
@@ -109,7 +111,7 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
         measures = measured.counts;
         measured.result
     });
-    let outcome = SweepOutcome::new(&scenario.name, "", seed, &ended, Duration::ZERO);
+    let outcome = squall_sweep::outcome(&scenario.name, "", seed, &ended, Duration::ZERO);
     let (fails, contradiction) = match &ended {
         ChildOutcome::Value(ChildRunResult::Completed(summary)) => {
             add_metrics(&mut measures, summary);

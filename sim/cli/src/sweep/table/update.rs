@@ -15,10 +15,10 @@ use std::path::Path;
 
 use clap::Parser;
 use squall_host::{Diagnostic, Origin};
-use squall_scenario::ProgramRegistry;
 
 use super::{check_expected, make, print};
 use crate::args::{CliArgs, CliCommand};
+use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
 use crate::files;
 use crate::sweep::args::SweepArgs;
@@ -28,7 +28,7 @@ const END: &str = "<!-- /table -->";
 
 /// Regenerates a file's tables, or only checks them with `--check`. A table is left unchanged if
 /// one of its runs has no result.
-pub(crate) fn update(path: &Path, args: &SweepArgs, programs: &ProgramRegistry) -> CommandResult {
+pub(crate) fn update(path: &Path, args: &SweepArgs, context: &Context) -> CommandResult {
     let shown = path.display().to_string();
     let text = squall_container::limits::read_named_file(path).map_err(|error| {
         let origin = Origin::new(shown.as_str(), 0);
@@ -44,13 +44,13 @@ pub(crate) fn update(path: &Path, args: &SweepArgs, programs: &ProgramRegistry) 
         marked.args.memory_limit = args.memory_limit;
         let overrides = marked.args.selection.files.iter().map(Path::new);
         for named in marked.args.paths.iter().map(Path::new).chain(overrides) {
-            programs.permissions.source_for_file(path).check(named).map_err(|error| {
+            context.programs.permissions.source_for_file(path).check(named).map_err(|error| {
                 let origin = Origin::new(shown.as_str(), marked.line);
                 reject_input(Diagnostic::at(origin, format!("{}: {error}", named.display())))
             })?;
         }
-        let (rows, table) = make(&marked.args, programs)?;
-        if check_expected(&rows) != CommandExit::Passed {
+        let (rows, table) = make(&marked.args, context)?;
+        if check_expected(&rows, context) != CommandExit::Passed {
             exit = CommandExit::Failed;
         }
         if rows.iter().flat_map(|row| &row.runs).any(|run| run.verdict.is_simulator_error()) {

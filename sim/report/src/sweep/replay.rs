@@ -1,42 +1,42 @@
 //! Reports the runs of a sweep that are not deterministic.
 
 use std::io::{self, Write};
-use std::path::Path;
 
-use squall_report::page::sweep::run_count;
-use squall_report::untrusted::printable;
-use squall_sweep::{DivergedRun, SweepSummary, label};
+use super::{SweepReport, run_count};
+use crate::untrusted::printable;
+use squall_record::sweep::{DivergedRun, SweepSummary, label};
 
-use super::print::{BAD, OPEN};
-use crate::origin;
+use crate::text::{BAD, OPEN};
 
 /// Maximum number of diverged runs in a report. JSON output includes all of them.
 const DIVERGED_MAX: usize = 3;
 
 /// Describes a diverged run, with the command that locates the difference on a second line.
-pub(super) fn describe(run: &DivergedRun) -> String {
+pub(super) fn describe(report: SweepReport<'_>, run: &DivergedRun) -> String {
     let DivergedRun { seed, first, second, .. } = run;
     printable(&format!(
         "{} with seed {seed}: first {first}, then {second}\n    locate: {} --check-determinism",
         label(&run.file, run.selection.variant.as_deref()),
-        origin::command("run", Path::new(&run.file), &run.selection, Some(*seed))
+        report.invocation.run_command(&run.file, &run.selection, *seed)
     ))
 }
 
 /// Returns the warnings about nondeterminism for an HTML report.
-pub(super) fn warnings(summary: &SweepSummary) -> Vec<String> {
+pub(crate) fn warnings(report: SweepReport<'_>) -> Vec<String> {
+    let summary = report.summary;
     let diverged = summary.replays.diverged.iter().take(DIVERGED_MAX);
-    let diverged = diverged.map(|run| format!("not reproduced: {}", describe(run)));
+    let diverged = diverged.map(|run| format!("not reproduced: {}", describe(report, run)));
     diverged.chain(known_sources(summary)).collect()
 }
 
 /// Prints the diverged runs, and the numbers of runs with known sources of nondeterminism.
-pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
+    let summary = report.summary;
     for text in known_sources(summary) {
         writeln!(out, "\n  {OPEN}nondeterministic{OPEN:#} {text}")?;
     }
     for run in summary.replays.diverged.iter().take(DIVERGED_MAX) {
-        writeln!(out, "\n  {BAD}not reproduced{BAD:#} {}", describe(run))?;
+        writeln!(out, "\n  {BAD}not reproduced{BAD:#} {}", describe(report, run))?;
     }
     Ok(())
 }

@@ -1,31 +1,21 @@
-//! Prints a sweep's results as JSON Lines, or as a table and a list of distinct failures.
+//! Prints a sweep's results as a table and a list of distinct failures.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
-use std::path::Path;
 use std::time::Duration;
 
-use anstyle::{AnsiColor, Style};
-use serde_json::json;
-use squall_report::page::sweep::run_count;
-use squall_report::replay::{checked, warning};
-use squall_report::text::TextTable;
-use squall_report::untrusted::{one_line, printable};
-use squall_sweep::{
+use super::run_count;
+use crate::replay::warning;
+use crate::text::TextTable;
+use crate::untrusted::{one_line, printable};
+use anstyle::Style;
+use squall_record::sweep::{
     AllowedRuns, DistinctFailure, FailureRateInterval, FindingKind, SweepEnding, SweepOutcome,
-    SweepSummary, SweepVerdict, VerdictCounts, label, metric_matches,
+    SweepSummary, SweepVerdict, VerdictCounts, metric_matches,
 };
 
-use super::progress::per_minute;
-use super::properties;
-use crate::exit::CommandExit;
-use crate::origin::command;
-
-pub(super) const GOOD: Style = AnsiColor::Green.on_default();
-pub(super) const BAD: Style = AnsiColor::Red.on_default().bold();
-pub(super) const OPEN: Style = AnsiColor::Yellow.on_default();
-pub(super) const QUIET: Style = Style::new().dimmed();
-pub(super) const STRONG: Style = Style::new().bold();
+use super::{SweepReport, per_minute, properties};
+use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
 
 /// Maximum number of failures in text output. JSON output includes all of them.
 const FAILURES_MAX: usize = 30;
@@ -36,60 +26,8 @@ const BAR: u64 = 40;
 /// Maximum number of lines printed per failure message.
 const TEXT_LINES_MAX: usize = 6;
 
-/// Returns a sweep's exit status. Unexpected failures take precedence over simulator errors, which
-/// take precedence over inconclusive runs.
-pub(super) fn exit(summary: &SweepSummary) -> CommandExit {
-    let counts = &summary.counts;
-    let mut broken = SweepVerdict::ALL.iter().filter(|it| it.is_simulator_error());
-    if summary.has_failed() {
-        CommandExit::Failed
-    } else if broken.any(|verdict| counts.get(*verdict) > 0) || !summary.replays.diverged.is_empty()
-    {
-        CommandExit::SimulatorError
-    } else if counts.inconclusive > 0
-        || counts.runs == 0
-        || summary.coverage_gap().is_some()
-        || summary.ended == SweepEnding::Interrupted
-    {
-        CommandExit::Inconclusive
-    } else {
-        CommandExit::Passed
-    }
-}
-
-pub(super) fn line(outcome: &SweepOutcome) -> String {
-    format!("{}\n", json!(outcome))
-}
-
-/// Returns the summary as a line of JSON, with a replay command for each failure and example seed.
-pub(super) fn summary_line(summary: &SweepSummary) -> String {
-    let mut value = json!({ "summary": summary });
-    if let Some(failures) = value["summary"]["failures"].as_array_mut() {
-        for (value, failure) in failures.iter_mut().zip(&summary.failures) {
-            value["replay"] = replay("run", failure).into();
-        }
-    }
-    for (index, property) in summary.properties.iter().enumerate() {
-        let value = &mut value["summary"]["properties"][index];
-        for (key, example) in [("passing", &property.passing), ("failing", &property.failing)] {
-            if let Some(example) = example {
-                value[key]["replay"] = properties::replay(property, example).into();
-            }
-        }
-    }
-    format!("{value}\n")
-}
-
-/// Returns the `squall` command line that runs the subcommand `what` on the first run that had this
-/// failure.
-pub(super) fn replay(what: &str, failure: &DistinctFailure) -> String {
-    let command =
-        command(what, Path::new(&failure.file), &failure.selection, Some(failure.first_seed));
-    checked(command, failure.trace_hash.as_deref().filter(|_| what == "run"))
-}
-
 /// Prints one line for a run that did not pass.
-pub(super) fn not_passed(out: &mut impl Write, outcome: &SweepOutcome) -> io::Result<()> {
+pub fn write_outcome(out: &mut impl Write, outcome: &SweepOutcome) -> io::Result<()> {
     let (style, verdict) = (style(outcome.verdict), outcome.verdict.as_str());
     let (scenario, seed) = (&outcome.scenario, outcome.seed);
     write!(out, "{style}{verdict}{style:#}: {scenario} seed {seed}")?;
@@ -102,18 +40,17 @@ pub(super) fn not_passed(out: &mut impl Write, outcome: &SweepOutcome) -> io::Re
     writeln!(out)
 }
 
-pub(super) fn summary(
+pub(super) fn write(
     out: &mut impl Write,
-    summary: &SweepSummary,
+    report: SweepReport<'_>,
     wall: Option<Duration>,
 ) -> io::Result<()> {
+    let summary = report.summary;
     writeln!(out, "\n{STRONG}======= summary ========{STRONG:#}")?;
     table(out, summary)?;
-    properties::write_tables(out, summary)?;
+    properties::write_tables(out, report)?;
     for failure in summary.failures.iter().take(FAILURES_MAX) {
-        let file = label(&failure.file, failure.selection.variant.as_deref());
-        let runs = summary.scenarios.get(&file).map_or(0, |counts| counts.runs);
-        write_failure(out, failure, runs)?;
+        write_failure(out, report, failure)?;
     }
     let more = summary.failures.len().saturating_sub(FAILURES_MAX);
     if more > 0 {
@@ -124,7 +61,7 @@ pub(super) fn summary(
     for (label, _) in summary.scenarios.iter().filter(|(_, counts)| counts.has_only_no_effect()) {
         writeln!(out, "\n  {OPEN}no effect{OPEN:#} {label}: no run tested fault tolerance")?;
     }
-    super::replay::write(out, summary)?;
+    super::replay::write(out, report)?;
     last_line(out, summary, wall)?;
     out.flush()
 }
@@ -134,7 +71,7 @@ fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()
     for (label, AllowedRuns { runs, allowance }) in &summary.allow_failure {
         let (style, word) =
             if summary.fails_too_often(label) { (BAD, "too often") } else { (OPEN, "known") };
-        let all = run_count(summary.scenarios.get(label).map_or(0, |counts| counts.runs));
+        let all = run_count(summary.runs_of(label));
         let percent = number(allowance.rate * 100.0);
         writeln!(
             out,
@@ -145,9 +82,13 @@ fn known_failures(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()
     Ok(())
 }
 
-/// Prints a distinct failure. `runs` is the scenario's total number of runs.
-fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> io::Result<()> {
-    let (style, runs) = (style(failure.verdict), run_count(runs));
+fn write_failure(
+    out: &mut impl Write,
+    report: SweepReport<'_>,
+    failure: &DistinctFailure,
+) -> io::Result<()> {
+    let (style, runs) =
+        (style(failure.verdict), run_count(report.summary.runs_of(&failure.label())));
     writeln!(
         out,
         "\n  {style}{}{style:#} {}: {}, {} of {runs}, first with seed {}",
@@ -169,8 +110,8 @@ fn write_failure(out: &mut impl Write, failure: &DistinctFailure, runs: u64) -> 
     if let Some(warning) = warning(&failure.nondeterminism) {
         writeln!(out, "    {OPEN}warning{OPEN:#}: {warning}")?;
     }
-    writeln!(out, "    replay: {}", replay("run", failure))?;
-    writeln!(out, "    shrink: {}", replay("shrink", failure))
+    writeln!(out, "    replay: {}", report.failure_command(failure))?;
+    writeln!(out, "    shrink: {}", report.first_run(failure).command("shrink"))
 }
 
 /// Prints percentiles and a histogram for each requested metric.
@@ -254,24 +195,12 @@ fn table(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
     table.write(out)
 }
 
-/// Returns the verdict of the whole sweep, with its style.
-pub(super) fn verdict(summary: &SweepSummary) -> (Style, &'static str) {
-    match exit(summary) {
-        CommandExit::Passed => (GOOD, "passed"),
-        CommandExit::Failed => (BAD, "failed"),
-        CommandExit::Inconclusive => (OPEN, "inconclusive"),
-        CommandExit::NotReproduced | CommandExit::BadInput | CommandExit::SimulatorError => {
-            (BAD, "simulator error")
-        }
-    }
-}
-
 fn last_line(
     out: &mut impl Write,
     summary: &SweepSummary,
     wall: Option<Duration>,
 ) -> io::Result<()> {
-    let (style, word) = verdict(summary);
+    let (style, word) = (style(summary.verdict()), super::verdict_word(summary));
     let (runs, planned) = (summary.counts.runs, summary.planned);
     write!(out, "\n{style}{word}{style:#}: {}", run_count(runs))?;
     if runs < planned {
@@ -319,67 +248,5 @@ fn style(verdict: SweepVerdict) -> Style {
         SweepVerdict::Passed => GOOD,
         SweepVerdict::NoEffect | SweepVerdict::Inconclusive => OPEN,
         _ => BAD,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use squall_sweep::SweepTally;
-
-    use super::*;
-
-    fn exit_for(counts: &[(SweepVerdict, u64)], ended: SweepEnding) -> CommandExit {
-        let mut tally = SweepTally::default();
-        for (verdict, count) in counts {
-            for seed in 0..*count {
-                tally.add(&SweepOutcome {
-                    scenario: "s".to_owned(),
-                    file: "s.yaml".to_owned(),
-                    seed,
-                    selection: Default::default(),
-                    verdict: *verdict,
-                    virtual_ms: None,
-                    wall_ms: 0,
-                    events: None,
-                    trace_hash: None,
-                    nondeterminism: Vec::new(),
-                    metrics: BTreeMap::new(),
-                    properties: BTreeMap::new(),
-                    findings: Vec::new(),
-                    allow_failure: None,
-                    containers: Default::default(),
-                });
-            }
-        }
-        exit(&tally.summary("0/1".to_owned(), 10, ended, 0))
-    }
-
-    #[test]
-    fn sweep_exit_status_is_that_of_its_most_severe_result() {
-        use SweepVerdict::{Aborted, Failed, Hung, Inconclusive, Memory, Passed};
-        let complete = SweepEnding::Complete;
-        assert_eq!(
-            exit_for(&[(Passed, 3), (Failed, 1), (Hung, 1), (Inconclusive, 1)], complete),
-            CommandExit::Failed
-        );
-        for verdict in [SweepVerdict::Error, Hung, Aborted, Memory] {
-            assert_eq!(
-                exit_for(&[(Passed, 3), (verdict, 1), (Inconclusive, 1)], complete),
-                CommandExit::SimulatorError
-            );
-        }
-        assert_eq!(
-            exit_for(&[(Passed, 3), (Inconclusive, 1)], complete),
-            CommandExit::Inconclusive
-        );
-        assert_eq!(exit_for(&[(Passed, 3)], complete), CommandExit::Passed);
-        assert_eq!(exit_for(&[(Passed, 3)], SweepEnding::Time), CommandExit::Passed);
-        assert_eq!(exit_for(&[(Passed, 3)], SweepEnding::Interrupted), CommandExit::Inconclusive);
-        assert_eq!(exit_for(&[(Failed, 1)], SweepEnding::Interrupted), CommandExit::Failed);
-        assert_eq!(
-            exit_for(&[], complete),
-            CommandExit::Inconclusive,
-            "a sweep without runs is inconclusive"
-        );
     }
 }

@@ -1,13 +1,11 @@
 //! The results of properties: in one run, and counted over all runs of a scenario.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use squall_record::{PropertyKind, Summary};
-use squall_testbed::Selection;
 
-use crate::outcome::{SweepOutcome, label};
+use super::{SweepOutcome, label};
+use crate::{PropertyKind, Selection};
 
 /// The result of a property in one run. A later variant takes precedence if a run has several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -76,7 +74,7 @@ impl PropertyTally {
         self.failed + self.inconclusive + self.unmet == 0
     }
 
-    pub(crate) fn new(outcome: &SweepOutcome, name: &str, kind: PropertyKind) -> Self {
+    pub(super) fn new(outcome: &SweepOutcome, name: &str, kind: PropertyKind) -> Self {
         Self {
             file: outcome.file.clone(),
             variant: outcome.selection.variant.clone(),
@@ -93,7 +91,7 @@ impl PropertyTally {
     }
 
     /// Counts one run. The result does not depend on the order of the runs.
-    pub(crate) fn add(&mut self, outcome: &SweepOutcome, property: &SweepProperty) {
+    pub(super) fn add(&mut self, outcome: &SweepOutcome, property: &SweepProperty) {
         self.kind = self.kind.min(property.kind);
         self.location = self.location.take().into_iter().chain(property.location.clone()).min();
         let example = ExampleSeed { seed: outcome.seed, selection: outcome.selection.clone() };
@@ -113,31 +111,7 @@ impl PropertyTally {
     }
 
     /// Returns a key that sorts the worst property first.
-    pub(crate) fn severity(&self) -> impl Ord + use<> {
+    pub(super) fn severity(&self) -> impl Ord + use<> {
         Reverse((self.failed, self.is_never_satisfied(), self.inconclusive, self.unmet))
     }
-}
-
-/// Returns the properties of a run by name.
-pub(crate) fn run_properties(summary: &Summary) -> BTreeMap<String, SweepProperty> {
-    let checked = summary.invariants.iter().filter_map(|one| {
-        let property = one.property.as_ref()?;
-        let result = match one.passed.filter(|_| summary.unsupported.is_empty()) {
-            Some(true) => SweepPropertyStatus::Passed,
-            Some(false) => SweepPropertyStatus::Failed,
-            None => SweepPropertyStatus::Inconclusive,
-        };
-        let location = property.location.clone().filter(|_| one.passed != Some(true));
-        Some((one.name.clone(), SweepProperty { kind: property.kind, result, location }))
-    });
-    let unmet = summary.unmet.iter().map(|one| {
-        let (result, location) = (SweepPropertyStatus::Unmet, one.location.clone());
-        (one.name.clone(), SweepProperty { kind: one.kind, result, location })
-    });
-    let mut all: Vec<_> = checked.chain(unmet).collect();
-    all.sort_by_key(|(_, property)| property.result);
-    let mut by_name = BTreeMap::new();
-    // A later entry replaces an earlier one with the same name.
-    by_name.extend(all);
-    by_name
 }

@@ -1,9 +1,6 @@
 //! The distribution of a metric over many runs.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
-use squall_record::Summary;
 
 const BINS: usize = 10;
 
@@ -68,20 +65,6 @@ fn histogram(sorted: &[f64], min: f64, max: f64) -> Vec<HistogramBin> {
         runs: (below(at + 1) - below(at)) as u64,
     })
     .collect()
-}
-
-/// Returns a run's metrics: invariant counters as `INVARIANT.METRIC`, and `longest_outage_ms.PHASE`
-/// for each phase with requests.
-pub(crate) fn run_metrics(summary: &Summary) -> BTreeMap<String, f64> {
-    let invariants = summary.invariants.iter().flat_map(|invariant| {
-        let metrics = invariant.metrics.iter();
-        metrics.map(|(name, value)| (format!("{}.{name}", invariant.name), *value as f64))
-    });
-    let outages = summary.phases.iter().filter_map(|phase| {
-        let name = format!("longest_outage_ms.{}", phase.name);
-        Some((name, phase.longest_outage_ms?))
-    });
-    invariants.chain(outages).collect()
 }
 
 /// Returns true if `wanted` equals the metric's full name, or the part before or after its first

@@ -1,12 +1,11 @@
 //! The options that, together with the files and the seed, determine a run.
 
 use serde::{Deserialize, Serialize};
-use squall_scenario::file::{ExecStep, parse_command};
 
 /// Selects a variant, the system and the workload of a scenario file.
 ///
 /// The fields are the command-line options of every command that runs a scenario, and are saved in
-/// the results of sweeps.
+/// records and in the results of sweeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::Args))]
 #[serde(default)]
@@ -17,7 +16,7 @@ pub struct Selection {
     pub variant: Option<String>,
     /// Select the implementation of a service or image, like `use` in a scenario: real, emulator,
     /// stub, skipped or a program (repeatable)
-    #[cfg_attr(feature = "clap", arg(long = "use", value_name = "NAME=IMPLEMENTATION", value_parser = |text: &str| use_entry(text).map(|_| text.to_owned())))]
+    #[cfg_attr(feature = "clap", arg(long = "use", value_name = "NAME=IMPLEMENTATION"))]
     #[serde(rename = "use", skip_serializing_if = "Vec::is_empty")]
     pub implementations: Vec<String>,
     /// Generate faults from the seed, within the scenario's `explore` budgets
@@ -25,7 +24,7 @@ pub struct Selection {
     #[serde(rename = "explored", skip_serializing_if = "std::ops::Not::not")]
     pub explore: bool,
     /// Run a command in a service as the workload, such as 'tests: pytest -x'
-    #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND", value_parser = |text: &str| test_workload(text).map(|_| text.to_owned())))]
+    #[cfg_attr(feature = "clap", arg(long, value_name = "SERVICE: COMMAND"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test: Option<String>,
     /// Merge this Compose file over the others (repeatable); the first one is the default FILE
@@ -45,7 +44,7 @@ impl Selection {
     }
 
     /// Returns the equivalent command-line arguments, without quoting.
-    pub fn to_args(&self) -> Vec<String> {
+    pub(crate) fn to_args(&self) -> Vec<String> {
         let Self { variant, implementations, explore, test, files, profiles } = self;
         let options = [
             ("-f", files.as_slice()),
@@ -56,31 +55,18 @@ impl Selection {
         ];
         let mut args = Vec::new();
         for (name, values) in options {
-            for value in values {
-                if value.starts_with('-') {
-                    args.push(format!("{name}={value}"));
-                } else {
-                    args.extend([name.to_owned(), value.clone()]);
-                }
-            }
+            args.extend(values.iter().flat_map(|value| option_words(name, value)));
         }
         args.extend(explore.then(|| "--explore".to_owned()));
         args
     }
 }
 
-/// Parses `NAME=IMPLEMENTATION`.
-pub(crate) fn use_entry(text: &str) -> Result<(&str, &str), &'static str> {
-    let entry = text.split_once('=').filter(|(name, value)| !name.is_empty() && !value.is_empty());
-    entry.ok_or("expected a service or image and its implementation, such as db=emulator")
-}
-
-/// Parses `SERVICE: COMMAND`. The command is split as in Compose.
-pub(crate) fn test_workload(text: &str) -> Result<ExecStep, String> {
-    let (service, command) = text.split_once(':').unwrap_or_default();
-    let (service, command) = (service.trim(), parse_command(command)?);
-    if service.is_empty() || service.contains(char::is_whitespace) || command.is_empty() {
-        return Err("expected a service and a command, such as 'tests: pytest -x'".to_owned());
+/// Returns the arguments that pass `value` to an option, even if it starts with a hyphen.
+pub fn option_words(name: &str, value: &str) -> Vec<String> {
+    if value.starts_with('-') {
+        vec![format!("{name}={value}")]
+    } else {
+        vec![name.to_owned(), value.to_owned()]
     }
-    Ok(ExecStep::new(service.to_owned().into(), command))
 }

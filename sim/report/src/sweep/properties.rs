@@ -2,17 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use std::path::Path;
 
+use super::{SweepReport, run_count, share};
+use crate::text::TextTable;
+use crate::untrusted::one_line;
 use anstyle::Style;
 use squall_record::PropertyKind;
-use squall_report::page::sweep::{run_count, share};
-use squall_report::text::TextTable;
-use squall_report::untrusted::one_line;
-use squall_sweep::{ExampleSeed, PropertyTally, SweepSummary};
+use squall_record::sweep::{ExampleSeed, PropertyTally, SweepSummary};
 
-use super::print::{BAD, GOOD, OPEN, QUIET, STRONG};
-use crate::origin::command;
+use crate::text::{BAD, GOOD, OPEN, QUIET, STRONG};
 
 /// Maximum number of rows per scenario. JSON and HTML output include all properties.
 const ROWS_MAX: usize = 15;
@@ -33,7 +31,8 @@ const RESULTS: [(&str, Style, Count); 4] = [
 ];
 
 /// Prints the tables. Default properties that never failed share one line for the whole sweep.
-pub(super) fn write_tables(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+pub(super) fn write_tables(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
+    let summary = report.summary;
     let (defaults, others): (Vec<_>, Vec<_>) = summary
         .properties
         .iter()
@@ -43,9 +42,9 @@ pub(super) fn write_tables(out: &mut impl Write, summary: &SweepSummary) -> io::
         scenarios.entry(one.scenario()).or_default().push(one);
     }
     for (label, all) in &scenarios {
-        let runs = summary.scenarios.get(label).map_or(0, |counts| counts.runs);
+        let runs = summary.runs_of(label);
         writeln!(out, "\n  {STRONG}properties{STRONG:#} in {} of {label}", run_count(runs))?;
-        write_table(out, all, runs)?;
+        write_table(out, report, all, runs)?;
     }
     let names = defaults.iter().map(|one| one.name.as_str());
     let names = names.filter(|name| others.iter().all(|other| other.name != *name));
@@ -92,12 +91,12 @@ pub(super) fn write_never_satisfied(
     writeln!(out, "    help: run more seeds, or change the workload or the faults")
 }
 
-/// Returns the command line that replays a property's example.
-pub(super) fn replay(property: &PropertyTally, example: &ExampleSeed) -> String {
-    command("run", Path::new(&property.file), &example.selection, Some(example.seed))
-}
-
-fn write_table(out: &mut impl Write, all: &[&PropertyTally], runs: u64) -> io::Result<()> {
+fn write_table(
+    out: &mut impl Write,
+    report: SweepReport<'_>,
+    all: &[&PropertyTally],
+    runs: u64,
+) -> io::Result<()> {
     let (shown, omitted) = all.split_at(all.len().min(ROWS_MAX));
     let is_used = |(.., count): &(_, _, Count)| shown.iter().any(|one| count(one) > 0);
     let results: Vec<_> = RESULTS.into_iter().filter(is_used).collect();
@@ -130,7 +129,7 @@ fn write_table(out: &mut impl Write, all: &[&PropertyTally], runs: u64) -> io::R
         )?;
     }
     // The list of failures has the commands for the failing seeds.
-    match shown.iter().find_map(|one| Some(replay(one, one.passing.as_ref()?))) {
+    match shown.iter().find_map(|one| Some(report.example_command(one, one.passing.as_ref()?))) {
         Some(command) => writeln!(out, "  replay a passing seed: {command}"),
         None => Ok(()),
     }

@@ -3,33 +3,35 @@
 
 use std::io::{self, Write};
 
-use squall_report::junit::{JunitCase, properties_element, write_suites};
-use squall_report::replay::warning;
-use squall_report::untrusted::printable;
-use squall_sweep::{PropertyTally, SweepEnding, SweepSummary, SweepVerdict, VerdictCounts, label};
+use crate::junit::{JunitCase, properties_element, write_suites};
+use crate::replay::warning;
+use crate::untrusted::printable;
+use squall_record::sweep::{PropertyTally, SweepEnding, SweepVerdict, VerdictCounts, label};
 
-use super::{print, properties, replay};
+use super::{SweepReport, replay, verdict_word};
 
-pub(super) fn write(out: &mut impl Write, summary: &SweepSummary) -> io::Result<()> {
+pub(super) fn write(out: &mut impl Write, report: SweepReport<'_>) -> io::Result<()> {
+    let summary = report.summary;
     let suites = summary.scenarios.iter().map(|(scenario, counts)| {
         let own = summary.properties.iter().filter(|one| one.scenario() == *scenario);
-        let runs = scenario_case(summary, scenario, counts);
+        let runs = scenario_case(report, scenario, counts);
         let has_failed = runs.element == Some("failure");
-        let cases = own.map(|one| property_case(one, counts.runs, has_failed));
+        let cases = own.map(|one| property_case(report, one, counts.runs, has_failed));
         (scenario.as_str(), 0, std::iter::once(runs).chain(cases).collect())
     });
     let replaced = summary.containers.verdict_suffix();
-    let verdict = ("verdict".to_owned(), format!("{}{replaced}", print::verdict(summary).1));
+    let verdict = ("verdict".to_owned(), format!("{}{replaced}", verdict_word(summary)));
     let verdict = properties_element((!replaced.is_empty()).then_some(verdict));
     write_suites(out, "sweep", &Vec::from_iter(suites), "", verdict)
 }
 
 /// Returns the case that corresponds to the exit status of a sweep of only this scenario.
 fn scenario_case(
-    summary: &SweepSummary,
+    report: SweepReport<'_>,
     scenario: &str,
     counts: &VerdictCounts,
 ) -> JunitCase<'static> {
+    let summary = report.summary;
     let allowed = summary.allow_failure.get(scenario).map_or(0, |allowed| allowed.runs);
     let has_failed = counts.failed > allowed
         || (allowed > 0 && summary.ended == SweepEnding::Failure)
@@ -41,7 +43,7 @@ fn scenario_case(
     let diverged =
         diverged.filter(|run| label(&run.file, run.selection.variant.as_deref()) == scenario);
     let diverged: Vec<String> =
-        diverged.map(|run| format!("not reproduced: {}", replay::describe(run))).collect();
+        diverged.map(|run| format!("not reproduced: {}", replay::describe(report, run))).collect();
     let (element, message) = if has_failed {
         (Some("failure"), format!("{} of {runs} runs failed", counts.failed))
     } else if !diverged.is_empty() {
@@ -59,20 +61,25 @@ fn scenario_case(
     } else {
         (None, String::new())
     };
-    let failures = summary.failures.iter().filter(|failure| {
-        label(&failure.file, failure.selection.variant.as_deref()) == scenario
-            && failure.verdict != SweepVerdict::NoEffect
-    });
+    let failures = summary
+        .failures
+        .iter()
+        .filter(|failure| failure.label() == scenario && failure.verdict != SweepVerdict::NoEffect);
     let evidence = failures.flat_map(|failure| {
         let what = printable(&format!("{}: {}", failure.name, failure.text));
         let warning = warning(&failure.nondeterminism).map(|text| format!("warning: {text}"));
-        let command = format!("replay: {}", print::replay("run", failure));
+        let command = format!("replay: {}", report.failure_command(failure));
         [Some(what), warning, Some(command)].into_iter().flatten()
     });
     JunitCase { name: "all runs", element, message, evidence: evidence.chain(diverged).collect() }
 }
 
-fn property_case(property: &PropertyTally, runs: u64, has_scenario_failed: bool) -> JunitCase<'_> {
+fn property_case<'a>(
+    report: SweepReport<'_>,
+    property: &'a PropertyTally,
+    runs: u64,
+    has_scenario_failed: bool,
+) -> JunitCase<'a> {
     let failed = format!("failed in {} of {runs} runs", property.failed);
     let (element, message) = if property.failed > 0 && has_scenario_failed {
         (Some("failure"), failed)
@@ -86,7 +93,7 @@ fn property_case(property: &PropertyTally, runs: u64, has_scenario_failed: bool)
         (None, String::new())
     };
     let location = property.location.iter().map(|at| format!("declared in {}", printable(at)));
-    let replay = property.failing.as_ref().map(|example| properties::replay(property, example));
+    let replay = property.failing.as_ref().map(|example| report.example_command(property, example));
     let evidence = location.chain(replay.map(|command| format!("replay: {command}"))).collect();
     JunitCase { name: &property.name, element, message, evidence }
 }

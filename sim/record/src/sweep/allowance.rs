@@ -2,11 +2,8 @@
 //! rate.
 
 use serde::{Deserialize, Serialize};
-use squall_scenario::file::KnownFailure;
 
-use crate::confidence::FailureRateInterval;
-use crate::outcome::ChildRunResult;
-use squall_explore::isolated::ChildOutcome;
+use super::FailureRateInterval;
 
 /// A scenario's `allow_failure` setting. It is copied into each outcome that it covers, so that
 /// merging sweep results does not need the scenario file.
@@ -15,15 +12,6 @@ pub struct FailureAllowance {
     /// The permitted fraction of failing runs, from 0 to 1.
     pub rate: f64,
     pub reason: String,
-}
-
-impl FailureAllowance {
-    /// Returns the `allow_failure` setting if it covers every failure of this run.
-    pub fn for_run(known: &KnownFailure, ended: &ChildOutcome<ChildRunResult>) -> Option<Self> {
-        let ChildOutcome::Value(ChildRunResult::Completed(summary)) = ended else { return None };
-        let allowance = || Self { rate: known.rate.0, reason: known.reason.clone() };
-        known.explains(summary).then(allowance)
-    }
 }
 
 /// The runs of one scenario whose failures are covered by `allow_failure`.

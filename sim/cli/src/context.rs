@@ -1,0 +1,73 @@
+//! What all commands share: opens the FILE argument as a testbed, and prints the errors.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use squall_host::Diagnostics;
+use squall_record::{Invocation, Selection};
+use squall_scenario::ProgramRegistry;
+use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
+
+use crate::args::SelectedRun;
+use crate::excerpt::reject_project;
+use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
+use crate::record::reject_as_scenario;
+use crate::terminal;
+
+#[derive(Clone)]
+pub(crate) struct Context {
+    pub(crate) programs: ProgramRegistry,
+    pub(crate) invocation: Invocation,
+}
+
+impl Context {
+    pub(crate) fn with_programs(&self, programs: ProgramRegistry) -> Self {
+        Self { programs, invocation: self.invocation.clone() }
+    }
+
+    pub(crate) fn frontend(&self) -> Arc<dyn Frontend> {
+        terminal::frontend(&self.invocation)
+    }
+
+    pub(crate) fn project(
+        &self,
+        file: &Path,
+        selection: &Selection,
+    ) -> Result<Project, Diagnostics> {
+        reject_as_scenario(file)?;
+        Project::read(file, selection, &self.programs, self.frontend())
+    }
+
+    pub(crate) fn simulated(
+        &self,
+        file: &Path,
+        selection: &Selection,
+    ) -> Result<Testbed, OpenError> {
+        Testbed::open(self.project(file, selection)?)
+    }
+
+    pub(crate) fn real(&self, file: &Path, selection: &Selection) -> Result<Testbed, OpenError> {
+        reject_as_scenario(file).map_err(Diagnostics::from)?;
+        Testbed::open_real(file, selection, &self.programs, self.frontend())
+    }
+
+    /// Opens the testbed of a simulated run, and plans the run. Prints any error.
+    pub(crate) fn plan(&self, run: &SelectedRun) -> Result<(Testbed, PlannedRun), CommandExit> {
+        let file = &run.file.path;
+        let testbed = self.simulated(file, &run.selection).map_err(self.reject(file))?;
+        let planned = testbed.plan(run.seed).map_err(reject_input)?;
+        Ok((testbed, planned))
+    }
+
+    /// Returns a function that prints why `file` cannot be opened.
+    pub(crate) fn reject(&self, file: &Path) -> impl Fn(OpenError) -> CommandExit + Copy {
+        move |error| match error {
+            OpenError::Invalid(errors) => reject_project(file, &self.programs)(errors),
+            OpenError::Simulator(error) => simulator_error(error),
+            OpenError::NoWorkingRequest(_) => {
+                print_stderr(format_args!("inconclusive: {error}"));
+                CommandExit::Inconclusive
+            }
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! The result of a sweep.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    AllowedRuns, FindingKind, MetricDistribution, PropertyTally, SweepOutcome, SweepVerdict, label,
+};
+use crate::{ReplacedContainers, Selection};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SweepEnding {
+    Complete,
+    /// `--max-time` was reached.
+    Time,
+    /// `--until-failure` found a failure.
+    Failure,
+    Interrupted,
+}
+
+/// Number of runs per verdict.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VerdictCounts {
+    pub runs: u64,
+    pub passed: u64,
+    /// Runs that passed, but whose faults had no effect. `passed` excludes them.
+    #[serde(default)]
+    pub no_effect: u64,
+    pub failed: u64,
+    pub inconclusive: u64,
+    pub error: u64,
+    /// Runs that exceeded the time limit.
+    pub hung: u64,
+    pub aborted: u64,
+    /// Runs that exceeded the memory limit.
+    pub memory: u64,
+    /// Runs that used a known source of nondeterminism, whatever their verdict.
+    #[serde(default)]
+    pub nondeterministic: u64,
+}
+
+impl VerdictCounts {
+    pub fn get(&self, verdict: SweepVerdict) -> u64 {
+        let mut counts = *self;
+        *counts.slot(verdict)
+    }
+
+    /// Returns the number of runs that failed, were inconclusive or had a simulator error.
+    pub fn not_passed(&self) -> u64 {
+        self.runs - self.passed - self.no_effect
+    }
+
+    /// Returns true if faults had no effect in some runs, and no run passed or failed.
+    pub fn has_only_no_effect(&self) -> bool {
+        self.no_effect > 0 && self.passed + self.failed == 0
+    }
+
+    fn slot(&mut self, verdict: SweepVerdict) -> &mut u64 {
+        match verdict {
+            SweepVerdict::Passed => &mut self.passed,
+            SweepVerdict::NoEffect => &mut self.no_effect,
+            SweepVerdict::Failed => &mut self.failed,
+            SweepVerdict::Inconclusive => &mut self.inconclusive,
+            SweepVerdict::Error => &mut self.error,
+            SweepVerdict::Hung => &mut self.hung,
+            SweepVerdict::Aborted => &mut self.aborted,
+            SweepVerdict::Memory => &mut self.memory,
+        }
+    }
+
+    pub(super) fn add(&mut self, outcome: &SweepOutcome) {
+        self.runs += 1;
+        *self.slot(outcome.verdict) += 1;
+        self.nondeterministic += u64::from(!outcome.nondeterminism.is_empty());
+    }
+}
+
+/// The runs of one scenario that have the same failed check, inconclusive check or simulator error.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DistinctFailure {
+    pub scenario: String,
+    pub file: String,
+    pub verdict: SweepVerdict,
+    pub kind: FindingKind,
+    /// The name of the invariant or expectation, or the kind of simulator error.
+    pub name: String,
+    pub runs: u64,
+    pub first_seed: u64,
+    /// The trace hash of the run with `first_seed`, if it completed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_hash: Option<String>,
+    /// The sources of nondeterminism that the run with `first_seed` used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nondeterminism: Vec<String>,
+    #[serde(flatten)]
+    pub selection: Selection,
+    pub text: String,
+}
+
+/// The result of a sweep or a merge. It is the last line of the JSON output.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SweepSummary {
+    /// The shard, as `I/N`.
+    pub shard: String,
+    pub planned: u64,
+    pub ended: SweepEnding,
+    pub wall_ms: u64,
+    #[serde(flatten)]
+    pub counts: VerdictCounts,
+    /// The stubs and skipped containers of all runs.
+    #[serde(flatten)]
+    pub containers: ReplacedContainers,
+    /// Verdict counts per scenario [`label`].
+    pub scenarios: BTreeMap<String, VerdictCounts>,
+    /// The distinct failures, with simulator errors last.
+    pub failures: Vec<DistinctFailure>,
+    /// The properties of all scenarios, worst first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub properties: Vec<PropertyTally>,
+    /// Failed runs covered by `allow_failure`, per scenario [`label`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub allow_failure: BTreeMap<String, AllowedRuns>,
+    /// Metric distributions, by scenario [`label`] and metric name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub distributions: BTreeMap<String, BTreeMap<String, MetricDistribution>>,
+    #[serde(default)]
+    pub replays: SampledReplays,
+    /// The environment fingerprint of each scenario, by [`label`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fingerprints: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+impl SweepSummary {
+    /// Returns `Passed`, `Failed`, `Inconclusive` or `Error`. Unexpected failures take precedence
+    /// over simulator errors, which take precedence over inconclusive runs.
+    pub fn verdict(&self) -> SweepVerdict {
+        let counts = &self.counts;
+        let mut errors = SweepVerdict::ALL.into_iter().filter(|it| it.is_simulator_error());
+        if self.has_failed() {
+            SweepVerdict::Failed
+        } else if errors.any(|it| counts.get(it) > 0) || !self.replays.diverged.is_empty() {
+            SweepVerdict::Error
+        } else if counts.inconclusive > 0
+            || counts.runs == 0
+            || self.coverage_gap().is_some()
+            || self.ended == SweepEnding::Interrupted
+        {
+            SweepVerdict::Inconclusive
+        } else {
+            SweepVerdict::Passed
+        }
+    }
+
+    /// Returns the number of runs of the scenario with this [`label`].
+    pub fn runs_of(&self, label: &str) -> u64 {
+        self.scenarios.get(label).map_or(0, |counts| counts.runs)
+    }
+
+    /// Returns true if a failure is not covered by `allow_failure`, or permitted failures exceed
+    /// their rate. With `--until-failure`, any failure counts.
+    pub fn has_failed(&self) -> bool {
+        let known: u64 = self.allow_failure.values().map(|known| known.runs).sum();
+        self.counts.failed > known
+            || (known > 0 && self.ended == SweepEnding::Failure)
+            || self.allow_failure.keys().any(|label| self.fails_too_often(label))
+    }
+
+    /// Returns true if this is one of several shards.
+    pub fn is_shard(&self) -> bool {
+        self.shard != "0/1"
+    }
+
+    /// Returns true if runs are missing that may satisfy a property: this is one of several shards,
+    /// or the sweep was interrupted or stopped at a failure. A time limit is a regular end.
+    pub fn is_partial(&self) -> bool {
+        self.is_shard() || matches!(self.ended, SweepEnding::Failure | SweepEnding::Interrupted)
+    }
+
+    /// Returns the reason why the sweep is inconclusive even if all checks of its runs passed.
+    pub fn coverage_gap(&self) -> Option<String> {
+        let count = self.properties.iter().filter(|one| one.is_never_satisfied()).count();
+        match count {
+            _ if self.counts.has_only_no_effect() => {
+                Some("no fault had an effect in the runs that passed".to_owned())
+            }
+            _ if self.is_partial() => None,
+            0 => None,
+            1 => Some("1 property was never satisfied".to_owned()),
+            _ => Some(format!("{count} properties were never satisfied")),
+        }
+    }
+
+    /// Returns true if the scenario with this [`label`] exceeds its `allow_failure` rate.
+    pub fn fails_too_often(&self, label: &str) -> bool {
+        let passed = self.scenarios.get(label).map_or(0, |counts| counts.passed);
+        self.allow_failure.get(label).is_some_and(|known| known.exceeds_allowance(passed))
+    }
+}
+
+impl DistinctFailure {
+    /// Returns the [`label`] of the failure's scenario.
+    pub fn label(&self) -> String {
+        label(&self.file, self.selection.variant.as_deref())
+    }
+}
+
+/// The results of repeating a sample of a sweep's runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SampledReplays {
+    /// Number of runs that were repeated.
+    pub runs: u64,
+    pub diverged: Vec<DivergedRun>,
+}
+
+/// A run that had another result when it was repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DivergedRun {
+    pub file: String,
+    pub seed: u64,
+    #[serde(flatten)]
+    pub selection: Selection,
+    /// The verdict and trace hash of the first run: `passed with trace 7067f1ccfcf4a31b`.
+    pub first: String,
+    pub second: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sweep::SweepTally;
+
+    fn verdict_of(counts: &[(SweepVerdict, u64)], ended: SweepEnding) -> SweepVerdict {
+        let mut tally = SweepTally::default();
+        for (verdict, count) in counts {
+            for seed in 0..*count {
+                let outcome = serde_json::json!({"scenario": "s", "file": "s", "seed": seed, "verdict": verdict, "wall_ms": 0});
+                tally.add(&serde_json::from_value(outcome).unwrap());
+            }
+        }
+        tally.summary("0/1".to_owned(), 10, ended, 0).verdict()
+    }
+
+    #[test]
+    fn sweep_verdict_is_that_of_its_most_severe_result() {
+        use SweepVerdict::{Aborted, Failed, Hung, Inconclusive, Memory, Passed};
+        let complete = SweepEnding::Complete;
+        assert_eq!(
+            verdict_of(&[(Passed, 3), (Failed, 1), (Hung, 1), (Inconclusive, 1)], complete),
+            Failed
+        );
+        for verdict in [SweepVerdict::Error, Hung, Aborted, Memory] {
+            assert_eq!(
+                verdict_of(&[(Passed, 3), (verdict, 1), (Inconclusive, 1)], complete),
+                SweepVerdict::Error
+            );
+        }
+        assert_eq!(verdict_of(&[(Passed, 3), (Inconclusive, 1)], complete), Inconclusive);
+        assert_eq!(verdict_of(&[(Passed, 3)], complete), Passed);
+        assert_eq!(verdict_of(&[(Passed, 3)], SweepEnding::Time), Passed);
+        assert_eq!(verdict_of(&[(Passed, 3)], SweepEnding::Interrupted), Inconclusive);
+        assert_eq!(verdict_of(&[(Failed, 1)], SweepEnding::Interrupted), Failed);
+        assert_eq!(verdict_of(&[], complete), Inconclusive, "a sweep without runs is inconclusive");
+    }
+}
