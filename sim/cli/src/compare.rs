@@ -3,15 +3,13 @@
 //! | module | contents |
 //! |---|---|
 //! | [`args`] | command-line arguments |
-//! | `platforms`, `side_by_side` | compares the simulation with a real platform, and prints the result |
-//! | `startup` | suggests values for `system.startup` |
+//! | `platforms` | runs a scenario in the simulation and on a real platform |
 //! | `records` | compares two recorded runs, and writes the HTML comparison |
 //! | `configs` | `--configs`: plans the scenario with two versions of a file |
 //! | `runs` | runs several plans with the same seeds |
-//! | `significance` | finds the statistically significant differences |
 //! | `print` | output of `--configs` |
 //!
-//! Out of scope: the metrics themselves, which [`squall_report::metrics`] defines.
+//! Out of scope: finding the differences ([`squall_report::comparison`]).
 
 pub(crate) mod args;
 mod configs;
@@ -19,17 +17,17 @@ mod platforms;
 mod print;
 mod records;
 mod runs;
-mod side_by_side;
-mod significance;
-mod startup;
 
+use std::io::{self, Write};
+
+use squall_report::comparison::VersionDifferences;
 use squall_view::output::OutputFormat;
 
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
 use crate::files;
-use args::CompareArgs;
-use significance::VersionDifferences;
+use crate::text_stdout::TextStdout;
+use args::{CompareArgs, CompareFormat};
 
 /// Runs `squall compare`.
 pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
@@ -46,7 +44,12 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
     }
     let is_same = if args.configs.is_empty() {
         let comparison = platforms::run_both(args, context)?;
-        check_stdout(side_by_side::print(&comparison, args.format))?;
+        check_stdout(match args.format {
+            CompareFormat::Json => writeln!(io::stdout(), "{:#}", serde_json::json!(comparison)),
+            format => {
+                comparison.write(&mut TextStdout::default(), format == CompareFormat::Markdown)
+            }
+        })?;
         comparison.is_match()
     } else {
         let versions = configs::open(args, context).map_err(context.reject(&args.file))?;

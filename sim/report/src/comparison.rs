@@ -1,12 +1,25 @@
 //! Compares two runs: before and after an edit, simulation and Docker, or two seeds.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `platforms`, `side_by_side` | compares many simulated runs with runs on a real platform |
+//! | `startup` | suggests values for `system.startup` |
+//! | `versions` | the significant differences between two configurations over many seeds |
+
+mod platforms;
+mod side_by_side;
+mod startup;
+mod versions;
 
 use std::io::{self, Write};
 
 use squall_record::Summary;
 
 use crate::checks::{self, CheckRow};
-use crate::metrics::{self, MetricRow, MetricTolerance, side_by_side};
+use crate::metrics::{self, MetricRow, MetricTolerance};
 use crate::text::TextTable;
+pub use platforms::PlatformComparison;
+pub use versions::{SEEDS_MIN, VersionDifferences};
 
 /// The differences between two runs.
 #[derive(Debug)]
@@ -31,7 +44,7 @@ impl RunComparison {
         let results =
             differ.map(|(one, other)| (name(one), [one, other].map(|it| result_label(it.passed))));
         let all = runs.map(metrics::from_summary);
-        let mut rows = side_by_side(&all);
+        let mut rows = metrics::side_by_side(&all);
         let is_common = |row: &MetricRow| {
             all.iter().all(|measures| measures.iter().any(|one| one.phase == row.phase))
         };

@@ -8,8 +8,9 @@
 //! | [`metrics`] | per-phase metrics and their comparison tolerance |
 //! | [`json`] | the summary and the full record as JSON |
 //! | [`page`] | one or more runs as an HTML page with charts |
-//! | [`comparison`] | differences between two runs |
+//! | [`comparison`] | differences between two runs, platforms or configurations |
 //! | [`sweep`] | the summary of a sweep |
+//! | [`table`] | one row of results per scenario or variant |
 //! | [`junit`] | checks as JUnit test cases |
 //! | [`markdown`] | a summary for a pull request |
 //! | [`perfetto`] | a trace for ui.perfetto.dev |
@@ -47,6 +48,7 @@ pub mod replay;
 pub mod request_trace;
 pub mod sparkline;
 pub mod sweep;
+pub mod table;
 pub mod text;
 mod time;
 mod timeline;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use squall_record::Selection;
+use squall_report::comparison::SEEDS_MIN;
 use squall_report::metrics::MetricTolerance;
 use squall_scenario::Scenario;
 use squall_sweep::SeedRange;
 
-use super::significance::SEEDS_MIN;
 use crate::options::duration;
 use crate::scenarios;
 

@@ -1,62 +1,19 @@
 //! `squall compare FILE`: compares the simulation with a real platform.
-//!
-//! Results vary between real runs and between seeds, so each metric has a range on both sides. It
-//! is within tolerance if the ranges overlap or their gap is within the scenario's `tolerance`.
-//! Every check that passes with all seeds must also pass on the real platform.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::Serialize;
-use squall_record::{FailedCheck, PlatformKind, Summary};
-use squall_report::metrics::{self, MetricRow, MetricTolerance, MetricUnit};
+use squall_report::comparison::PlatformComparison;
 use squall_report::page::NamedRun;
 use squall_runner::RunOptions;
 use squall_scenario::{PlannedSystem, Scenario};
 use squall_testbed::Testbed;
 
 use super::args::CompareArgs;
-use super::{records, runs, startup};
+use super::{records, runs};
 use crate::context::Context;
 use crate::excerpt::reject_project;
 use crate::exit::{CommandExit, print_stderr, reject_input, simulator_error};
 use crate::{docker, kubernetes, origin};
-
-#[derive(Serialize)]
-pub(super) struct PlatformComparison {
-    pub(super) scenario: String,
-    /// Number of simulated runs, one per seed.
-    pub(super) simulated_runs: usize,
-    pub(super) real_runs: usize,
-    /// The real platform, as a phrase such as `on Docker`.
-    pub(super) platform: String,
-    /// The date of the real runs and the hardware that they ran on.
-    pub(super) machine: String,
-    pub(super) metrics: Vec<MetricPair>,
-    /// Checks that passed in every simulated run, but failed or were inconclusive in a real run.
-    pub(super) failed_checks: Vec<String>,
-    /// Values for `system.startup` that match the real runs.
-    pub(super) suggested_startup_ms: BTreeMap<String, u64>,
-}
-
-#[derive(Debug, PartialEq, Serialize)]
-pub(super) struct MetricPair {
-    pub(super) phase: String,
-    pub(super) name: String,
-    pub(super) unit: MetricUnit,
-    /// The range in the simulation, or `None` if no run has the metric, such as latency without
-    /// responses.
-    pub(super) simulated: Option<MetricRange>,
-    pub(super) real: Option<MetricRange>,
-    pub(super) within_tolerance: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(super) struct MetricRange {
-    pub(super) least: f64,
-    pub(super) median: f64,
-    pub(super) most: f64,
-}
 
 /// Runs a scenario in the simulation and on Docker, or on a cluster if it uses Kubernetes
 /// manifests.
@@ -105,7 +62,7 @@ pub(super) fn run_both(
             .map(|record| NamedRun { name: record.summary.platform.to_string(), record });
         records::write_page(args, runs, tolerance)?;
     }
-    Ok(PlatformComparison::new(name, &seeds, &runs, tolerance))
+    Ok(PlatformComparison::new(name, machine(), &seeds, &runs, tolerance))
 }
 
 /// Describes the local machine, on which real metrics depend: `2026-12-20, 2 cores, 24 GB`.
@@ -119,162 +76,4 @@ fn machine() -> String {
     let gigabytes =
         total.map_or(String::new(), |kb: u64| format!(", {} GB", (kb + 500_000) / 1_000_000));
     format!("{}, {cores} cores{gigabytes}", date.format("%Y-%m-%d"))
-}
-
-impl PlatformComparison {
-    fn new(
-        scenario: &str,
-        simulated: &[Summary],
-        real: &[Summary],
-        tolerance: MetricTolerance,
-    ) -> Self {
-        let all: Vec<_> = simulated.iter().chain(real).map(metrics::from_summary).collect();
-        let place = real.first().map(|run| run.platform).unwrap_or_default();
-        let mut rows = metrics::side_by_side(&all);
-        if place == PlatformKind::Kubernetes {
-            // Pod names change between runs, so their shares are not comparable.
-            let has_one = |value: &&Option<f64>| value.is_some_and(|value| value > 0.0);
-            rows.retain(|row| {
-                row.unit != MetricUnit::Share || row.values.iter().filter(has_one).count() > 1
-            });
-        }
-        let rows = rows.into_iter();
-        let pairs = rows.map(|row| MetricPair::new(row, simulated.len(), tolerance));
-        let [simulated_not, real_not]: [BTreeSet<String>; 2] =
-            [simulated, real].map(|runs| runs.iter().flat_map(not_passed).collect());
-        Self {
-            scenario: scenario.to_owned(),
-            simulated_runs: simulated.len(),
-            real_runs: real.len(),
-            platform: place.to_string(),
-            machine: machine(),
-            metrics: pairs.collect(),
-            failed_checks: real_not.difference(&simulated_not).cloned().collect(),
-            suggested_startup_ms: startup::suggest(simulated, real, tolerance),
-        }
-    }
-
-    /// Returns true if there are metrics, all are within tolerance, and no check passes only in the
-    /// simulation.
-    pub(super) fn is_match(&self) -> bool {
-        let has_all = self.failed_checks.is_empty() && !self.metrics.is_empty();
-        has_all && self.metrics.iter().all(|pair| pair.within_tolerance)
-    }
-}
-
-/// Returns the names of a run's failed checks and inconclusive invariants.
-fn not_passed(run: &Summary) -> Vec<String> {
-    let open = run.invariants.iter().filter(|one| one.passed.is_none());
-    let open = open.map(|one| one.name.clone());
-    let broken = FailedCheck::from_summary(run).into_iter();
-    broken.map(|breach| breach.to_string()).chain(open).collect()
-}
-
-impl MetricPair {
-    fn new(row: MetricRow, simulated: usize, tolerance: MetricTolerance) -> Self {
-        let (simulated, real) = row.values.split_at(simulated);
-        let (simulated, real) =
-            (MetricRange::from_values(simulated), MetricRange::from_values(real));
-        let satisfies = match (simulated, real) {
-            (Some(simulated), Some(real)) => {
-                let (near, far) = simulated.nearest(real);
-                tolerance.allows(row.unit, near, far)
-            }
-            (simulated, real) => simulated == real,
-        };
-        Self {
-            phase: row.phase,
-            name: row.name,
-            unit: row.unit,
-            simulated,
-            real,
-            within_tolerance: satisfies,
-        }
-    }
-
-    /// Returns the real median minus the simulated median.
-    pub(super) fn difference(&self) -> Option<f64> {
-        Some(self.real?.median - self.simulated?.median)
-    }
-}
-
-impl MetricRange {
-    fn from_values(values: &[Option<f64>]) -> Option<Self> {
-        let mut values: Vec<f64> = values.iter().flatten().copied().collect();
-        values.sort_by(f64::total_cmp);
-        Some(Self {
-            least: *values.first()?,
-            median: values[(values.len() - 1) / 2],
-            most: *values.last()?,
-        })
-    }
-
-    /// Returns the closest points of two ranges, or the same point twice if they overlap.
-    fn nearest(self, other: Self) -> (f64, f64) {
-        if other.least > self.most {
-            (self.most, other.least)
-        } else if other.most < self.least {
-            (self.least, other.most)
-        } else {
-            (self.median, self.median)
-        }
-    }
-
-    /// Formats the range as `4.6 ms` or `4.6 ms to 310 ms`.
-    pub(super) fn show(self, unit: MetricUnit) -> String {
-        let (least, most) = (unit.show(self.least), unit.show(self.most));
-        if least == most { least } else { format!("{least} to {most}") }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn pair(simulated: &[f64], real: &[f64]) -> MetricPair {
-        let values = simulated.iter().chain(real).copied().map(Some).collect();
-        let row = MetricRow {
-            phase: "one".to_owned(),
-            name: "p99".to_owned(),
-            unit: MetricUnit::Time,
-            values,
-        };
-        MetricPair::new(row, simulated.len(), MetricTolerance::default())
-    }
-
-    #[test]
-    fn overlapping_or_near_ranges_are_within_tolerance() {
-        assert!(pair(&[300.0, 900.0, 310.0], &[700.0]).within_tolerance);
-        assert!(pair(&[300.0, 310.0], &[405.0, 500.0]).within_tolerance);
-        assert!(!pair(&[300.0, 310.0], &[415.0, 500.0]).within_tolerance);
-        assert!(!pair(&[5_000.0], &[4_000.0]).within_tolerance);
-    }
-
-    #[test]
-    fn metric_measured_on_only_one_platform_is_out_of_tolerance() {
-        let alone = pair(&[300.0], &[]);
-        assert!(!alone.within_tolerance);
-        assert_eq!(alone.difference(), None);
-        assert_eq!(pair(&[3.0, 1.0, 2.0], &[7.0]).difference(), Some(5.0));
-    }
-    #[test]
-    fn comparison_fails_without_metrics_or_if_check_fails_only_on_real_platform() {
-        let run = |name: &str, holds| {
-            let invariant = serde_json::json!({"name": name, "passed": holds, "detail": ""});
-            let summary = serde_json::json!({
-                "scenario": "s", "seed": 1, "verdict": "failed", "virtual_ms": 1, "wall_ms": 1, "events": 1,
-                "trace_hash": "", "phases": [], "invariants": [invariant],
-            });
-            serde_json::from_value::<Summary>(summary).unwrap()
-        };
-        let platforms = |simulated, real| {
-            PlatformComparison::new("s", &[simulated], &[real], MetricTolerance::default())
-        };
-        let broken = platforms(run("money", Some(true)), run("money", Some(false)));
-        assert_eq!(broken.failed_checks, ["money"]);
-        assert!(!broken.is_match());
-        let alike = platforms(run("money", Some(false)), run("money", None));
-        assert_eq!(alike.failed_checks, [""; 0]);
-        assert!(!alike.is_match(), "nothing was compared");
-    }
 }

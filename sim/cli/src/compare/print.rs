@@ -2,18 +2,13 @@
 
 use std::io::{self, Write};
 
-use anstyle::Style;
 use serde_json::json;
+use squall_report::comparison::VersionDifferences;
 use squall_report::metrics::MetricTolerance;
-use squall_report::text::TextTable;
 
 use super::args::{CompareArgs, CompareFormat};
 use super::configs::ScenarioVersion;
-use super::significance::VersionDifferences;
 use crate::text_stdout::TextStdout;
-
-/// Maximum number of metrics in a table. JSON output includes all of them.
-const SHOWN_MAX: usize = 12;
 
 pub(super) fn print(
     args: &CompareArgs,
@@ -39,12 +34,12 @@ pub(super) fn print(
     }
     if !differences.is_empty() {
         writeln!(out, "{scenario}: significant differences, averaged over {seeds} seeds\n")?;
-        let table = table(differences, seeds);
+        let table = differences.table(seeds);
         match args.format {
             CompareFormat::Markdown => table.write_markdown(&mut out)?,
             _ => table.write(&mut out)?,
         }
-        let more = differences.metrics.len().saturating_sub(SHOWN_MAX);
+        let more = differences.metrics.len().saturating_sub(VersionDifferences::SHOWN_MAX);
         if more > 0 {
             writeln!(out, "  and {more} smaller ones; `--format json` has all")?;
         }
@@ -80,27 +75,4 @@ pub(super) fn print(
         )?;
     }
     out.flush()
-}
-
-fn table(differences: &VersionDifferences, seeds: u128) -> TextTable {
-    let mut table = TextTable::new();
-    let head = ["", "", "old", "new", "difference", "seen in"];
-    table.row(Style::new().dimmed(), head);
-    for one in &differences.checks {
-        let broken = |count: usize| format!("failed in {count}");
-        let cells = [&one.what, "", &broken(one.old), &broken(one.new), "", ""];
-        table.row(Style::new(), cells);
-    }
-    for one in differences.metrics.iter().take(SHOWN_MAX) {
-        let cells = [
-            &one.name,
-            &format!("in \"{}\"", one.phase),
-            &one.unit.show(one.old),
-            &one.unit.show(one.new),
-            &one.unit.show_difference(one.new - one.old),
-            &format!("{} of {seeds} seeds", one.seeds),
-        ];
-        table.row(Style::new(), cells.map(String::as_str));
-    }
-    table
 }

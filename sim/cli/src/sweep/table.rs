@@ -3,21 +3,19 @@
 //! | module | contents |
 //! |---|---|
 //! | `runs` | executes the runs, each in its own process |
-//! | `cells` | selects the columns and computes the cells |
-//! | `print` | text, Markdown, CSV and JSON output |
 //! | `update` | regenerates the tables in a Markdown file |
 //!
-//! Out of scope: system-specific metrics, which invariants provide.
+//! Out of scope: the cells and their formatting (`squall_report::table`).
 
-mod cells;
-mod print;
 mod runs;
 mod update;
 
 use std::io::Write;
 use std::path::Path;
 
+use squall_host::{Diagnostic, Diagnostics};
 use squall_record::Selection;
+use squall_report::table::{self, ResultTable, TableRow, UnknownColumns};
 use squall_scenario::file;
 
 use super::args::{SweepArgs, TableFormat};
@@ -27,15 +25,18 @@ use crate::exit::{
 };
 use crate::options;
 use crate::text_stdout::TextStdout;
-use cells::ResultTable;
-use runs::TableRow;
 
 pub(super) use update::update;
 
 /// Runs `squall sweep --table`.
 pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> CommandResult {
     let (rows, table) = make(args, context)?;
-    let text = print::text(&rows, &table, format);
+    let text = match format {
+        TableFormat::Text => table::plain(&table),
+        TableFormat::Markdown => table::markdown(&table),
+        TableFormat::Csv => table::csv(&table),
+        TableFormat::Json => table::json(&rows),
+    };
     check_stdout(match format {
         TableFormat::Json => std::io::stdout().write_all(text.as_bytes()),
         _ => TextStdout::default().write_all(text.as_bytes()),
@@ -46,7 +47,14 @@ pub(super) fn run(args: &SweepArgs, format: TableFormat, context: &Context) -> C
 fn make(args: &SweepArgs, context: &Context) -> Result<(Vec<TableRow>, ResultTable), CommandExit> {
     args.seeds.map(options::bounded_seeds).transpose().map_err(bad_input)?;
     let rows = runs::run_all(args, &super::open(args, context)?)?;
-    let table = ResultTable::new(&rows, &args.columns).map_err(reject_input)?;
+    let table =
+        ResultTable::new(&rows, &args.columns).map_err(|UnknownColumns { names, known }| {
+            let errors = names.iter().map(|name| {
+                Diagnostic::new(format!("no run has a metric `{name}`"))
+                    .help(format!("there are: {}", known.join(", ")))
+            });
+            reject_input(Diagnostics(errors.collect()))
+        })?;
     Ok((rows, table))
 }
 

@@ -7,40 +7,17 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
 use squall_explore::isolated::ChildOutcome;
-use squall_record::Selection;
 use squall_record::sweep::SweepVerdict;
-use squall_record::{RunRecord, Summary};
+use squall_report::table::{TableRow, TableRun, add_metrics, count_requests};
 use squall_sweep::{ChildRunResult, SweepScenario};
 use squall_testbed::Testbed;
 
-use super::cells::{FIRST, LONGEST};
 use crate::exit::CommandExit;
 use crate::parallel;
 use crate::sweep::args::SweepArgs;
 
 /// The client whose requests are counted by default, if it exists.
 const CLIENT: &str = "transfers";
-
-/// One scenario or variant, with the results of its runs.
-pub(super) struct TableRow {
-    pub(super) file: String,
-    pub(super) scenario: String,
-    pub(super) selection: Selection,
-    pub(super) runs: Vec<TableRun>,
-}
-
-#[derive(Serialize)]
-pub(super) struct TableRun {
-    pub(super) seed: u64,
-    pub(super) verdict: SweepVerdict,
-    /// Names of the failed checks.
-    pub(super) fails: Vec<String>,
-    /// The invariants' metrics and the client's request counts.
-    pub(super) metrics: BTreeMap<String, i64>,
-    /// How the result differs from the scenario's `expected`, if it does.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) contradiction: Option<String>,
-}
 
 #[derive(Serialize, Deserialize)]
 struct Measured {
@@ -53,25 +30,10 @@ fn simulate(testbed: &Testbed, seed: u64, client: Option<&str>) -> Measured {
     let has_default = testbed.base().scenario.clients.iter().any(|one| one.name.value == CLIENT);
     let client = client.or(has_default.then_some(CLIENT));
     let mut counts = BTreeMap::new();
-    let result =
-        ChildRunResult::simulate_with(testbed, seed, |record| counts = measure(record, client));
+    let result = ChildRunResult::simulate_with(testbed, seed, |record| {
+        counts = count_requests(record, client)
+    });
     Measured { counts, result }
-}
-
-fn measure(record: &RunRecord, client: Option<&str>) -> BTreeMap<String, i64> {
-    let mut counts: BTreeMap<String, i64> = FIRST.map(|name| (name.to_owned(), 0)).into();
-    let of_client = |name: &str| client.is_none_or(|client| client == name);
-    let samples = record.requests.iter();
-    for sample in samples.filter(|sample| of_client(sample.client.as_str())) {
-        // The outcome names are also the column names.
-        for name in [FIRST[0].to_owned(), sample.classify().to_string()] {
-            *counts.entry(name).or_default() += 1;
-        }
-        let longest = counts.entry(LONGEST.to_owned()).or_default();
-        let ms = i64::try_from(sample.latency_us.div_ceil(1000)).unwrap_or(i64::MAX);
-        *longest = ms.max(*longest);
-    }
-    counts
 }
 
 pub(super) fn run_all(
@@ -126,16 +88,4 @@ fn run(testbed: &Testbed, seed: u64, ended: ChildOutcome<Measured>) -> TableRun 
     let verdict =
         if outcome.verdict.has_passed_checks() { SweepVerdict::Passed } else { outcome.verdict };
     TableRun { seed, verdict, fails, metrics: measures, contradiction }
-}
-
-/// Adds the invariants' metrics to `measures`. A metric whose name is already present with a
-/// different value is prefixed with its invariant's name.
-fn add_metrics(measures: &mut BTreeMap<String, i64>, summary: &Summary) {
-    for invariant in &summary.invariants {
-        for (name, value) in &invariant.metrics {
-            let is_taken = measures.get(name).is_some_and(|other| other != value);
-            let name = if is_taken { format!("{}.{name}", invariant.name) } else { name.clone() };
-            measures.insert(name, *value);
-        }
-    }
 }

@@ -16,7 +16,7 @@ use std::path::Path;
 use clap::Parser;
 use squall_host::{Diagnostic, Origin};
 
-use super::{check_expected, make, print};
+use super::{check_expected, make};
 use crate::args::{CliArgs, CliCommand};
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, print_stderr, reject_input};
@@ -56,7 +56,7 @@ pub(crate) fn update(path: &Path, args: &SweepArgs, context: &Context) -> Comman
         if rows.iter().flat_map(|row| &row.runs).any(|run| run.verdict.is_simulator_error()) {
             continue;
         }
-        let made = format!("\n{}", print::markdown(&table));
+        let made = format!("\n{}", squall_report::table::markdown(&table));
         if made != text[marked.body.clone()] {
             changed.replace_range(marked.body, &made);
             if args.check {

@@ -5,56 +5,86 @@
 
 use serde::Serialize;
 use squall_record::{FailedCheck, Summary};
-use squall_report::metrics::{self, MetricTolerance, MetricUnit};
+
+use crate::metrics::{self, MetricTolerance, MetricUnit};
+use crate::text::{PLAIN, QUIET, TextTable};
 
 /// The significance level of the sign test.
 const SIGNIFICANCE_LEVEL: f64 = 0.001;
 
 /// The smallest number of seeds with which the sign test can reach significance.
-pub(super) const SEEDS_MIN: usize = 11;
+pub const SEEDS_MIN: usize = 11;
 
 #[derive(Serialize)]
-pub(super) struct VersionDifferences {
+pub struct VersionDifferences {
     /// True if both versions produce the same event trace for every seed, meaning that the edit has
     /// no effect on the simulation.
-    pub(super) runs_are_identical: bool,
+    pub runs_are_identical: bool,
     /// Checks that fail significantly more often in one version.
-    pub(super) checks: Vec<CheckDifference>,
+    pub checks: Vec<CheckDifference>,
     /// Metrics that differ significantly, largest difference first.
-    pub(super) metrics: Vec<Difference>,
+    pub metrics: Vec<Difference>,
 }
 
 /// An expectation or invariant, and the number of runs that fail it in each version.
 #[derive(Debug, PartialEq, Serialize)]
-pub(super) struct CheckDifference {
-    pub(super) what: String,
-    pub(super) old: usize,
-    pub(super) new: usize,
+pub struct CheckDifference {
+    pub what: String,
+    pub old: usize,
+    pub new: usize,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
-pub(super) struct Difference {
-    pub(super) phase: String,
-    pub(super) name: String,
-    pub(super) unit: MetricUnit,
-    pub(super) old: f64,
-    pub(super) new: f64,
-    pub(super) seeds: usize,
+pub struct Difference {
+    pub phase: String,
+    pub name: String,
+    pub unit: MetricUnit,
+    pub old: f64,
+    pub new: f64,
+    pub seeds: usize,
     /// The difference as a multiple of the tolerance.
     #[serde(skip)]
     weight: f64,
 }
 
 impl VersionDifferences {
+    /// Maximum number of metrics in [`Self::table`].
+    pub const SHOWN_MAX: usize = 12;
+
     /// Compares the runs of two versions. Both lists must have the same seeds in the same order.
-    pub(super) fn new(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> Self {
+    pub fn new(runs: &[Vec<Summary>; 2], tolerance: &MetricTolerance) -> Self {
         let [old, new] = runs.each_ref().map(|runs| runs.iter().map(|run| &run.trace_hash));
         let mut measures = metric_differences(runs, tolerance);
         measures.sort_by(|a, b| b.weight.total_cmp(&a.weight));
         Self { runs_are_identical: old.eq(new), checks: check_differences(runs), metrics: measures }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Returns the checks and the largest metrics as a table. `seeds` is the number of runs of each
+    /// version.
+    pub fn table(&self, seeds: u128) -> TextTable {
+        let mut table = TextTable::new();
+        let head = ["", "", "old", "new", "difference", "seen in"];
+        table.row(QUIET, head);
+        for one in &self.checks {
+            let broken = |count: usize| format!("failed in {count}");
+            let cells = [&one.what, "", &broken(one.old), &broken(one.new), "", ""];
+            table.row(PLAIN, cells);
+        }
+        for one in self.metrics.iter().take(Self::SHOWN_MAX) {
+            let cells = [
+                &one.name,
+                &format!("in \"{}\"", one.phase),
+                &one.unit.show(one.old),
+                &one.unit.show(one.new),
+                &one.unit.show_difference(one.new - one.old),
+                &format!("{} of {seeds} seeds", one.seeds),
+            ];
+            table.row(PLAIN, cells.map(String::as_str));
+        }
+        table
+    }
+
+    pub fn is_empty(&self) -> bool {
         self.checks.is_empty() && self.metrics.is_empty()
     }
 }

@@ -2,23 +2,13 @@
 
 use anstyle::Style;
 use serde_json::json;
-use squall_report::text::TextTable;
 
+use super::TableRow;
 use super::cells::{LONGEST, ResultTable};
-use super::runs::TableRow;
-use crate::sweep::args::TableFormat;
+use crate::text::TextTable;
 
 /// Placeholder for an empty cell.
 const NOTHING: &str = "-";
-
-pub(super) fn text(rows: &[TableRow], table: &ResultTable, format: TableFormat) -> String {
-    match format {
-        TableFormat::Text => plain(table),
-        TableFormat::Markdown => markdown(table),
-        TableFormat::Csv => csv(table),
-        TableFormat::Json => json(rows),
-    }
-}
 
 /// Returns the header and rows with human-readable labels.
 fn lines(table: &ResultTable) -> Vec<Vec<String>> {
@@ -38,14 +28,14 @@ fn lines(table: &ResultTable) -> Vec<Vec<String>> {
     [head.collect()].into_iter().chain(rows).collect()
 }
 
-fn plain(table: &ResultTable) -> String {
+pub fn plain(table: &ResultTable) -> String {
     let mut text = TextTable::new().unindented();
     lines(table).into_iter().for_each(|cells| text.add(Style::new(), cells));
     text.render()
 }
 
 /// Formats the table in GitHub Flavored Markdown, with numbers right-aligned.
-pub(super) fn markdown(table: &ResultTable) -> String {
+pub fn markdown(table: &ResultTable) -> String {
     let lines = lines(table).into_iter().map(|line| {
         let cells = line.iter().map(|cell| cell.replace('|', "\\|"));
         format!("| {} |\n", cells.collect::<Vec<_>>().join(" | "))
@@ -70,7 +60,7 @@ fn is_count(table: &ResultTable, column: usize) -> bool {
 }
 
 /// Formats the table as RFC 4180 CSV, with the column names that `--columns` accepts.
-fn csv(table: &ResultTable) -> String {
+pub fn csv(table: &ResultTable) -> String {
     let quoted = |cell: &String| {
         if cell.contains(['"', ',', '\n', '\r']) {
             format!("\"{}\"", cell.replace('"', "\"\""))
@@ -86,7 +76,8 @@ fn csv(table: &ResultTable) -> String {
     lines.collect()
 }
 
-fn json(rows: &[TableRow]) -> String {
+/// Formats the rows as JSON, with each run listed separately.
+pub fn json(rows: &[TableRow]) -> String {
     let rows = rows.iter().map(|row| {
         json!({
             "scenario": row.scenario,

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use squall_record::{Startup, Summary};
-use squall_report::metrics::{MetricTolerance, MetricUnit};
+
+use crate::metrics::{MetricTolerance, MetricUnit};
 
 /// Returns the startup time in milliseconds with which a service would listen as late in the
 /// simulation as in the real runs, for each service that is out of tolerance.

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_host::{Diagnostic, Diagnostics};
-
-use super::runs::{TableRow, TableRun};
+use super::{TableRow, TableRun};
 
 /// The column for the maximum request latency.
 pub(super) const LONGEST: &str = "longest_ms";
@@ -19,10 +17,17 @@ const LAST: [&str; 3] = [VERDICT, FAILS, LONGEST];
 pub(super) const FIRST: [&str; 4] = ["requests", "ok", "failed", "indeterminate"];
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct ResultTable {
+pub struct ResultTable {
     /// Column names, as accepted by `--columns`.
     pub(super) columns: Vec<String>,
     pub(super) rows: Vec<Vec<String>>,
+}
+
+/// Requested columns that no run has.
+#[derive(Debug)]
+pub struct UnknownColumns {
+    pub names: Vec<String>,
+    pub known: Vec<String>,
 }
 
 impl ResultTable {
@@ -31,17 +36,16 @@ impl ResultTable {
     /// # Errors
     ///
     /// Returns an error if no run has a requested column.
-    pub(super) fn new(rows: &[TableRow], asked: &[String]) -> Result<Self, Diagnostics> {
+    pub fn new(rows: &[TableRow], asked: &[String]) -> Result<Self, UnknownColumns> {
         let runs = rows.iter().flat_map(|row| &row.runs);
         let measures = runs.flat_map(|run| run.metrics.keys()).map(String::as_str);
         let known: BTreeSet<&str> = measures.chain(LAST).collect();
         let unknown = asked.iter().filter(|name| !known.contains(name.as_str()));
-        let problems = unknown.map(|name| {
-            let known: Vec<&str> = known.iter().copied().collect();
-            Diagnostic::new(format!("no run has a metric `{name}`"))
-                .help(format!("there are: {}", known.join(", ")))
-        });
-        Diagnostics::check(problems.collect())?;
+        let names = Vec::from_iter(unknown.cloned());
+        if !names.is_empty() {
+            let known = known.into_iter().map(str::to_owned).collect();
+            return Err(UnknownColumns { names, known });
+        }
         let mut columns: Vec<&str> = asked.iter().map(String::as_str).collect();
         if columns.is_empty() {
             columns.extend(FIRST.into_iter().filter(|name| known.contains(name)));
@@ -152,6 +156,6 @@ mod tests {
         let table = ResultTable::new(&rows, &asked).unwrap();
         assert_eq!(table.columns, ["scenario", "longest_ms", "sum", "verdict", "fails"]);
         let problems = ResultTable::new(&rows, &["sums".to_owned()]).unwrap_err();
-        assert!(problems.to_string().contains("`sums`"), "{problems}");
+        assert_eq!(problems.names, ["sums"]);
     }
 }

@@ -1,0 +1,70 @@
+//! Prints simulated and real metrics side by side, as text or Markdown.
+
+use std::io::{self, Write};
+
+use anstyle::{AnsiColor, Style};
+
+use super::platforms::{MetricRange, PlatformComparison};
+use crate::text::TextTable;
+
+/// Placeholder for a metric that one platform lacks.
+const NOTHING: &str = "-";
+
+impl PlatformComparison {
+    /// Writes the metrics of both platforms as a text or Markdown table, and the result.
+    pub fn write(&self, out: &mut impl Write, is_markdown: bool) -> io::Result<()> {
+        let real = match self.real_runs {
+            1 => "once".to_owned(),
+            runs => format!("{runs} times"),
+        };
+        writeln!(
+            out,
+            "{}: simulated with {} seeds, and run {real} {} ({})\n",
+            self.scenario, self.simulated_runs, self.platform, self.machine
+        )?;
+        let mut table = TextTable::new();
+        let head = ["phase", "metric", "simulated", &self.platform, "difference", ""];
+        table.row(Style::new().dimmed(), head);
+        let mut phase = None;
+        for pair in &self.metrics {
+            let is_new = phase.replace(&pair.phase) != Some(&pair.phase);
+            let shown = |range: Option<MetricRange>| {
+                range.map_or(NOTHING.to_owned(), |range| range.show(pair.unit))
+            };
+            let difference = pair.difference().map(|by| pair.unit.show_difference(by));
+            let (style, mark) = if pair.within_tolerance {
+                (Style::new(), "")
+            } else {
+                (AnsiColor::Red.on_default(), "✗ out of tolerance")
+            };
+            let cells = [
+                if is_new { &pair.phase } else { "" },
+                &pair.name,
+                &shown(pair.simulated),
+                &shown(pair.real),
+                difference.as_deref().unwrap_or(NOTHING),
+                mark,
+            ];
+            table.row(style, cells);
+        }
+        if is_markdown { table.write_markdown(out) } else { table.write(out) }?;
+        let all = self.metrics.len();
+        match self.metrics.iter().filter(|pair| !pair.within_tolerance).count() {
+            _ if all == 0 => writeln!(out, "\nThere are no metrics to compare.")?,
+            0 => writeln!(out, "\nAll {all} metrics are within tolerance.")?,
+            too_far => writeln!(out, "\n{too_far} of {all} metrics are out of tolerance.")?,
+        }
+        if !self.failed_checks.is_empty() {
+            let broken = self.failed_checks.join(", ");
+            writeln!(out, "Passed in the simulation but not {}: {broken}.", self.platform)?;
+        }
+        if !self.suggested_startup_ms.is_empty() {
+            let times = self.suggested_startup_ms.iter();
+            let times = Vec::from_iter(times.map(|(service, ms)| format!("{service}: {ms}ms")));
+            let (platform, times) = (&self.platform, times.join(", "));
+            writeln!(out, "\nTo use the startup times measured {platform}, add this to `system`:")?;
+            writeln!(out, "\n    startup: {{{times}}}")?;
+        }
+        out.flush()
+    }
+}
