@@ -5,14 +5,12 @@
 //! | [`args`] | command-line arguments |
 //! | `platforms` | runs a scenario in the simulation and on a real platform |
 //! | `records` | compares two recorded runs, and writes the HTML comparison |
-//! | `configs` | `--configs`: plans the scenario with two versions of a file |
 //! | `runs` | runs several plans with the same seeds |
 //! | `print` | output of `--configs` |
 //!
 //! Out of scope: finding the differences ([`squall_report::comparison`]).
 
 pub(crate) mod args;
-mod configs;
 mod platforms;
 mod print;
 mod records;
@@ -21,12 +19,17 @@ mod runs;
 use std::io::{self, Write};
 
 use squall_report::comparison::VersionDifferences;
+use squall_report::page::NamedRun;
+use squall_testbed::{ScenarioVersion, open_versions};
 use squall_view::output::OutputFormat;
 
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, bad_input, check_stdout};
-use crate::files;
+use crate::exit::{
+    CommandExit, CommandResult, bad_input, check_stdout, reject_input, simulator_error,
+};
+use crate::record::reject_as_scenario;
 use crate::text_stdout::TextStdout;
+use crate::{files, origin};
 use args::{CompareArgs, CompareFormat};
 
 /// Runs `squall compare`.
@@ -52,7 +55,16 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         })?;
         comparison.is_match()
     } else {
-        let versions = configs::open(args, context).map_err(context.reject(&args.file))?;
+        reject_as_scenario(&args.file).map_err(reject_input)?;
+        let paths = [&*args.configs[0], &*args.configs[1]];
+        let versions = open_versions(
+            &args.file,
+            &args.selection,
+            paths,
+            &context.programs,
+            context.frontend(),
+        )
+        .map_err(context.reject(&args.file))?;
         let plans = versions.each_ref();
         let plans = plans.map(|version| (&*version.name, &version.testbed));
         let mut runs = runs::run_all(args, &plans)?.into_iter();
@@ -61,11 +73,18 @@ pub(crate) fn compare(args: &CompareArgs, context: &Context) -> CommandResult {
         let differences = VersionDifferences::new(&runs, &tolerance);
         check_stdout(print::print(args, &versions, &differences))?;
         if args.html.is_some() {
-            let runs = versions.each_ref().map(|version| version.run(args));
+            let runs = versions.each_ref().map(|version| first_run(args, version));
             let [old, new] = runs;
             records::write_page(args, [old?, new?], tolerance)?;
         }
         differences.is_empty()
     };
     if is_same { Ok(CommandExit::Passed) } else { Ok(CommandExit::Failed) }
+}
+
+/// Runs the first seed for the HTML report.
+fn first_run(args: &CompareArgs, version: &ScenarioVersion) -> Result<NamedRun, CommandExit> {
+    let run = version.testbed.plan(args.seeds.range().next()).map_err(reject_input)?;
+    let record = origin::simulate_with_traces(&run, None).map_err(simulator_error)?;
+    Ok(NamedRun { name: version.name.clone(), record })
 }

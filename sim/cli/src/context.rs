@@ -4,8 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use squall_host::Diagnostics;
-use squall_record::{Invocation, Selection};
+use squall_record::{Invocation, Selection, option_words};
 use squall_scenario::ProgramRegistry;
+use squall_scenario::file::relocate;
 use squall_testbed::{Frontend, OpenError, PlannedRun, Project, Testbed};
 
 use crate::args::SelectedRun;
@@ -57,6 +58,18 @@ impl Context {
         let testbed = self.simulated(file, &run.selection).map_err(self.reject(file))?;
         let planned = testbed.plan(run.seed).map_err(reject_input)?;
         Ok((testbed, planned))
+    }
+
+    /// Returns the command that runs the file `to`, whose scenario is from the file `from`.
+    pub(crate) fn run_saved_command(&self, from: &Path, to: &Path) -> String {
+        let mut replay = self.invocation.replay(to, &Selection::default(), None);
+        if let Some(root) = relocate::required_permission(from, to) {
+            replay
+                .invocation
+                .grants
+                .extend(option_words("--allow-path", &root.display().to_string()));
+        }
+        replay.command("run")
     }
 
     /// Returns a function that prints why `file` cannot be opened.

@@ -8,6 +8,7 @@ use squall_record::Selection;
 use squall_record::Verdict;
 use squall_record::untrusted::printable;
 use squall_scenario::Scenario;
+use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
 use squall_scenario::file::{SystemSpec, is_scenario};
 use squall_testbed::{DefaultScenario, OpenError};
@@ -17,7 +18,7 @@ use crate::excerpt::reject_project;
 use crate::exit::{
     CommandExit, CommandResult, bad_input, check_stdout, print_stderr, reject_input,
 };
-use crate::{files, relocate, scenarios};
+use crate::{files, scenarios};
 
 const DEFAULT_NAME: &str = "scenario.yaml";
 
@@ -91,7 +92,7 @@ pub(crate) fn init(args: &InitArgs, context: &Context) -> CommandResult {
         return check_stdout(std::io::stdout().lock().write_all(text.as_bytes())).map(|()| exit);
     };
     files::write(path, |out| out.write_all(text.as_bytes()))?;
-    let command = relocate::run_command(&context.invocation, file, path);
+    let command = context.run_saved_command(file, path);
     print_stderr(format_args!("wrote {}; run it with `{command}`", path.display()));
     Ok(exit)
 }

@@ -18,7 +18,6 @@
 //! | `init` | `squall init` |
 //! | `context` | opens a testbed, and prints the errors |
 //! | `shrink` | `squall shrink` |
-//! | `relocate` | adapts the paths of a scenario that is saved in another directory |
 //! | `why` | `squall why` |
 //! | `history` | `squall report --history` |
 //! | `terminal` | the progress output of a testbed |
@@ -68,7 +67,6 @@ mod output;
 mod parallel;
 mod permissions;
 mod record;
-mod relocate;
 mod replay;
 mod report;
 mod run;

@@ -4,25 +4,25 @@
 //! | module | contents |
 //! |---|---|
 //! | `output` | the output file |
-//! | `runs` | executes runs in child processes, within the time limit |
 
 mod output;
-mod runs;
 
 use std::collections::BTreeMap;
+use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 use squall_explore::SystemLayout;
 use squall_explore::shrink::{RunId, ShrinkGoal, ShrinkStatistics, Shrinker, ShrunkScenario};
 use squall_scenario::Scenario;
+use squall_sweep::shrink::{RunResult, ShrinkPool, Stop};
 use squall_testbed::Testbed;
 
 use crate::args::ShrinkArgs;
 use crate::context::Context;
-use crate::exit::{CommandExit, CommandResult, print_stderr};
+use crate::exit::{CommandExit, CommandResult, print_stderr, simulator_error};
+use crate::interrupt::InterruptSignal;
 use crate::parallel;
 use output::ShrunkFile;
-use runs::{RunPool, RunResult, Stop};
 
 /// The error that [`shrink`] returns after a termination signal.
 pub(crate) const INTERRUPTED: CommandExit = CommandExit::Inconclusive;
@@ -48,13 +48,16 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     scenario.allow_failure = None;
     scenario.seed = Some(seed);
     file.check_paths(&scenario)?;
-    let mut pool = RunPool::new(args.run_timeout, deadline, plan.secrets.clone())?;
-    let first = pool.run_one(|| RunResult::simulate(&run))?.map_err(|stop| {
-        print_stderr(format_args!("{stop} before the first run ended: nothing was shrunk"));
-        CommandExit::Inconclusive
-    })?;
+    let interrupt = InterruptSignal::new().map_err(simulator_error)?;
+    let mut pool =
+        ShrinkPool::new(args.run_timeout, deadline, interrupt.as_fd(), plan.secrets.clone());
+    let first =
+        pool.run_one(|| RunResult::simulate(&run)).map_err(simulator_error)?.map_err(|stop| {
+            print_stderr(format_args!("{stop} before the first run ended: nothing was shrunk"));
+            CommandExit::Inconclusive
+        })?;
+    print_problem(&first);
     let Some((failure, others)) = first.failures.split_first() else {
-        first.print_error();
         let verdict = first.verdict.as_str();
         print_stderr(format_args!("{verdict} at seed {seed}: nothing to shrink"));
         return Ok(first.verdict.into());
@@ -89,7 +92,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, context: &Context) -> CommandResult {
     let mut may_differ = shrunk.run == RunId::ORIGINAL;
     let mut expected = result.clone();
     loop {
-        let replayed = match pool.run_one(|| file.replay())? {
+        let replayed = match pool.run_one(|| file.replay()).map_err(simulator_error)? {
             Ok(replayed) => replayed,
             Err(stop) => return file.report_unverified(stop, &expected),
         };
@@ -110,7 +113,7 @@ fn search(
     args: &ShrinkArgs,
     testbed: &Testbed,
     shrinker: &mut Shrinker<'_>,
-    pool: &mut RunPool,
+    pool: &mut ShrinkPool<'_>,
     results: &mut BTreeMap<RunId, RunResult>,
 ) -> Result<Option<Stop>, CommandExit> {
     let jobs = parallel::jobs(args.jobs);
@@ -122,7 +125,8 @@ fn search(
             // A candidate that cannot be planned counts as not failing.
             let run = testbed.plan_scenario(candidate.clone());
             run.map_or_else(RunResult::not_run, |run| RunResult::simulate(&run))
-        })?;
+        })
+        .map_err(simulator_error)?;
         if requests.is_empty() {
             return Ok(None);
         }
@@ -133,13 +137,26 @@ fn search(
             print_stderr(format_args!("  {}", progress_message(&statistics)));
             printed = statistics;
         }
-        match pool.wait(results[&run].elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN)? {
+        match pool
+            .wait(results[&run].elapsed.mul_f64(REPLAY_FACTOR) + REPLAY_MARGIN)
+            .map_err(simulator_error)?
+        {
             Ok((id, result)) => {
                 shrinker.record(id, result.failures.iter().cloned());
                 results.insert(id, result);
             }
             Err(stop) => return Ok(Some(stop)),
         }
+    }
+}
+
+/// Prints why a run has no result, if it has none.
+fn print_problem(result: &RunResult) {
+    if !result.output.is_empty() {
+        print_stderr(&result.output);
+    }
+    if let Some(error) = &result.error {
+        print_stderr(format_args!("error: {error}"));
     }
 }
 

@@ -29,6 +29,7 @@
 //! | `-f` and `--profile` | `selection` |
 //! | help for unknown keys and misshapen values | `hints` |
 //! | serialization | [`mod@write`] |
+//! | the paths of a scenario that is saved in another directory | [`relocate`] |
 //! | value types shared by many keys | `values` |
 //!
 //! Most parsed types have a `Raw…` counterpart that mirrors the YAML. The doc comments on the raw
@@ -48,6 +49,7 @@ pub mod phase;
 pub mod program;
 pub mod property;
 mod raw;
+pub mod relocate;
 pub mod role;
 mod selection;
 mod settings;

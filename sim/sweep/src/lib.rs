@@ -7,6 +7,7 @@
 //! | `pool` | the interface of executors, and the local one |
 //! | [`cluster`] | the executor on Kubernetes |
 //! | `outcome` | converts a child's result to the outcome of a run |
+//! | [`shrink`] | executes the runs of a shrinking search |
 //! | `replay` | the runs that are repeated to detect nondeterminism |
 //!
 //! Outcomes are reported in [`SweepGrid`] order regardless of completion order, so a sweep's result
@@ -21,6 +22,7 @@ mod outcome;
 mod pool;
 mod replay;
 mod scenario;
+pub mod shrink;
 
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};

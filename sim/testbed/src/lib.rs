@@ -11,6 +11,7 @@
 //! | `testbed` | runs discovery and the baseline, and plans each seed |
 //! | `discovery` | the run that generates a default scenario |
 //! | `baseline` | the run from which generated faults are derived |
+//! | `versions` | opens a project with two versions of one of its files |
 //! | `run` | the run of one seed |
 //! | `child` | executes discovery and the baseline in a child process |
 //! | [`images`] | finds, builds and pulls images |
@@ -28,9 +29,11 @@ pub mod images;
 mod project;
 mod run;
 mod testbed;
+mod versions;
 
 pub use discovery::DefaultScenario;
 pub use frontend::Frontend;
 pub use project::Project;
 pub use run::PlannedRun;
 pub use testbed::{OpenError, Testbed};
+pub use versions::{ScenarioVersion, open_versions};

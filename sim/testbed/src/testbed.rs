@@ -49,7 +49,7 @@ impl Testbed {
 
     /// Reads a scenario for a caller that plans it with other files. Unless the scenario requires
     /// discovery, the current files need not be valid.
-    pub fn read_scenario(
+    pub(crate) fn read_scenario(
         file: &Path,
         selection: &Selection,
         programs: &ProgramRegistry,

@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use serde_json::json;
 use squall_report::comparison::VersionDifferences;
 use squall_report::metrics::MetricTolerance;
+use squall_testbed::ScenarioVersion;
 
 use super::args::{CompareArgs, CompareFormat};
-use super::configs::ScenarioVersion;
 use crate::text_stdout::TextStdout;
 
 pub(super) fn print(

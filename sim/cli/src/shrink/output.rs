@@ -8,16 +8,17 @@ use squall_explore::shrink::ShrunkScenario;
 use squall_record::Selection;
 use squall_record::Verdict;
 use squall_scenario::file::Located;
+use squall_scenario::file::relocate;
 use squall_scenario::file::write::write;
 use squall_scenario::{Scenario, ScenarioPlan};
+use squall_sweep::shrink::{RunResult, Stop};
 use squall_view::output::OutputFormat;
 
 use super::INTERRUPTED;
-use super::runs::{RunResult, Stop};
 use crate::args::ShrinkArgs;
 use crate::context::Context;
 use crate::exit::{CommandExit, CommandResult, bad_input, print_stderr};
-use crate::{files, origin, relocate};
+use crate::{files, origin};
 
 /// The output file.
 pub(super) struct ShrunkFile<'a> {
@@ -34,7 +35,7 @@ impl<'a> ShrunkFile<'a> {
     pub(super) fn new(args: &'a ShrinkArgs, context: &Context) -> Result<Self, CommandExit> {
         let path = args.output.clone().unwrap_or_else(|| default_output(args));
         files::check(&path, OutputFormat::SHRUNK_SCENARIO)?;
-        let command = relocate::run_command(&context.invocation, &args.run.file.path, &path);
+        let command = context.run_saved_command(&args.run.file.path, &path);
         let mut context = context.clone();
         context
             .programs
@@ -128,7 +129,7 @@ impl<'a> ShrunkFile<'a> {
         expected: &RunResult,
         actual: &RunResult,
     ) -> CommandResult {
-        actual.print_error();
+        super::print_problem(actual);
         print_stderr(format_args!(
             "error: {} does not replay: its trace is {}, and was {}",
             self.path.display(),

@@ -1,59 +1,62 @@
-//! `--configs OLD NEW`: plans a scenario with each of two versions of a file or directory.
+//! Plans a scenario with each of two versions of a file or directory.
 //!
 //! Both versions are substituted for the same path when the system's files are read. Nothing on
 //! disk is modified.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use squall_container::{ContainerImplementation, FileSource, ProjectBoundary};
 use squall_host::{Diagnostic, Diagnostics, Origin};
-use squall_report::page::NamedRun;
-use squall_scenario::{ManifestSource, ScenarioPlan};
-use squall_testbed::{OpenError, Project, Testbed};
+use squall_record::Selection;
+use squall_scenario::{ManifestSource, ProgramRegistry, ScenarioPlan};
 
-use super::args::CompareArgs;
-use crate::context::Context;
-use crate::exit::{CommandExit, reject_input, simulator_error};
-use crate::{origin, record};
+use crate::{Frontend, OpenError, Project, Testbed};
 
 /// Maximum number of paths listed in an error message.
 const NAMED_MAX: usize = 12;
 
 /// The scenario, planned with one of the two configuration versions being compared.
-pub(super) struct ScenarioVersion {
+pub struct ScenarioVersion {
     /// The version's path, as given on the command line.
-    pub(super) name: String,
-    pub(super) place: String,
-    pub(super) testbed: Testbed,
+    pub name: String,
+    /// The path that both versions replace.
+    pub place: String,
+    pub testbed: Testbed,
     source: FileSource,
 }
 
-/// Plans the scenario with both versions. Errors refer to the path of the invalid version.
-pub(super) fn open(
-    args: &CompareArgs,
-    context: &Context,
+/// Opens the scenario in `file` with each of two versions of a file or directory that it reads.
+///
+/// # Errors
+///
+/// Fails if the scenario reads neither version or both, or if they are identical or invalid. Errors
+/// refer to the path of the invalid version.
+pub fn open_versions(
+    file: &Path,
+    selection: &Selection,
+    [old, new]: [&Path; 2],
+    programs: &ProgramRegistry,
+    frontend: Arc<dyn Frontend>,
 ) -> Result<[ScenarioVersion; 2], OpenError> {
-    let [old, new] = [&args.configs[0], &args.configs[1]];
     check(old, new)?;
-    record::reject_as_scenario(&args.file).map_err(Diagnostics::from)?;
-    let scenario =
-        Testbed::read_scenario(&args.file, &args.selection, &context.programs, context.frontend())?;
-    let directory = args.file.parent().unwrap_or(Path::new(""));
+    let scenario = Testbed::read_scenario(file, selection, programs, frontend.clone())?;
+    let directory = file.parent().unwrap_or(Path::new(""));
     let plan = |source: &FileSource| {
-        let source = &source.clone().with_view(context.programs.source(directory).view().clone());
+        let source = &source.clone().with_view(programs.source(directory).view().clone());
         let manifest = ManifestSource::In(directory, source);
-        ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), &context.programs)
+        ScenarioPlan::with(scenario.clone(), manifest, Vec::new(), programs)
     };
     // The current files may be invalid; planning only needs to reveal which files are read.
-    let boundary = ProjectBoundary::new(directory, &context.programs.permissions.paths);
+    let boundary = ProjectBoundary::new(directory, &programs.permissions.paths);
     let now = FileSource::default().confined(boundary.clone());
     let planned = plan(&now);
     let place = match place(now.files_read().keys(), old, new) {
         Ok(place) => place,
         Err(unknown) => return Err(planned.err().unwrap_or_else(|| unknown.into()).into()),
     };
-    let version = |path: &PathBuf| {
+    let version = |path: &Path| {
         let source = FileSource::with_substitute(&place, path)
             .map_err(|error| Diagnostics::from(at(&place, error.to_string())))?
             .confined(boundary.clone());
@@ -62,8 +65,7 @@ pub(super) fn open(
             origins.for_each(|origin| *origin = source_origin(&source, origin));
             Diagnostics(problems)
         })?;
-        let project =
-            Project::from_plan(plan, &args.selection, &context.programs, context.frontend())?;
+        let project = Project::from_plan(plan, selection, programs, frontend.clone())?;
         if project.needs_discovery() {
             let error = at(
                 path,
@@ -165,17 +167,10 @@ fn place<'a>(
 }
 
 impl ScenarioVersion {
-    /// Runs the first seed for the HTML report.
-    pub(super) fn run(&self, args: &CompareArgs) -> Result<NamedRun, CommandExit> {
-        let run = self.testbed.plan(args.seeds.range().next()).map_err(reject_input)?;
-        let record = origin::simulate_with_traces(&run, None).map_err(simulator_error)?;
-        Ok(NamedRun { name: self.name.clone(), record })
-    }
-
     /// Returns the services that run programs from the local machine. Their working directory
     /// contains the unmodified files on disk, so they see the compared version only where it is
     /// mounted or copied.
-    pub(super) fn real_programs(&self) -> Vec<&str> {
+    pub fn real_programs(&self) -> Vec<&str> {
         let units = self.testbed.base().outline.units.iter();
         let is_real = |program: &String| ContainerImplementation::from_name(program).is_real();
         let real = units.filter(|unit| unit.programs.iter().any(is_real));
@@ -183,7 +178,7 @@ impl ScenarioVersion {
     }
 
     /// Returns the ignored settings that only this version has: `gzip (new.conf:3)`.
-    pub(super) fn ignored_settings(&self, other: &Self) -> Vec<String> {
+    pub fn ignored_settings(&self, other: &Self) -> Vec<String> {
         let (own, others) = (self.source.files_read(), other.source.files_read());
         let entries = self.testbed.base().outline.without_effect.iter();
         let entries = entries.filter(|(_, origin)| {

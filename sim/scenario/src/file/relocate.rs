@@ -3,13 +3,12 @@
 use std::path::{Component, Path, PathBuf};
 
 use squall_container::{ProjectBoundary, RUN};
-use squall_record::{Invocation, Selection, option_words};
-use squall_scenario::Scenario;
-use squall_scenario::file::{DocumentSource, StepAction};
 use squall_yaml::{YamlKey, YamlNode, YamlValue};
 
+use super::{DocumentSource, Scenario, StepAction};
+
 /// Rewrites the paths in a scenario from the file `from`, so that they resolve from the file `to`.
-pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
+pub fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
     if real_directory(from) == real_directory(to) {
         return;
     }
@@ -40,18 +39,9 @@ pub(crate) fn relocate(scenario: &mut Scenario, from: &Path, to: &Path) {
     }
 }
 
-/// Returns the command that runs the file `to`, whose scenario is from the file `from`.
-pub(crate) fn run_command(invocation: &Invocation, from: &Path, to: &Path) -> String {
-    let mut replay = invocation.replay(to, &Selection::default(), None);
-    if let Some(root) = required_permission(from, to) {
-        replay.invocation.grants.extend(option_words("--allow-path", &root.display().to_string()));
-    }
-    replay.command("run")
-}
-
 /// Rewrites a path in the file `from` so that it resolves from the file `to`. The result is
 /// relative if both files are in the same project, so that they can be committed together.
-pub(crate) fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
+pub fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
     let (source, target) = (real_directory(from), real_directory(to));
     if source == target || Path::new(named).is_absolute() {
         return named.to_owned();
@@ -69,7 +59,7 @@ pub(crate) fn rebase_path(named: &str, from: &Path, to: &Path) -> String {
 }
 
 /// Returns the root of the project of `from`, if a scenario at `to` needs `--allow-path` for it.
-pub(crate) fn required_permission(from: &Path, to: &Path) -> Option<PathBuf> {
+pub fn required_permission(from: &Path, to: &Path) -> Option<PathBuf> {
     let [original, own] = [from, to].map(|file| ProjectBoundary::new(directory(file), &[]));
     let is_allowed = own.root() == original.root() || own.check(original.root()).is_ok();
     (!is_allowed).then(|| original.root().to_owned())
@@ -116,7 +106,7 @@ fn for_each_text(node: &mut YamlNode, path: &[&str], change: &impl Fn(&mut Strin
 
 #[cfg(test)]
 mod tests {
-    use squall_scenario::file::write::write;
+    use crate::file::write::write;
 
     use super::*;
 

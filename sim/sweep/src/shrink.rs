@@ -1,39 +1,38 @@
-//! Executes the runs of `squall shrink` in child processes, and cancels them at the time limit or
-//! on a termination signal.
+//! Executes the runs of a shrinking search in child processes, and cancels them at the time limit or
+//! after an interrupt.
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::os::fd::AsFd;
+use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use squall_explore::FailedCheck;
-use squall_explore::isolated::{ChildLimits, ChildPool, PoolEvent};
+use squall_explore::isolated::{ChildLimits, ChildPool, ForkError, PoolEvent};
 use squall_explore::shrink::{CheckFailure, RunId, RunRequest};
 use squall_record::Verdict;
 use squall_runner::RunError;
 use squall_scenario::{Scenario, Secrets};
 use squall_testbed::PlannedRun;
 
-use crate::exit::{CommandExit, print_stderr, simulator_error};
-use crate::interrupt::InterruptSignal;
-
 /// The parts of a run's result that shrinking needs.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct RunResult {
-    pub(super) verdict: Verdict,
-    pub(super) failures: Vec<CheckFailure>,
+pub struct RunResult {
+    pub verdict: Verdict,
+    pub failures: Vec<CheckFailure>,
     /// The trace hash, or empty if the run did not complete.
-    pub(super) trace_hash: String,
+    pub trace_hash: String,
     /// Real time of the child process.
-    pub(super) elapsed: Duration,
+    pub elapsed: Duration,
     /// The error that prevented the run.
-    error: Option<String>,
+    pub error: Option<String>,
+    /// The output of a child process that ended without a result.
+    pub output: String,
 }
 
 impl RunResult {
-    pub(super) fn simulate(run: &PlannedRun) -> Self {
+    pub fn simulate(run: &PlannedRun) -> Self {
         match run.simulate() {
             Ok(record) => Self {
                 failures: CheckFailure::from_record(&record),
@@ -45,15 +44,8 @@ impl RunResult {
         }
     }
 
-    pub(super) fn not_run(error: impl fmt::Display) -> Self {
+    pub fn not_run(error: impl fmt::Display) -> Self {
         Self { error: Some(error.to_string()), ..Self::new(Verdict::Inconclusive) }
-    }
-
-    /// Prints the error that prevented the run, if any.
-    pub(super) fn print_error(&self) {
-        if let Some(error) = &self.error {
-            print_stderr(format_args!("error: {error}"));
-        }
     }
 
     /// A hang or crash counts as a failure, so it can be shrunk too.
@@ -63,14 +55,14 @@ impl RunResult {
     }
 
     fn new(verdict: Verdict) -> Self {
-        let (failures, trace_hash, elapsed, error) = Default::default();
-        Self { verdict, failures, trace_hash, elapsed, error }
+        let (failures, trace_hash, elapsed, error, output) = Default::default();
+        Self { verdict, failures, trace_hash, elapsed, error, output }
     }
 }
 
 /// The reason why runs were cancelled.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stop {
+pub enum Stop {
     Time,
     Interrupt,
 }
@@ -85,45 +77,46 @@ impl fmt::Display for Stop {
 }
 
 /// The runs in progress.
-pub(super) struct RunPool {
+pub struct ShrinkPool<'a> {
     children: ChildPool<RunId, RunResult>,
     started: BTreeMap<RunId, Instant>,
     deadline: Option<Instant>,
-    interrupt: InterruptSignal,
+    interrupt: BorrowedFd<'a>,
     secrets: Arc<Secrets>,
 }
 
-impl RunPool {
+impl<'a> ShrinkPool<'a> {
     /// Creates a pool whose runs each take at most `run_timeout`, and all end by `deadline`.
-    pub(super) fn new(
+    pub fn new(
         run_timeout: Duration,
         deadline: Option<Instant>,
+        interrupt: BorrowedFd<'a>,
         secrets: Arc<Secrets>,
-    ) -> Result<Self, CommandExit> {
-        Ok(Self {
+    ) -> Self {
+        Self {
             children: ChildPool::new(ChildLimits { real_time: run_timeout, ..Default::default() }),
             started: BTreeMap::new(),
             deadline,
-            interrupt: InterruptSignal::new().map_err(simulator_error)?,
+            interrupt,
             secrets,
-        })
+        }
     }
 
     /// Executes a single run. The pool must be empty.
-    pub(super) fn run_one(
+    pub fn run_one(
         &mut self,
         run: impl FnOnce() -> RunResult,
-    ) -> Result<Result<RunResult, Stop>, CommandExit> {
+    ) -> Result<Result<RunResult, Stop>, ForkError> {
         self.start(RunId::ORIGINAL, run)?;
         Ok(self.wait(Duration::ZERO)?.map(|(_, result)| result))
     }
 
     /// Starts the requested runs that are not in progress, and cancels all others.
-    pub(super) fn set_runs(
+    pub fn set_runs(
         &mut self,
         requests: &[RunRequest],
         run: impl Fn(&Scenario) -> RunResult,
-    ) -> Result<(), CommandExit> {
+    ) -> Result<(), ForkError> {
         self.retain(|id| requests.iter().any(|request| request.id == *id));
         for request in requests {
             if !self.started.contains_key(&request.id) {
@@ -135,31 +128,29 @@ impl RunPool {
 
     /// Blocks until a run ends. Cancels all runs if a signal arrives or only `reserve` is left
     /// until the deadline. The pool must not be empty.
-    pub(super) fn wait(
+    pub fn wait(
         &mut self,
         reserve: Duration,
-    ) -> Result<Result<(RunId, RunResult), Stop>, CommandExit> {
+    ) -> Result<Result<(RunId, RunResult), Stop>, ForkError> {
         let until = self.deadline.map(|end| end.checked_sub(reserve).unwrap_or_else(Instant::now));
-        let event = self.children.wait(until, Some(self.interrupt.as_fd()));
-        let (id, outcome) = match event.map_err(simulator_error)? {
+        let event = self.children.wait(until, Some(self.interrupt));
+        let (id, outcome) = match event? {
             PoolEvent::Ended(id, outcome) => (id, outcome),
             PoolEvent::Timeout => return Ok(Err(self.cancel(Stop::Time))),
             PoolEvent::Interrupt => return Ok(Err(self.cancel(Stop::Interrupt))),
             PoolEvent::Empty => unreachable!("no run is in progress"),
         };
-        let result = outcome.value().unwrap_or_else(|(what, output)| {
-            if !output.is_empty() {
-                print_stderr(self.secrets.masked(output.trim_end()));
-            }
-            RunResult::simulator_error(&what)
+        let result = outcome.value().unwrap_or_else(|(what, output)| RunResult {
+            output: self.secrets.masked(output.trim_end()),
+            ..RunResult::simulator_error(&what)
         });
         let elapsed = self.started.remove(&id).map(|start| start.elapsed()).unwrap_or_default();
         Ok(Ok((id, RunResult { elapsed, ..result })))
     }
 
-    fn start(&mut self, id: RunId, run: impl FnOnce() -> RunResult) -> Result<(), CommandExit> {
+    fn start(&mut self, id: RunId, run: impl FnOnce() -> RunResult) -> Result<(), ForkError> {
         self.started.insert(id, Instant::now());
-        self.children.start(id, run).map_err(simulator_error)
+        self.children.start(id, run)
     }
 
     fn retain(&mut self, is_wanted: impl Fn(&RunId) -> bool) {
